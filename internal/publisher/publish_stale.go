@@ -15,8 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// checkKeepsAll refuses a new repository unless the run adds or replaces each package that the last
-// signed index lists. A withdrawn package may be left out, because no index can list it any more.
+// checkKeepsAll checks a run (one publication to one index) whose directory has no index,
+// although an index was signed before. It refuses to start a new repository unless the run
+// adds or replaces each package that the last signed index lists. A withdrawn package may
+// be left out, because no index can list it any more.
 func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 	err := b.downloadLast(ctx, last)
 	if errors.Is(err, ErrIndexUnavailable) {
@@ -61,10 +63,11 @@ func (b *base) describeMissing() string {
 	return "it has no index at all"
 }
 
-// explainOutdated adds to the refusal of an outdated copy the packages that the copy lacks,
-// and advice.
+// explainOutdated extends refusal, which is about a copy of the repository that lacks the
+// last signed index. It names the packages that the copy lacks, and adds advice.
 func (b *base) explainOutdated(ctx context.Context, refusal error, last *bus.IndexStatus) error {
 	if b.downloadLast(ctx, last) == nil { // If the download fails, the packages are not named.
+		// own maps the digests of the copy's packages to their file names.
 		own := ReadListed(b.path)
 		lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return own[attest.KeyOf(e.SHA256)] != "" })
 		if len(lacking) > 0 {

@@ -12,15 +12,15 @@ import (
 )
 
 // An apt index that this program writes has the component main. If the publisher chooses
-// another component, the index has both, and they list the same packages. That component is
-// called the twin of main.
+// another component, the index has both, and they list the same packages. That other
+// component is called the twin of main.
 
 // TwinOfMain returns the component that lists the same packages as main, or "" if there is
-// none. x.Packages has the entries of main.
+// none.
 func (x *SignedIndex) TwinOfMain() string { return repository.TwinOfMain(x.content) }
 
 // twinIn returns the twin of main in the index file at the path index, or "" if there is
-// none.
+// none or the file cannot be read.
 func twinIn(format policy.IndexFormat, index string) string {
 	if format != policy.IndexApt {
 		return ""

@@ -20,8 +20,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// writeIndex applies the run's changes, and writes the next index. It returns the path of
-// that index, or "" if no new index is needed.
+// writeIndex applies the changes of a run (one [Publication] for one index), and writes the
+// next index. It returns the path of that index, or "" if no new index is needed. For
+// pacman it also updates the signature files of the packages.
 func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 	if err := run.changeListing(); err != nil {
 		return "", err
@@ -55,6 +56,8 @@ func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 
 func (run *publishRun) warnOfMissingFiles() {
 	p := run.request
+	// In the local copy of a remote (a bucket or a Git branch), packages are empty
+	// stand-ins until they are downloaded. They are not missing.
 	missing := slices.DeleteFunc(run.repo.Missing(), p.site.isStandIn)
 	if len(missing) == 0 {
 		return
@@ -109,9 +112,10 @@ func (run *publishRun) changeListing() error {
 // the added files that are among them. tooOld names further files that were skipped before
 // they were added.
 //
-// A job may pass all its packages every time, so this is only a warning, unless none of the
-// added files is listed. On a remote and in later rounds it is always a warning; on a
-// remote the job still has to make its release.
+// A job may pass all its packages every time, so the report is only a warning, unless all
+// added files are too old. It is always a warning in the later rounds of a publication that
+// is split over several indexes, and on a remote, where the job still has to make its
+// release.
 func (run *publishRun) dropOldVersions(tooOld []string) error {
 	passedOver := append(tooOld, run.repo.DropOldVersions()...)
 	if len(passedOver) == 0 {
@@ -128,9 +132,9 @@ func (run *publishRun) dropOldVersions(tooOld []string) error {
 }
 
 // checkOverlaps examines the packages that are listed both for one architecture and for all
-// architectures. It returns an error if both files have the same version, because a user
-// could not choose between them. If the index keeps one version, it sends a note that
-// explains why two versions are listed.
+// architectures, if one of the two files is new. It returns an error if both files have the
+// same version, because a user could not choose between them. Otherwise, if the index keeps
+// one version, it sends a note that explains why two versions are listed.
 func (run *publishRun) checkOverlaps() error {
 	var clashes []error
 	for _, o := range run.repo.Overlaps() {
@@ -194,15 +198,16 @@ func hasSignaturesOf(bundle *evidence.IndexBundle, path string) bool {
 	return !slices.ContainsFunc(files, differs)
 }
 
-// nextDate returns the date for the next index, which normally follows the date of the
+// nextDate returns the date for the next index, which must be later than that of the
 // published index. If that date is more than maxAhead in the future, it waits until clients
-// would accept it.
+// would accept it. For pacman, whose clients do not compare dates, it returns the current
+// time instead of waiting more than a second.
 func (run *publishRun) nextDate(ctx context.Context) (time.Time, error) {
 	date := run.repo.NextDate(time.Now())
 	switch early := time.Until(date) - maxAhead; {
 	case early <= time.Second: // Indexes are being published faster than one per second.
 		return date, retry.Sleep(ctx, early)
-	case run.format.Undated: // A clock was wrong, but these clients do not compare dates.
+	case run.format.Undated: // An earlier index was dated by a wrong clock.
 		return time.Now().Truncate(time.Second), nil
 	}
 	return date, run.poll(ctx, func() (string, error) {

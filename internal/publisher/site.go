@@ -27,7 +27,7 @@ type Site struct {
 
 	client *Client
 
-	// The remaining fields are set only for a remote.
+	// The remaining fields matter only for a remote.
 	address remote.Address
 	copy    *remote.Copy
 	// lastSigned has the request digest of each index's last signed version, read before
@@ -114,9 +114,9 @@ func (s *Site) fetch(ctx context.Context, files []string) error {
 // may be nil.
 func (s *Site) isStandIn(file string) bool { return s.isRemote() && s.copy.IsStandIn(file) }
 
-// UploadPackages uploads the new packages that [Site.Check] has found, so that any failure
-// occurs before an index is signed. If an index will be signed but no package is new, it
-// checks for write access instead. It does nothing for a directory.
+// UploadPackages uploads the new packages that [Site.Check] has found, so that a failed
+// upload is noticed before an index is signed. If an index will be signed but no package is
+// new, it checks for write access instead. It does nothing for a directory.
 func (s *Site) UploadPackages(ctx context.Context) error {
 	if !s.isRemote() {
 		return nil
@@ -156,6 +156,7 @@ func (s *Site) Publish(ctx context.Context, changes []Publication, report func(*
 	scratch := &scratchDirectory{}
 	defer scratch.remove()
 	for _, run := range runs {
+		// With true, the packages are checked now, before any index is signed.
 		if err := run.prepareFiles(ctx, scratch, true); err != nil {
 			return err
 		}

@@ -13,14 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// A site on GitHub Pages may have 1 GB. The warning comes early enough to leave room for the indexes, the
-// evidence, and the files that wait to be pruned.
+// A site on GitHub Pages may have 1 GB. The warning comes early enough to leave room for
+// the indexes, the evidence, and the files that wait to be pruned.
 const (
 	megabyte       = 1_000_000
 	warnedSiteSize = 700 * megabyte
 )
 
-// warnOfSize warns if the listed packages on a branch come near the size that GitHub Pages serves.
+// warnOfSize warns if the repository is on a Git branch, and its listed packages come near
+// the size that GitHub Pages serves.
 func (s *Site) warnOfSize() {
 	var size int64
 	for _, e := range s.listed {
@@ -31,8 +32,11 @@ func (s *Site) warnOfSize() {
 	}
 }
 
-// explainRefusals passes the results of the refused runs to report, and returns their
-// errors, joined and with advice. passed holds the runs that the check has accepted.
+// explainRefusals ends a failed [Site.Check], which tries one run (publication) for each
+// index. It passes the results of the refused runs to report, and returns their errors,
+// joined and with advice. passed holds the runs that the check has accepted. If another job
+// has had a refused index signed since the remote was downloaded, it returns only the error
+// that restarts the command.
 func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed []*publishRun, report func(*IndexResult) error) error {
 	var errs []error
 	var results []*IndexResult
@@ -61,9 +65,10 @@ func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed
 	return errors.Join(err, reportAll(results, report))
 }
 
-// nameBlockersInResults sets ToRollBack in each result to NAME=VERSION of the versions that
-// block it. The default values are of no use for a remote: they are paths in the temporary
-// copy, and a version that a thief got signed is in no served index.
+// nameBlockersInResults sets ToRollBack in each result to NAME=VERSION of its blockers, the
+// higher signed versions because of which the signer refuses the run's versions. The
+// default values are of no use for a remote: they are paths in the temporary copy, and a
+// version that a thief got signed is in no served index.
 func (s *Site) nameBlockersInResults(ctx context.Context, refused []refusedRun) {
 	for _, r := range refused {
 		if r.result == nil {
@@ -96,8 +101,8 @@ func adviseOtherIndexAlone(refusal error, passed []*publishRun) error {
 	return refusal
 }
 
-// adviseRollback adds to refusal one rollback command for all signed versions that keep the
-// lower versions of the refused runs out of the indexes.
+// adviseRollback adds to refusal a rollback command for the blockers of the refused runs,
+// with one version for each package.
 func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refusedRun) error {
 	blockers := map[string]string{} // versions by package name
 	isServed := false
@@ -109,7 +114,9 @@ func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refu
 			return refusal
 		}
 		for _, span := range spans {
-			if _, isKnown := blockers[span.Name]; !isKnown { // The rollback finds the release in the other index.
+			// One version per package is enough, because a rollback also finds its release
+			// in the other index.
+			if _, isKnown := blockers[span.Name]; !isKnown {
 				blockers[span.Name] = span.Version
 			}
 			isServed = isServed || slices.ContainsFunc(r.continuation.served, func(e repoindex.Entry) bool { return e.SHA256 == span.SHA256 })
@@ -149,8 +156,9 @@ func (s *Site) adviseUnservedVersion(refusal error, p Publication, rollback stri
 }
 
 // findBlockers returns, for each package whose version the signer has refused as too low,
-// the higher version that entered the index last. The data comes from the coordinator and
-// is not verified, so use it only for advice.
+// the higher version that entered the index last. Each result is a span, the period during
+// which the index listed a file. It returns nil for a directory. The data comes from the
+// coordinator and is not verified, so use it only for advice.
 func (r refusedRun) findBlockers(ctx context.Context) ([]indexrecord.Span, error) {
 	if r.continuation == nil || r.result == nil || len(r.result.older) == 0 {
 		return nil, nil

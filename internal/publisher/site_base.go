@@ -14,9 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// beginFromServed implements [base.begin] for a remote. The run starts from the index that
-// the remote serves, so it supersedes the last signed index whenever the remote does not
-// serve that index.
+// beginFromServed implements [base.begin] for a remote (a bucket or a Git branch). The run
+// starts from the index that the remote serves. If that is not the last signed index, the
+// run supersedes the last signed index, and takes over only its carried files: the packages
+// that the remote has, but does not list yet. See [continuation].
 func (b *base) beginFromServed() (supersedes bool, err error) {
 	c := b.continuation
 	b.accepted = &bus.IndexBase{Request: b.request.site.lastSigned[b.indexName]}
@@ -32,9 +33,10 @@ func (b *base) beginFromServed() (supersedes bool, err error) {
 }
 
 // checkNothingIsLost refuses to start a new repository on a remote without an index, if
-// clients would lose a package or a field of the last signed index. Another tool may have
-// replaced the branch. The run must not restore the repository automatically, because the
-// last signed index may come from a stolen key.
+// clients would lose a package or a field, such as Origin, of the last signed index. The
+// index can be missing because another tool has replaced the branch. The run must not
+// restore the repository automatically, because the last signed index may come from a
+// stolen key.
 func (b *base) checkNothingIsLost() error {
 	signedFields, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
 	c := b.continuation
@@ -64,7 +66,7 @@ func (b *base) checkNothingIsLost() error {
 }
 
 // continueServed applies run.continuation to the next index: it removes the withdrawn
-// files, and adds the carried files.
+// files, and adds the carried files unless a rollback or other versions exclude them.
 func (run *publishRun) continueServed() error {
 	c := run.continuation
 	for _, e := range c.served {
@@ -106,8 +108,8 @@ func (run *publishRun) rollsBack(e repoindex.Entry) bool {
 }
 
 // renewsSignature reports whether e is an rpm that is signed by a current key, and that the
-// remote serves with the signature of a retired key. The reverse change is never carried
-// over, because a thief could request it.
+// remote serves without such a signature. The reverse change is never carried over, because
+// a thief could request it.
 func (run *publishRun) renewsSignature(e repoindex.Entry) bool {
 	current := artifactCertificates(&run.Policy.Policy)
 	hasCurrentKey := func(e repoindex.Entry) bool {
@@ -146,8 +148,9 @@ func (run *publishRun) stagePackages() error {
 }
 
 // uploadPackages ensures that the remote has the packages of an index before that index is
-// signed. [Site.UploadPackages] has already sent those of the first round, so this matters
-// for later rounds of rpms. It does nothing for a directory.
+// signed. Many new rpms are added in several rounds, each with its own index, and
+// [Site.UploadPackages] has sent only those of the first round. It does nothing for a
+// directory.
 func (run *publishRun) uploadPackages(ctx context.Context) error {
 	site := run.request.site
 	if !site.isRemote() {

@@ -11,14 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
 
-// Check writes the next index of each change, and gets the signer's verdict without asking for a signature.
-// It refuses what [Site.Publish] would refuse, such as a directory that lacks the last signed index, and
-// passes the result of each refused index to report.
+// Check writes the next index of each change, and gets the signer's verdict without asking
+// for a signature. It also makes the local checks of [Site.Publish], and so refuses, for
+// example, a directory that lacks the last signed index. It passes the results of the
+// refused indexes to report. If a change adds so many rpms that it needs several rounds,
+// each with its own index, the signer sees only the first round.
 //
-// The admins sign a rollback only after the check. So an index passes if the signer refuses nothing but
-// the versions in [Publication.Awaited].
+// The admins sign a rollback only after the check. So an index passes if the signer refuses
+// nothing but the versions in [Publication.Awaited].
 //
-// Like every use of a directory, Check first finishes a run that was interrupted there.
+// Check first finishes a publication that was interrupted in the directory.
 func (s *Site) Check(ctx context.Context, changes []Publication, report func(*IndexResult) error) error {
 	runs, err := s.planRuns(ctx, changes)
 	if err != nil {
@@ -29,20 +31,21 @@ func (s *Site) Check(ctx context.Context, changes []Publication, report func(*In
 	return s.checkRuns(ctx, runs, scratch, report)
 }
 
-// A refusedRun is a run that has not passed the check.
+// A refusedRun is a run, the publication of one index, that has not passed the check.
 type refusedRun struct {
 	*publishRun
 
-	result *IndexResult // nil if the run failed before it sent the index to the signer
+	result *IndexResult // may be nil, as when the run failed before it reached the signer
 	err    error
 }
 
 // checkRuns prepares the files of each run, and does a dry run of it. It continues after a
-// refusal, so that the error can advise publishing the other index alone.
+// refusal, so that the error can advise publishing another index of the repository alone.
 func (s *Site) checkRuns(ctx context.Context, runs []*publishRun, scratch *scratchDirectory, report func(*IndexResult) error) error {
 	var prepared, passed []*publishRun
 	var refused []refusedRun
 	for _, run := range runs {
+		// With true, the packages are checked now, and not only when they are added.
 		err := run.prepareFiles(ctx, scratch, true)
 		switch {
 		case err == nil:
@@ -128,8 +131,8 @@ func (run *publishRun) previewUntilFinal(ctx context.Context, start *startingPoi
 }
 
 // previewNext writes the next index, and returns the signer's verdict on it. If no new
-// index is needed, it checks the published index. It ignores a refusal that the admins are
-// about to resolve.
+// index is needed, it checks the published index, and returns a result only for a refusal.
+// It ignores a refusal that the admins are about to resolve.
 func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
 	x, err := run.writeNext(ctx, start, isFirst)
 	if err != nil {

@@ -19,15 +19,17 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// A continuation is the content of the next index on a remote before the run's own changes:
-// the served files and the carried files, without the withdrawn files.
+// A continuation is the content of the next index on a remote (a bucket or a Git branch)
+// before a run applies its own changes: the served files and the carried files, without the
+// withdrawn files. A run publishes one index. A carried file is a package that another job
+// has uploaded, but that the served index does not list.
 //
 // The last signed index can differ from the served index, because its job has crashed or is
 // still running, or because it was requested with a stolen key. Every job uploads its
 // packages before it requests a signature. A file that only the last signed index lists is
 // therefore carried over if the remote has it, which proves that somebody with write access
-// to the remote wanted it. There is no such proof for fields and removals, so they are
-// never taken over.
+// to the remote wanted it. There is no such proof for fields and removals, so only
+// --restore takes them over.
 type continuation struct {
 	isServed bool // the remote has a readable index
 	served   []repoindex.Entry
@@ -47,7 +49,8 @@ func (s *Site) findContinuations(ctx context.Context, runs []*publishRun) error 
 			return err
 		}
 	}
-	// A job that died between its two signatures has left a release in only one signed index.
+	// A repository can have an apt and an rpm index. A job that died between their two
+	// signatures has left a release in only one signed index.
 	for _, run := range runs {
 		for _, other := range runs {
 			if other == run {
@@ -62,7 +65,7 @@ func (s *Site) findContinuations(ctx context.Context, runs []*publishRun) error 
 }
 
 // findContinuation sets run.continuation by comparing the served index with the last signed
-// index.
+// index. It turns off the run's restore if no index was ever signed.
 func (run *publishRun) findContinuation(ctx context.Context) error {
 	run.continuation = &continuation{}
 	served, err := run.readServed(ctx)
@@ -74,11 +77,13 @@ func (run *publishRun) findContinuation(ctx context.Context) error {
 		return err
 	}
 	if last == nil {
-		run.request.Restore = false // A job passes the same flags for an index that is new.
+		run.request.Restore = false // A job passes the same flags for all indexes, even for a new one.
 		return nil
 	}
 	if run.continuation.isServed {
 		err := run.newBase(served).checkHasLast(ctx, last)
+		// A nil error means that the remote serves the last signed index, so nothing needs
+		// to be carried over.
 		if !errors.Is(err, ErrStale) {
 			return err
 		}
@@ -127,7 +132,8 @@ func (run *publishRun) lastStatusAsDownloaded(ctx context.Context) (*bus.IndexSt
 	return last, nil
 }
 
-// findCarried sorts the files that only the last signed index lists into carried and ignored files.
+// findCarried sorts the files that only the last signed index lists into carried and
+// ignored files. If that index fails verification, it only warns.
 func (run *publishRun) findCarried(ctx context.Context) error {
 	c := run.continuation
 	_, err := run.VerifySigned(ctx, c.unserved)
@@ -158,8 +164,9 @@ func (run *publishRun) findCarried(ctx context.Context) error {
 	return nil
 }
 
-// carryRestOfReleases adds to the run's carried files the unlisted packages on the remote
-// that belong to the same releases as others, the files that another index carries.
+// carryRestOfReleases completes the releases that another index carries over. others holds
+// the carried files of that index. The remote's unlisted packages from the same releases
+// are added to the run's carried files.
 func (run *publishRun) carryRestOfReleases(ctx context.Context, others []repoindex.Entry) error {
 	if len(others) == 0 {
 		return nil

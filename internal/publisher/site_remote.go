@@ -16,15 +16,18 @@ import (
 )
 
 // maxStarts is the maximum number of times that [Client.OnRemote] calls its change
-// function. A single concurrent job can cause three restarts, with its two signatures and
-// its upload.
+// function. A single concurrent job can cause three restarts: by getting its apt index
+// signed, by getting its rpm index signed, and by its upload.
 const maxStarts = 10
 
-// OnRemote downloads the repository at address without its packages, and calls change with the copy. The
-// address names a bucket or a Git branch; see [remote.Parse].
+// OnRemote downloads the repository at address without its packages, and calls change with
+// the copy. The address names a remote, which is a bucket or a Git branch; see
+// [remote.Parse].
 //
-// If another job signs or uploads an index in the meantime, OnRemote downloads the repository again and
-// repeats the call. So change must be safe to repeat, and must return the errors of the site.
+// If change returns [remote.ErrChanged], as the methods of [Site] do when another job has
+// signed or uploaded an index in the meantime, OnRemote downloads the repository again and
+// repeats the call. So change must be safe to repeat, and must return the errors of the
+// site. OnRemote gives up after maxStarts calls or at c.Deadline.
 func (c *Client) OnRemote(ctx context.Context, address string, change func(*Site) error) error {
 	parsed, err := remote.Parse(address)
 	if err != nil {
@@ -74,8 +77,9 @@ func (s *Site) withCopy(ctx context.Context, change func(*Site) error) (err erro
 	return change(s)
 }
 
-// readLastSigned sets s.lastSigned. It runs before the download, when the remote's indexes
-// are not known yet, so it queries every index that the publisher may request.
+// readLastSigned records in s.lastSigned the request digest of each index's last signed
+// version. It runs before the download, when the remote's indexes are not known yet, so it
+// queries every index that the publisher may request.
 func (s *Site) readLastSigned(ctx context.Context) error {
 	targets, err := s.client.allowedIndexes("", IndexName{})
 	if err != nil {
@@ -139,8 +143,8 @@ func (s *Site) errNoRepository(p Publication) error {
 }
 
 // signAndUpload gets the index of each run signed in the local copy, uploads the copy, and
-// then passes the results to report. It returns [remote.ErrChanged] if another job or a new
-// withdrawal has interfered.
+// then passes the results to report. A run publishes one index. signAndUpload returns
+// [remote.ErrChanged] if another job or a new withdrawal has interfered.
 func (s *Site) signAndUpload(ctx context.Context, runs []*publishRun, report func(*IndexResult) error) error {
 	var results []*IndexResult
 	for _, run := range runs {
@@ -157,6 +161,8 @@ func (s *Site) signAndUpload(ctx context.Context, runs []*publishRun, report fun
 		if errors.Is(err, ErrRefused) && run.missesWithdrawal(ctx) {
 			return failure.Mark(fmt.Errorf("a package of %v has just been withdrawn", run.target.Name()), remote.ErrChanged)
 		}
+		// Report a failed result, which has no written files, because it explains the
+		// error. The earlier results are dropped, because nothing is uploaded.
 		if err != nil && last != nil && last.Written == nil {
 			err = errors.Join(err, report(last))
 		}

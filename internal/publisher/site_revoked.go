@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// checkNotRevoked refuses an index with an rpm that has the signature of a revoked key. The signer looks for
-// such packages only in an index that has no other fault, so its verdict on a planned rollback hides them.
+// checkNotRevoked refuses an index with an rpm that has the signature of a revoked key. It
+// completes the check of a planned rollback. The signer looks for such packages only in an
+// index that has no other fault, and it refuses a rollback's lower versions until the
+// admins have signed, so its verdict would hide them.
 func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	if !run.format.SignerReadsPackages {
 		return nil
@@ -22,6 +24,8 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	isRevoked := map[string]bool{} // by fingerprint
 	var refused []string
 	err := x.Packages(func(e repoindex.Entry) (err error) {
+		// The path of an rpm has the fingerprint of the certificate that signed it, or none
+		// if reprosign has not signed it.
 		repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
 		if _, isKnown := isRevoked[repoPath.Certificate]; !isKnown && repoPath.Certificate != "" {
 			isRevoked[repoPath.Certificate], err = run.isRevoked(ctx, repoPath.Certificate, e.SHA256)
@@ -38,9 +42,9 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	return failure.Advise(err, "submit their sources again, and publish the files again to give them the signature of the current key, or remove them (docs/guides/rpm.md#after-a-theft)")
 }
 
-// isRevoked reports whether the certificate with the given fingerprint is revoked. The
-// coordinator reports revocations per release, so signed must be the digest of a file that
-// this certificate has signed.
+// isRevoked reports whether the coordinator lists the certificate with the given
+// fingerprint as revoked. The coordinator reports revocations per release, so signedFile
+// must be the digest of a file that this certificate has signed.
 func (run *publishRun) isRevoked(ctx context.Context, fingerprint string, signedFile attest.Digest) (bool, error) {
 	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
 	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{signedFile})
