@@ -104,12 +104,12 @@ func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.Comp
 	if err != nil {
 		return none, err
 	}
-	logged, err := c.newRecordEntry(attest.RecordComplaint, q.Complaint, q.Receipt, q.Statement)
+	entry, err := c.newRecordEntry(attest.RecordComplaint, q.Complaint, q.Receipt, q.Statement)
 	if err != nil {
 		return none, err
 	}
-	sealed := q.Complaint.Digest()
-	stored, created, err := c.store.Complain(ctx, Complaint{justified, sealed, statement.Outcome == attest.Built}, logged)
+	complaintDigest := q.Complaint.Digest()
+	stored, created, err := c.store.Complain(ctx, Complaint{justified, complaintDigest, statement.Outcome == attest.Built}, entry)
 	if err != nil {
 		return none, err
 	}
@@ -117,7 +117,7 @@ func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.Comp
 		c.metrics.complaints.WithLabelValues(complaintTaken).Inc()
 		c.log.ErrorContext(ctx, "a rebuilder complains that a decision omits its counted statement",
 			slog.Any("rebuilder", rebuilder), slog.Any("release", justified.Release), slog.Any("decision", justified.Decision),
-			slog.Any("statement", justified.Statement), slog.Any("complaint", sealed))
+			slog.Any("statement", justified.Statement), slog.Any("complaint", complaintDigest))
 	}
 	return stored, nil
 }

@@ -62,10 +62,10 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 	if err != nil {
 		return err
 	}
-	answers := map[string]*attest.Receipt{}
+	receipts := map[string]*attest.Receipt{}
 	for i, d := range dispositions {
 		result := &results[positions[i]]
-		result.refusal = c.addToReceipt(result, d, answers)
+		result.refusal = c.addToReceipt(result, d, receipts)
 	}
 	now, err := c.store.Now(ctx)
 	if err != nil {
@@ -74,7 +74,7 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 	if err := c.storeAndSendRejections(ctx, results, attest.At(now)); err != nil {
 		return err
 	}
-	c.sendReceipts(ctx, answers, attest.At(now))
+	c.sendReceipts(ctx, receipts, attest.At(now))
 	return nil
 }
 
@@ -132,13 +132,13 @@ func checkMessage(version *policy.Version, m bus.Message) checkedMessage {
 		return out
 	}
 	out.statement = vote.Envelope.Digest()
-	rules, err := version.Rebuilder(m.Rebuilder)
+	sender, err := version.Rebuilder(m.Rebuilder)
 	if err != nil {
 		out.refusal = rejectionf(attest.RejectedUnknown, "%w", err)
 		return out
 	}
 	out.incoming = Incoming{
-		Statement: out.statement, Envelope: vote.Envelope, Operator: rules.Operator,
+		Statement: out.statement, Envelope: vote.Envelope, Operator: sender.Operator,
 		Artifacts: vote.Artifacts, States: vote.States,
 	}
 	r, err := attest.OpenRebuild(vote.Envelope, version.RebuilderKey)
@@ -190,11 +190,11 @@ func rejectionCodeOf(err error) attest.RejectionCode {
 
 // addToReceipt adds a stored statement to its rebuilder's receipt. If the store did not accept the statement,
 // it returns the reason instead.
-func (c *Coordinator) addToReceipt(r *checkedMessage, d Disposition, answers map[string]*attest.Receipt) error {
-	receipt := answers[r.rebuilder]
+func (c *Coordinator) addToReceipt(r *checkedMessage, d Disposition, receipts map[string]*attest.Receipt) error {
+	receipt := receipts[r.rebuilder]
 	if receipt == nil {
 		receipt = &attest.Receipt{Coordinator: c.key.Name(), Rebuilder: r.rebuilder}
-		answers[r.rebuilder] = receipt
+		receipts[r.rebuilder] = receipt
 	}
 	c.metrics.votes.WithLabelValues(string(d)).Inc()
 	switch d {
@@ -271,8 +271,8 @@ func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []chec
 }
 
 // sendReceipts signs and sends each receipt that lists at least one statement.
-func (c *Coordinator) sendReceipts(ctx context.Context, answers map[string]*attest.Receipt, at attest.Time) {
-	for rebuilder, receipt := range answers {
+func (c *Coordinator) sendReceipts(ctx context.Context, receipts map[string]*attest.Receipt, at attest.Time) {
+	for rebuilder, receipt := range receipts {
 		if len(receipt.Counted)+len(receipt.Late) == 0 {
 			continue
 		}

@@ -23,11 +23,11 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 	case !errors.Is(err, ErrNotFound):
 		return bus.WithdrawReply{}, err
 	}
-	logged, err := c.newRecordEntry(attest.RecordWithdrawal, e)
+	entry, err := c.newRecordEntry(attest.RecordWithdrawal, e)
 	if err != nil {
 		return bus.WithdrawReply{}, err
 	}
-	switch err := c.store.WithdrawFile(ctx, w, e, logged); {
+	switch err := c.store.WithdrawFile(ctx, w, e, entry); {
 	case errors.Is(err, ErrExists): // already withdrawn
 	case errors.Is(err, ErrTooLate):
 		return bus.WithdrawReply{}, bus.Errorf(bus.KindConflict, "the admins lifted this withdrawal; to withdraw the file again, sign a new withdrawal")

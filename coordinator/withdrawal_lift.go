@@ -80,7 +80,7 @@ func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelop
 	if err != nil {
 		return refuseApproval(err, newest)
 	}
-	logged, err := c.newRecordEntry(attest.RecordApproval, e)
+	entry, err := c.newRecordEntry(attest.RecordApproval, e)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelop
 	if a.Kind == attest.ApprovalListing {
 		store = c.exempt
 	}
-	err = store(ctx, e.Digest(), a, newest.Serial, logged)
+	err = store(ctx, e.Digest(), a, newest.Serial, entry)
 	if errors.Is(err, ErrExists) {
 		return nil // approved already
 	}

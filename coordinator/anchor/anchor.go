@@ -151,8 +151,8 @@ func (a *Anchorer) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
-	var due time.Time // the end of the backoff; zero if the last round succeeded
-	recall := true
+	var backoffEnd time.Time // the end of the backoff; zero if the last round succeeded
+	needsRecall := true
 	for {
 		select {
 		case <-ctx.Done():
@@ -178,22 +178,22 @@ func (a *Anchorer) Run(ctx context.Context) error {
 		if changed {
 			a.log.InfoContext(ctx, "anchoring decisions in this log from now on")
 			pauses.Reset()
-			due, recall = time.Time{}, true
+			backoffEnd, needsRecall = time.Time{}, true
 		}
 		// New decisions do not shorten the backoff while the server fails.
-		if wait := time.Until(due); wait > 0 {
+		if wait := time.Until(backoffEnd); wait > 0 {
 			timer.Reset(min(wait, pollInterval)) // wake up earlier to check for a new log
 			continue
 		}
-		if recall {
+		if needsRecall {
 			if err := a.recall(ctx); err != nil {
 				a.log.WarnContext(ctx, "rescheduling refused anchors failed", slog.Any("reason", err))
 			} else {
-				recall = false
+				needsRecall = false
 			}
 		}
 		limit := inFlight
-		if !due.IsZero() {
+		if !backoffEnd.IsZero() {
 			limit = 1
 		}
 		switch err := a.drain(ctx, limit); {
@@ -202,11 +202,11 @@ func (a *Anchorer) Run(ctx context.Context) error {
 		case err != nil:
 			pause := pauses.Next()
 			a.log.WarnContext(ctx, "anchoring interrupted", slog.Duration("pause", pause), slog.Any("reason", err))
-			due = time.Now().Add(pause)
+			backoffEnd = time.Now().Add(pause)
 			timer.Reset(min(pause, pollInterval))
 		default:
 			pauses.Reset()
-			due = time.Time{}
+			backoffEnd = time.Time{}
 			timer.Reset(pollInterval)
 		}
 	}
@@ -270,15 +270,15 @@ func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
 // prove submits the decision u to the server, and returns the anchor with the verified
 // proof.
 func (a *Anchorer) prove(ctx context.Context, u coordinator.Unanchored) (coordinator.Anchor, error) {
-	statement, err := statementKey(u.Decision, u.Leaf)
+	signerKey, err := statementKey(u.Decision, u.Leaf)
 	if err != nil {
 		return coordinator.Anchor{}, err
 	}
-	proof, err := a.server.prove(ctx, u.Decision, statement, u.Leaf)
+	proof, err := a.server.prove(ctx, u.Decision, signerKey, u.Leaf)
 	if err != nil {
 		return coordinator.Anchor{}, err
 	}
-	bundle, err := evidence.NewSigstore(u.Decision, statement, a.server.key, proof)
+	bundle, err := evidence.NewSigstore(u.Decision, signerKey, a.server.key, proof)
 	if err != nil {
 		return coordinator.Anchor{}, err
 	}

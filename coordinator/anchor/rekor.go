@@ -131,14 +131,14 @@ type addResponse struct {
 // prove submits decision to the server, and returns the inclusion proof of leaf, verified
 // with the log's key. statement is the key that signed the decision. If the log already has
 // the entry, prove builds the proof from the log's tiles.
-func (s *server) prove(ctx context.Context, decision *attest.Envelope, statement attest.VerifierKey, leaf []byte) (translog.Proof, error) {
+func (s *server) prove(ctx context.Context, decision *attest.Envelope, signerKey attest.VerifierKey, leaf []byte) (translog.Proof, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	var q addRequest
 	digest := translog.BodyDigest(decision)
 	q.Entry.Digest, q.Entry.Signature.Content = digest[:], decision.Signatures[0].Sig
 	q.Entry.Signature.Verifier.KeyDetails = "PKIX_ECDSA_P256_SHA_256"
-	q.Entry.Signature.Verifier.PublicKey.RawBytes = statement.SPKI()
+	q.Entry.Signature.Verifier.PublicKey.RawBytes = signerKey.SPKI()
 	body, err := json.Marshal(q)
 	if err != nil {
 		return translog.Proof{}, err
@@ -152,7 +152,7 @@ func (s *server) prove(ctx context.Context, decision *attest.Envelope, statement
 	case http.StatusCreated:
 		proof, err = proofOf(answer.body, leaf)
 	case http.StatusConflict:
-		proof, err = s.find(ctx, answer.header.Get(knownIndex))
+		proof, err = s.proveExisting(ctx, answer.header.Get(knownIndex))
 	default:
 		return translog.Proof{}, answer.refusal()
 	}
@@ -183,13 +183,13 @@ func proofOf(body, leaf []byte) (translog.Proof, error) {
 	return proof, nil
 }
 
-// find builds the inclusion proof of an existing entry from the log's newest checkpoint and
+// proveExisting builds the inclusion proof of an existing entry from the log's newest checkpoint and
 // tiles. at is the entry's index as the server reported it. This is needed if the response
 // to an earlier request was lost.
-func (s *server) find(ctx context.Context, at string) (translog.Proof, error) {
-	index, err := strconv.ParseInt(at, 10, 64)
+func (s *server) proveExisting(ctx context.Context, reportedIndex string) (translog.Proof, error) {
+	index, err := strconv.ParseInt(reportedIndex, 10, 64)
 	if err != nil || index < 0 || index >= translog.MaxTreeSize {
-		return translog.Proof{}, fmt.Errorf("%w: it knows the entry, at index %.20q", errUntrusted, at)
+		return translog.Proof{}, fmt.Errorf("%w: it knows the entry, at index %.20q", errUntrusted, reportedIndex)
 	}
 	answer, err := s.do(ctx, http.MethodGet, s.tiles+"checkpoint", nil, translog.MaxCheckpoint)
 	if err != nil {
