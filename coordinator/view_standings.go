@@ -8,18 +8,21 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// Standing is the outcome for the newest version of a source in one suite and architecture.
-// It ignores withdrawn releases, and tries that a later try has replaced.
+// Standing is the outcome that the dashboard shows for a package: that of the newest
+// version of a source in one suite and architecture. A version can have several tries,
+// which are requests with different recipes. Withdrawn releases do not count, nor do tries
+// that another try has replaced.
 type Standing struct {
-	Listed // the release that has the result
+	Listed // of Releases, the one that determines Result
 
 	Result   Result          // ResultEqual, ResultDiffers, ResultFailed or ResultWaiting
 	Releases []attest.Digest // the releases that count; two if a Debian source is built in parts
 	Insecure bool            // the policy of one of Releases is marked as insecure
 }
 
-// StandingCount is the number N of a suite's packages that have Result. Day (UTC) is when
-// their releases were opened. A zero Day stands for all days before the requested period.
+// StandingCount is the number N of a suite's packages whose [Standing] has the given
+// Result. Day (UTC) is when the release that determines the result was opened. A zero Day
+// stands for all days before the requested period.
 type StandingCount struct {
 	Suite    string
 	Day      time.Time
@@ -31,9 +34,9 @@ type StandingCount struct {
 
 // rankingStore is the part of a [Store] that keeps the standings of packages.
 type rankingStore interface {
-	// Rank processes up to limit releases that have changed: it updates the standings and
-	// published versions of their packages. It returns the number of releases that it
-	// processed.
+	// Rank updates the standings and the published versions of the packages whose releases
+	// have changed, for up to limit releases each. n is zero if there was nothing to do, or
+	// if another replica is doing the work.
 	Rank(ctx context.Context, limit int) (n int, err error)
 }
 
@@ -47,8 +50,8 @@ const (
 	rankPause = 100 * time.Millisecond
 )
 
-// rank brings the standings of packages up to date. It does so at once after a change, because
-// pages show them beside the states of releases.
+// rank brings the standings of packages up to date. Its loop is woken by each change,
+// because pages show the standings beside the states of releases.
 func (c *Coordinator) rank(ctx context.Context) error {
 	for {
 		if n, err := c.store.Rank(ctx, rankBatch); err != nil || n == 0 {

@@ -2,9 +2,9 @@ package coordinator
 
 import "github.com/reprosign/reprosign/attest"
 
-// Update is an event of a release: a change of state, or progress within a state. Progress
-// means that a rebuilder has answered, that the release waits for something else, or that
-// its files were cataloged.
+// Update is an event of a release: a change of state, or progress within a state. Examples
+// of progress are that a rebuilder has answered, that the release waits for something else,
+// and that one of its files was withdrawn.
 //
 // Updates become visible in the order of Sequence, so a reader that has seen a number
 // cannot miss a lower one.
@@ -21,8 +21,8 @@ type Update struct {
 	Policy       attest.Digest // of the release
 }
 
-// Rebuild is the newest file of a package, in the form that the rebuilderd-compatible API
-// needs.
+// Rebuild is the newest file of a Debian or Arch package, in the form that the dashboard
+// needs to serve the API of rebuilderd, Arch Linux's rebuild server.
 type Rebuild struct {
 	ID            int32 // of the package
 	Build         int32 // of the release, the same for all packages of one release
@@ -41,10 +41,12 @@ type Rebuild struct {
 	Built         attest.Time   // when the release was decided or ended
 	HasLink       bool          // there is an attestation in rebuilderd's format
 	Policy        attest.Digest // of the release
-	Comparison    int           // number of the first comparison of its file that has a text; 0 if none has
+	// Comparison is the lowest number among the stored reports that show how builds of this
+	// file differ. It is 0 if there is no such report.
+	Comparison int
 }
 
-// OpenRelease is a release that rebuilders still build.
+// OpenRelease is a release in the state [Building] or [Held].
 type OpenRelease struct {
 	Build        int32 // as in [Rebuild]
 	Release      attest.Digest

@@ -11,6 +11,8 @@ import (
 )
 
 // Disputed holds the stored envelopes against which a complaint about a release is checked.
+// A complaint is a rebuilder's proof that a decision left out one of its statements. The
+// proof relies on the receipt that the coordinator signed for that statement.
 type Disputed struct {
 	Opening, Request, Decision *attest.Envelope
 	Statements                 []*attest.Envelope // all stored statements of the rebuilder about the release
@@ -41,8 +43,9 @@ type ComplaintView struct {
 type ComplaintStore interface {
 	// Disputed returns the envelopes against which a complaint of rebuilder about release
 	// is checked. It returns [ErrNotFound] until the release's decision is in the published
-	// log and its embargo is over. The embargo can outlast the decision, because a decision
-	// that the witnesses saw too late leads to another attempt.
+	// log and its embargo, the time during which its digests are secret, is over. The
+	// embargo can outlast the decision, because a decision that the witnesses saw too late
+	// leads to another attempt.
 	Disputed(ctx context.Context, release attest.Digest, rebuilder string) (*Disputed, error)
 	// Complain stores c with its log entry, and returns its digest. If a complaint about
 	// the same decision and statement is already stored, it stores nothing, and returns the

@@ -22,6 +22,7 @@ const ingestBatch = 1000
 // it.
 type checkedMessage struct {
 	rebuilder string // the rebuilder on whose subject the message arrived
+	// the NATS subject
 	subject   string
 	size      int
 	incoming  Incoming
@@ -42,9 +43,10 @@ func rejectionf(code attest.RejectionCode, format string, args ...any) error {
 	return &rejectionError{code, fmt.Errorf(format, args...)}
 }
 
-// ingest verifies a batch of messages in parallel, stores the statements in one transaction, and then sends
-// each rebuilder its receipts and rejections. After an error, the bus passes the same batch again. An invalid
-// message is not an error: the coordinator records a rejection for it.
+// ingest verifies a batch of messages in parallel, stores the valid statements, and then
+// answers the rebuilders with signed receipts for the accepted statements and signed
+// rejections for the others. After an error, the bus passes the same batch again. An
+// invalid message is not an error: the coordinator records a rejection for it.
 func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error {
 	results := checkMessages(c.trust.Newest(), messages)
 	batch := make([]Incoming, 0, len(results))
@@ -78,7 +80,8 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 	return nil
 }
 
-// unstorable is the disposition of a statement that passed all checks, but that the store refused.
+// unstorable is the [Disposition] (the outcome of storing) of a statement that passed all
+// checks, but that caused an error in the store.
 const unstorable Disposition = "unstorable"
 
 // errUnstorable makes the coordinator record a message without sending a rejection. The agent then keeps its
@@ -221,8 +224,9 @@ func (c *Coordinator) addToReceipt(r *checkedMessage, d Disposition, receipts ma
 	return nil
 }
 
-// storeAndSendRejections signs, stores and sends the rejections of a batch. If the sender of a message is not
-// a rebuilder of the policy, there is nobody to answer, so the message is only recorded.
+// storeAndSendRejections records the refused messages in results, and sends a signed
+// rejection for each. A message is only recorded if it was refused with errUnstorable, or
+// if its sender is not a rebuilder of the policy.
 func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []checkedMessage, at attest.Time) error {
 	var rejections []Rejected
 	for _, r := range results {

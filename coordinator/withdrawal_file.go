@@ -14,8 +14,10 @@ import (
 // has to wait.
 const signerTimeout = 3 * time.Second
 
-// withdrawFile stores and logs an admin's verified withdrawal of a file. The reply has a
-// warning if the signer may ignore the withdrawal.
+// withdrawFile stores and logs w, an admin's verified statement that a file must no longer
+// be signed or listed in an index. e is its envelope. If such a withdrawal of the file is
+// already in force, withdrawFile succeeds without storing w. The reply has a warning if the
+// signer may ignore the withdrawal.
 func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) (bus.WithdrawReply, error) {
 	switch _, err := c.store.Release(ctx, w.File); {
 	case err == nil:
@@ -58,9 +60,10 @@ func (c *Coordinator) oldSignerWarning(ctx context.Context) string {
 	}
 }
 
-// explainUnknownFile returns the error for a file that no decided release contains. If the
-// file is withdrawn, the error names the author and the reason. Otherwise it is
-// [ErrNotFound].
+// explainUnknownFile returns the error for a file that no decided release contains. If a
+// withdrawal names the file, the error gives its author and reason; this includes
+// withdrawals that were lost when the database was restored from a backup. Otherwise the
+// error is [ErrNotFound].
 func (c *Coordinator) explainUnknownFile(ctx context.Context, sha256 attest.Digest) error {
 	found, err := c.store.Withdrawable(ctx, sha256)
 	if err != nil {

@@ -11,12 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// maxApprovalAhead is how far in the future an exemption or rollback may be dated. A limit
-// is needed because no other approval could shorten an exemption before its date.
+// maxApprovalAhead is how far in the future an exemption or rollback may be dated. The
+// exemption with the latest date prevails, so one that was dated far ahead could not be
+// shortened until that date.
 const maxApprovalAhead = 5 * time.Minute
 
-// WithdrawalStore stores the withdrawals that cover files, and the approvals that lift
-// them.
+// WithdrawalStore stores withdrawals, which stop files from being signed, and lifts, the
+// approvals with which the admins cancel withdrawals.
 type WithdrawalStore interface {
 	// WithdrawFile stores an admin's withdrawal of a file with its log entry. It returns
 	// [ErrExists] if a withdrawal in force already names the file. Otherwise it returns
@@ -30,12 +31,13 @@ type WithdrawalStore interface {
 	// new approval that renews a lift from before the newest policy.
 	Lift(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
 	// Withdrawable returns what can be withdrawn or lifted for about, the digest of a file,
-	// a release or a withdrawal: the logged releases that contain the file, and the
-	// withdrawals in force. For the digest of a lift, it returns the withdrawals that were
-	// lifted.
+	// a release or a withdrawal: the logged releases that contain the file (up to
+	// [bus.MaxHolders]), and the withdrawals in force (up to [attest.MaxApproved]). For the
+	// digest of a lift, it returns the withdrawals that were lifted.
 	Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error)
 	// Exemption returns the period of the newest exemption of file, even if it has ended,
-	// or nil if there is none.
+	// or nil if there is none. An exemption is the admins' temporary permission for an
+	// index to list a file that its rules would refuse.
 	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error)
 }
 
@@ -61,10 +63,11 @@ func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus
 	return toBusError(err)
 }
 
-// submitAdminApproval verifies and logs an approval of the admins. The approval either
-// lifts withdrawals, so that the files may be signed again in new releases, or exempts
-// files or names from the rules of indexes, or permits an index to be rolled back.
-// Repeating an approval that is still in effect succeeds.
+// submitAdminApproval verifies an approval of the admins under the newest policy, and logs
+// it. The approval either lifts withdrawals, so that the files may be signed again in new
+// releases, or exempts files or names from the rules of indexes, or permits an index to be
+// rolled back. [ErrExists] from the store counts as success, so that the admins can
+// resubmit an approval.
 func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelope) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err
@@ -85,6 +88,7 @@ func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelop
 		return err
 	}
 	store := c.store.Lift
+	// A listing approval is an exemption of files. Any other approval here is a lift.
 	if a.Kind == attest.ApprovalListing {
 		store = c.exempt
 	}

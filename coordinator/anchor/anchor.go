@@ -19,7 +19,7 @@ import (
 
 const (
 	// inFlight limits the concurrent requests. The server replies only with its next
-	// checkpoint, so this is also the number of decisions that are anchored per checkpoint.
+	// checkpoint, so this also limits the decisions that are anchored per checkpoint.
 	inFlight = 64
 
 	// lease is longer than anchoring one decision may take.
@@ -28,13 +28,13 @@ const (
 	// pollInterval is how often the store is polled, in case a notification was lost.
 	pollInterval = time.Minute
 
-	// firstPause and longPause are the limits of the backoff while the server fails. During
-	// that time, only one decision is tried in each round.
+	// firstPause and longPause are the limits of the backoff after a failed round. The next
+	// round then begins with a single decision.
 	firstPause = time.Second
 	longPause  = 10 * time.Minute
 
-	// These are the limits of the backoff for a single decision that the server has
-	// refused.
+	// These are the limits of the backoff for a single decision that failed for another
+	// reason than an outage.
 	firstRefusalPause   = time.Minute
 	longestRefusalPause = 6 * time.Hour
 )
@@ -54,7 +54,8 @@ type Config struct {
 	// <URL>/api/v2/log/entries.
 	URL string
 	// Tiles is the address of the log's checkpoint and tiles. If it is empty, they are at
-	// <URL>/api/v2. They are read only if a response of the server was lost.
+	// <URL>/api/v2. They are read only if the server already has an entry, for example
+	// because its first response was lost.
 	Tiles string
 	// Key is the Ed25519 key that signs the log's checkpoints. Its name is the log's origin.
 	Key attest.VerifierKey
@@ -68,8 +69,9 @@ type Config struct {
 	Log    *slog.Logger // can be nil
 }
 
-// Anchorer adds decisions to an external transparency log. Several anchorers can use the
-// same store.
+// Anchorer adds the logged decisions about releases to an external transparency log. For
+// each it stores an anchor, the proof that the external log includes the decision. Several
+// anchorers can use the same store.
 type Anchorer struct {
 	store   Store
 	server  *server // the server in use; nil until a log is selected
@@ -136,7 +138,7 @@ func (a *Anchorer) selectLog() (changed bool, err error) {
 // Collectors returns the metrics of anchoring.
 func (a *Anchorer) Collectors() []prometheus.Collector { return a.metrics.Collectors() }
 
-// Run anchors each decision after it was logged, until ctx ends. If an attempt fails, Run logs
+// Run anchors decisions as they are logged, until ctx ends. If an attempt fails, Run logs
 // the reason and tries again later.
 func (a *Anchorer) Run(ctx context.Context) error {
 	defer func() {
@@ -161,7 +163,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 			if !open {
 				topics = nil // closed because ctx ends
 			}
-			// TopicSign is the notification that decisions were logged.
+			// The store sends TopicSign when decisions were logged, among other occasions.
 			if !open || topic != coordinator.TopicSign {
 				continue
 			}
@@ -193,6 +195,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 			}
 		}
 		limit := inFlight
+		// After a failure, probe the server with a single decision.
 		if !backoffEnd.IsZero() {
 			limit = 1
 		}
@@ -212,9 +215,9 @@ func (a *Anchorer) Run(ctx context.Context) error {
 	}
 }
 
-// drain anchors the waiting decisions in concurrent batches, until none is left. The first
-// batch has up to limit decisions, and later ones up to inFlight. It stops after the first
-// batch with an error.
+// drain anchors the decisions that are due in concurrent batches, until none is left. The
+// first batch has up to limit decisions, and later ones up to inFlight. It stops after the
+// first batch with an error.
 func (a *Anchorer) drain(ctx context.Context, limit int) error {
 	defer a.updateWaitingGauge(ctx)
 	for {
@@ -238,7 +241,7 @@ func (a *Anchorer) drain(ctx context.Context, limit int) error {
 }
 
 // anchor adds the decision u to the external log, and stores its anchor. On failure it
-// records the reason and schedules a retry.
+// records the reason and schedules a retry, unless ctx has ended.
 func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
 	made, err := a.prove(ctx, u)
 	if err == nil {

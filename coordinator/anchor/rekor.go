@@ -50,7 +50,8 @@ var (
 	errUntrusted = errors.New("answer of the log server does not prove the entry")
 )
 
-// server is a client for a Rekor v2 server. key verifies the checkpoints of its log.
+// server is a client for a Rekor v2 server, the external transparency log to which
+// decisions are added. key verifies the checkpoints of its log.
 type server struct {
 	http  *http.Client
 	base  string // URL, as it was given
@@ -128,9 +129,9 @@ type addResponse struct {
 	} `json:"inclusionProof"`
 }
 
-// prove submits decision to the server, and returns the inclusion proof of leaf, verified
-// with the log's key. statement is the key that signed the decision. If the log already has
-// the entry, prove builds the proof from the log's tiles.
+// prove submits decision to the server, and returns the inclusion proof of leaf, the
+// decision's log entry, verified with the log's key. signerKey is the key that signed the
+// decision. If the log already has the entry, prove builds the proof from the log's tiles.
 func (s *server) prove(ctx context.Context, decision *attest.Envelope, signerKey attest.VerifierKey, leaf []byte) (translog.Proof, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -165,6 +166,8 @@ func (s *server) prove(ctx context.Context, decision *attest.Envelope, signerKey
 	return proof, nil
 }
 
+// proofOf extracts the unverified inclusion proof from the body of an addResponse, which
+// must be about leaf.
 func proofOf(body, leaf []byte) (translog.Proof, error) {
 	var a addResponse
 	if err := json.Unmarshal(body, &a); err != nil {
@@ -183,9 +186,9 @@ func proofOf(body, leaf []byte) (translog.Proof, error) {
 	return proof, nil
 }
 
-// proveExisting builds the inclusion proof of an existing entry from the log's newest checkpoint and
-// tiles. at is the entry's index as the server reported it. This is needed if the response
-// to an earlier request was lost.
+// proveExisting builds the inclusion proof of an existing entry from the log's newest
+// checkpoint and tiles. reportedIndex is the entry's index as the server reported it. This
+// is needed if the response to an earlier request was lost.
 func (s *server) proveExisting(ctx context.Context, reportedIndex string) (translog.Proof, error) {
 	index, err := strconv.ParseInt(reportedIndex, 10, 64)
 	if err != nil || index < 0 || index >= translog.MaxTreeSize {
@@ -212,8 +215,8 @@ func (s *server) proveExisting(ctx context.Context, reportedIndex string) (trans
 	return translog.Proof{Index: index, Hashes: hashes, Checkpoint: answer.body}, nil
 }
 
-// classifyTileError wraps err in errUntrusted unless it already has a class. An error
-// without a class means that the tiles contradict the checkpoint.
+// classifyTileError returns err if it is errUnavailable or errRefused, and otherwise wraps
+// it in errUntrusted, because the server has then sent invalid tiles.
 func classifyTileError(err error) error {
 	if errors.Is(err, errUnavailable) || errors.Is(err, errRefused) {
 		return err
@@ -252,6 +255,8 @@ type response struct {
 	body   []byte
 }
 
+// do sends a request and reads the response, whatever its status. A response body of more
+// than limit bytes is an error.
 func (s *server) do(ctx context.Context, method, url string, body []byte, limit int) (*response, error) {
 	q, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
