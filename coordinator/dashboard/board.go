@@ -71,7 +71,7 @@ func New(c Config) (*Board, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	looks, err := sharedTemplates()
+	pageTemplates, err := sharedTemplates()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
@@ -82,7 +82,7 @@ func New(c Config) (*Board, error) {
 		poll:          newLongPoll(c.Changes),
 		updates:       newStream(all.reader),
 		log:           c.Logger,
-		templates:     looks,
+		templates:     pageTemplates,
 		policies:      policyCache{read: c.Reader.Policies},
 		overviewCache: valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
 		concernsCache: valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
@@ -229,16 +229,16 @@ func (b *Board) middleware(next http.Handler) http.Handler {
 		r = r.WithContext(ctx)
 		setSecurityHeaders(w.Header(), r.URL.Path)
 		linkOwner(w.Header(), b.templates.owner)
-		counted := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
+		recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 		defer func() {
 			if p := recover(); p != nil {
 				b.log.ErrorContext(ctx, "request panicked", slog.String("path", r.URL.Path), slog.Any("panic", p))
-				b.fail(counted, r, errors.New("panic")) // this cannot replace a header that was already sent
+				b.fail(recorder, r, errors.New("panic")) // this cannot replace a header that was already sent
 			}
 			// Label by pattern, because the number of distinct paths is unbounded.
-			b.seconds.WithLabelValues(r.Pattern, strconv.Itoa(counted.status)).Observe((time.Since(started) - counted.waited).Seconds())
+			b.seconds.WithLabelValues(r.Pattern, strconv.Itoa(recorder.status)).Observe((time.Since(started) - recorder.waited).Seconds())
 		}()
-		next.ServeHTTP(counted, r)
+		next.ServeHTTP(recorder, r)
 	})
 }
 

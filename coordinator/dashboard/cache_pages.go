@@ -31,8 +31,8 @@ type cachedPage struct {
 	value any
 	err   error
 
-	making sync.Mutex
-	page   *response.File
+	renderMu sync.Mutex
+	page     *response.File
 }
 
 // invalidate empties the cache, and enables it.
@@ -57,23 +57,23 @@ func (c *pageCache) fill(fill fillFunc) fillFunc {
 		if kindOf(r.URL.Path) != kindPage {
 			return fill(r)
 		}
-		f, mine := c.find(r)
-		if f == nil {
+		entry, isNew := c.findOrAdd(r)
+		if entry == nil {
 			return fill(r)
 		}
-		if mine {
-			c.make(f, r, fill)
+		if isNew {
+			c.load(entry, r, fill)
 		}
 		select {
-		case <-f.ready:
+		case <-entry.ready:
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}
-		switch f.value.(type) {
+		switch entry.value.(type) {
 		case response.File, link:
-			return f.value, f.err
+			return entry.value, entry.err
 		}
-		return f, f.err
+		return entry, entry.err
 	}
 }
 
@@ -87,55 +87,55 @@ func cacheKey(r *http.Request) string {
 	return url
 }
 
-// find returns the cache entry for r, or nil if the cache is disabled. If mine is true, the
+// findOrAdd returns the cache entry for r, or nil if the cache is disabled. If mine is true, the
 // entry is new, and the caller must fill it with make.
-func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
+func (c *pageCache) findOrAdd(r *http.Request) (entry *cachedPage, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pages == nil {
 		return nil, false
 	}
-	url := cacheKey(r)
-	f = c.pages[url]
-	if f != nil && time.Since(f.since) < pageTTL {
-		return f, false
+	key := cacheKey(r)
+	entry = c.pages[key]
+	if entry != nil && time.Since(entry.since) < pageTTL {
+		return entry, false
 	}
 	if len(c.pages) >= maxCachedPages {
 		clear(c.pages)
 	}
-	f = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errInternal} // errInternal remains if fill panics
-	c.pages[url] = f
-	return f, true
+	entry = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errInternal} // errInternal remains if fill panics
+	c.pages[key] = entry
+	return entry, true
 }
 
-// make fills f for all requests that wait for it, so it continues even if r is canceled. It
+// load fills f for all requests that wait for it, so it continues even if r is canceled. It
 // removes f from the cache if the result is a file, a redirect or nil.
-func (c *pageCache) make(f *cachedPage, r *http.Request, fill fillFunc) {
+func (c *pageCache) load(entry *cachedPage, r *http.Request, fill fillFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTime)
 	defer cancel()
 	defer func() {
-		close(f.ready)
-		switch f.value.(type) {
+		close(entry.ready)
+		switch entry.value.(type) {
 		case response.File, link, nil:
-			c.drop(f, cacheKey(r))
+			c.drop(entry, cacheKey(r))
 		}
 	}()
-	f.value, f.err = fill(r.WithContext(ctx))
+	entry.value, entry.err = fill(r.WithContext(ctx))
 }
 
-func (c *pageCache) drop(f *cachedPage, url string) {
+func (c *pageCache) drop(entry *cachedPage, key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.pages[url] == f {
-		delete(c.pages, url)
+	if c.pages[key] == entry {
+		delete(c.pages, key)
 	}
 }
 
 // show returns the rendered page. It calls render until that has succeeded once, and then
 // reuses the result.
 func (p *cachedPage) show(render func(value any) (response.File, error)) (response.File, error) {
-	p.making.Lock()
-	defer p.making.Unlock()
+	p.renderMu.Lock()
+	defer p.renderMu.Unlock()
 	if p.page != nil {
 		return *p.page, nil
 	}

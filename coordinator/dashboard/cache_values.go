@@ -16,11 +16,11 @@ import (
 type valueCache[T any] struct {
 	fresh, usable time.Duration
 
-	making singleflight.Group
+	refreshes singleflight.Group
 
 	mu         sync.Mutex
 	value      *T
-	made       time.Time
+	readAt     time.Time
 	generation int // incremented by invalidate
 }
 
@@ -35,20 +35,20 @@ func (c *valueCache[T]) invalidate() {
 // get returns the cached value, and calls read if that is missing or old. Concurrent
 // callers share one call of read, and its error.
 func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T, error)) (*T, error) {
-	value, age, round := c.snapshot()
+	value, age, generation := c.snapshot()
 	if value != nil && age < c.fresh {
 		return value, nil
 	}
-	made := c.making.DoChan(strconv.Itoa(round), func() (any, error) {
+	refreshed := c.refreshes.DoChan(strconv.Itoa(generation), func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
 		defer cancel()
-		return c.make(ctx, round, read)
+		return c.refresh(ctx, generation, read)
 	})
 	if value != nil && age < c.usable {
 		return value, nil // if the refresh keeps failing, callers get its error once the value is older than usable
 	}
 	select {
-	case m := <-made:
+	case m := <-refreshed:
 		value, _ := m.Val.(*T)
 		return value, m.Err
 	case <-ctx.Done():
@@ -56,7 +56,7 @@ func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T,
 	}
 }
 
-func (c *valueCache[T]) make(ctx context.Context, round int, read func(context.Context) (*T, error)) (value *T, err error) {
+func (c *valueCache[T]) refresh(ctx context.Context, generation int, read func(context.Context) (*T, error)) (value *T, err error) {
 	defer func() {
 		if p := recover(); p != nil { // this goroutine has no other recovery, so a panic would end the program
 			err = fmt.Errorf("panic: %v", p)
@@ -67,14 +67,14 @@ func (c *valueCache[T]) make(ctx context.Context, round int, read func(context.C
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if round == c.generation {
-		c.value, c.made = value, time.Now()
+	if generation == c.generation {
+		c.value, c.readAt = value, time.Now()
 	}
 	return value, nil
 }
 
-func (c *valueCache[T]) snapshot() (value *T, age time.Duration, round int) {
+func (c *valueCache[T]) snapshot() (value *T, age time.Duration, generation int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.value, time.Since(c.made), c.generation
+	return c.value, time.Since(c.readAt), c.generation
 }

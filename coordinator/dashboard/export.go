@@ -179,28 +179,28 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	return nil
 }
 
-func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part []coordinator.PackageView, out *jsontext.Encoder, array bool, values valuesOf) error {
-	if array {
+func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part []coordinator.PackageView, out *jsontext.Encoder, asArray bool, values valuesOf) error {
+	if asArray {
 		if err := out.WriteToken(jsontext.BeginArray); err != nil {
 			return err
 		}
 	}
-	var sending time.Duration
+	var sendDuration time.Duration
 	for len(part) > 0 {
 		all, next, err := b.readPart(r.Context(), q, part, values)
 		from := time.Now()
-		extendDeadline(w, sending) // extend the write deadline as long as the client keeps reading
+		extendDeadline(w, sendDuration) // extend the write deadline as long as the client keeps reading
 		for i := 0; i < len(all) && err == nil; i++ {
 			err = json.MarshalEncode(out, all[i])
 		}
 		if err != nil {
 			return err
 		}
-		sending += time.Since(from)
+		sendDuration += time.Since(from)
 		part = next
 	}
-	extendDeadline(w, sending)
-	if array {
+	extendDeadline(w, sendDuration)
+	if asArray {
 		return out.WriteToken(jsontext.EndArray)
 	}
 	return nil

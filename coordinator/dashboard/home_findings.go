@@ -45,7 +45,7 @@ func stoppedNotices(findings []health.Finding) []Notice {
 	for _, f := range findings {
 		if f.Level == health.Stopped {
 			notice := noticeOf(f, 0)
-			notice.What = capital(health.Consequence(f))
+			notice.What = capitalize(health.Consequence(f))
 			notice.Link = "/"
 			notices = append(notices, notice)
 		}
@@ -60,9 +60,9 @@ func noticeOf(f health.Finding, serial uint64) Notice {
 		// Its text begins with the name of a package, which must keep its case.
 		return Notice{What: "Suspected machine", Text: f.Text + ".", Link: "/releases/" + releases[0].String()}
 	}
-	n := Notice{What: capital(strings.ReplaceAll(string(f.Topic), "-", " ")), Text: capital(f.Text) + ".", Link: "/log"}
+	n := Notice{What: capitalize(strings.ReplaceAll(string(f.Topic), "-", " ")), Text: capitalize(f.Text) + ".", Link: "/log"}
 	if f.Advice != "" {
-		n.Advice = capital(f.Advice) + "."
+		n.Advice = capitalize(f.Advice) + "."
 	}
 	switch f.Topic {
 	case health.Log, health.Witness:
@@ -74,8 +74,8 @@ func noticeOf(f health.Finding, serial uint64) Notice {
 	return n
 }
 
-// capital makes the first letter upper case, unless the text begins with a path. Findings are in English.
-func capital(text string) string {
+// capitalize makes the first letter upper case, unless the text begins with a path. Findings are in English.
+func capitalize(text string) string {
 	if word, _, _ := strings.Cut(text, " "); strings.Contains(word, "/") {
 		return text
 	}
@@ -87,9 +87,9 @@ func capital(text string) string {
 type phrase struct{ Text, Command string }
 
 // commands splits a text at the commands in backquotes.
-func commands(text string) []phrase {
+func commands(advice string) []phrase {
 	var phrases []phrase
-	for pair := range slices.Chunk(append(strings.Split(text, "`"), ""), 2) {
+	for pair := range slices.Chunk(append(strings.Split(advice, "`"), ""), 2) {
 		if len(pair) == 2 {
 			phrases = append(phrases, phrase{pair[0], pair[1]})
 		}
