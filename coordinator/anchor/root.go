@@ -37,8 +37,9 @@ type trustedRoot struct {
 	} `json:"tlogs"`
 }
 
-// ParseTrustedRoot returns the Rekor v2 logs in a Sigstore trusted root: those with an Ed25519
-// key. Their origin is the host name in their address.
+// ParseTrustedRoot returns the Rekor v2 logs in a Sigstore trusted root, the JSON file that
+// lists Sigstore's logs and their keys. It recognizes these logs by their Ed25519 key. A
+// log's origin is the host name in its address.
 func ParseTrustedRoot(data []byte) ([]Log, error) {
 	var root trustedRoot
 	if err := json.Unmarshal(data, &root); err != nil {

@@ -20,13 +20,15 @@ const (
 	approvalWithdrawn = "withdrawn"
 )
 
-// Approvals holds a list of files and tags that are signed by approval.
+// Approvals holds one page of the list of approvals. An approval is a statement of several
+// people that permits signing a file or Git tag that nobody rebuilt.
 type Approvals struct {
 	Schema    string     `json:"schema"`
 	Approvals []Approved `json:"approvals"` // newest first
 	// Next is the query string of the next page. It is empty on the last page.
 	Next string `json:"next,omitzero"`
 
+	// Filtered is true if the request has a filter or continues a list.
 	Filtered bool `json:"-"`
 }
 
@@ -36,13 +38,16 @@ type Approved struct {
 
 	Sentence string `json:"sentence"` // such as "approved by 2 of 3, not rebuilt"
 	Insecure bool   `json:"insecure"` // the decision's policy is marked as insecure
+	// URL of the evidence; empty until the approval is signed
 	Evidence string `json:"evidence,omitzero"`
-	// Binary and Armored are the URLs of the signature, unless it is withdrawn.
+	// Binary and Armored are the URLs of the signature. They are set only in the state
+	// "signed".
 	Binary  string `json:"binary,omitzero"`
 	Armored string `json:"armored,omitzero"`
 }
 
-// Look returns how the state is shown. It never has the icon or colour of a reproduced file.
+// Look returns the icon, word and color tone that show the state. They must differ from
+// those of a reproduced file.
 func (a Approved) Look() look { //nolint:revive // only templates call it
 	switch a.State {
 	case approvalSigned:
@@ -61,10 +66,10 @@ type ApprovalPage struct {
 	Approved
 
 	PolicySerial uint64       `json:"policySerial"`
-	Unwitnessed  bool         `json:"unwitnessed"`    // by the policy of the decision
-	Level        *level.Level `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
-	// Release is a release in which the same bytes were built or published, if there is
-	// one.
+	Unwitnessed  bool         `json:"unwitnessed"`    // the decision's policy requires too few independent witnesses
+	Level        *level.Level `json:"level,omitzero"` // the safeguards that the policy lacks, if it is marked as insecure
+	// Release is a release that has a file with the same bytes, as [Board.releaseWith]
+	// finds it.
 	Release attest.Digest `json:"release,omitzero"`
 }
 
@@ -92,6 +97,7 @@ func (b *Board) approvals(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Read one more than limit, to find out whether there is a next page.
 	found, err := b.listApproved(r.Context(), f, limit+1)
 	page := Approvals{Schema: "reprosign.approvals.v1", Approvals: found, Filtered: f != coordinator.ApprovedFilter{}}
 	if len(found) > limit {
@@ -182,7 +188,9 @@ func (b *Board) approval(r *http.Request) (any, error) {
 	return page, err
 }
 
-// releaseWith returns a release in which a file was agreed on, built or published; zero if there is none.
+// releaseWith returns a release that has the file with the SHA-256 sum, either among its
+// agreed files or among the files that differed between builds. It returns the zero digest
+// if there is none.
 func (b *Board) releaseWith(ctx context.Context, sum attest.Digest) (attest.Digest, error) {
 	if release, err := b.reader.ByArtifact(ctx, sum); !errors.Is(err, coordinator.ErrNotFound) {
 		return release, err
@@ -193,7 +201,8 @@ func (b *Board) releaseWith(ctx context.Context, sum attest.Digest) (attest.Dige
 	return attest.Digest{}, nil
 }
 
-// signatureStem is the name in the URL of an approval's signature. The name of a tag may have slashes.
+// signatureStem is the file name, without extension, in the URL of an approval's signature.
+// The approved name is not used, because the name of a tag may have slashes.
 const signatureStem = "signature"
 
 var errApprovalWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or tag was withdrawn, so its signature cannot be downloaded."}

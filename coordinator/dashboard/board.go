@@ -17,13 +17,14 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// requestTime is the timeout of one request, not counting a long poll's wait. Database
-// queries time out earlier.
+// requestTime is the timeout of a request other than an event stream, not counting a long
+// poll's wait. Database queries time out earlier.
 const requestTime = 15 * time.Second
 
-// A response body stays in memory until its client has read it. So the bodies of more than
-// largeFile bytes that are being sent may take at most maxSending bytes together. Beyond
-// that, requests for large files fail with errBusy.
+// A response body stays in memory until its client has read it. So exports, and files of
+// more than largeFile bytes that are loaded for a single client, may take at most
+// maxSending bytes together while they are sent. Beyond that, such requests fail with
+// errBusy.
 const (
 	largeFile  = 1 << 20
 	maxSending = 512 << 20
@@ -34,7 +35,7 @@ type Config struct {
 	Reader Reader
 	Logger *slog.Logger // can be nil
 	// Changes receives a value whenever the public data may have changed. If it is nil,
-	// long polls return only when their wait times out.
+	// pages are not cached, and long polls notice a change only when their wait ends.
 	Changes <-chan struct{}
 }
 
@@ -42,8 +43,9 @@ type Config struct {
 type Board struct {
 	readers
 
-	findInstallPage func() string // may be nil
+	findInstallPage func() string // returns the URL of the page on how to install the packages; may be nil
 
+	// which policies are marked as insecure
 	marks         *insecureMarks
 	poll          *longPoll
 	updates       *stream
@@ -53,9 +55,12 @@ type Board struct {
 	templates     *templates
 	policies      policyCache
 	overviewCache valueCache[overview]
+	// data for the home page's warnings
 	concernsCache valueCache[concerns]
 	changesCache  valueCache[packageChanges]
-	queueCache    valueCache[[]rebuilderd.Job]
+	// open builds, for the rebuilderd API
+	queueCache valueCache[[]rebuilderd.Job]
+	// results of the coordinators' health checks
 	findingsCache valueCache[[]health.Finding]
 	readFindings  func(context.Context) ([]health.Finding, error)
 	readDissent   func(context.Context) (lateDissent, error)
@@ -177,6 +182,7 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/body/{digest}", download, b.body)
 
 	b.serve(mux, "/assets/{file}", download, b.templates.asset)
+	// Any other path gets the error page, so the template "list" is never rendered here.
 	b.serve(mux, "/", b.page("list"), func(*http.Request) (any, error) { return nil, errNoPage })
 	return b.middleware(b.withRebuilderd(b.withShortIDs(mux)))
 }
@@ -199,7 +205,9 @@ func (b *Board) serve(mux *http.ServeMux, route string, write writeFunc, fill fi
 			return
 		}
 		value, err := b.poll.await(w, r, b.pageCache.fill(fill))
-		if f, ok := value.(response.File); ok && err == nil && len(f.Data) > largeFile && f.ETag == "" { // a file with an ETag is shared by all clients, so it needs no extra memory
+		// A file that comes with an ETag is shared by all clients, so it needs no extra
+		// memory.
+		if f, ok := value.(response.File); ok && err == nil && len(f.Data) > largeFile && f.ETag == "" {
 			if !b.sending.TryAcquire(int64(len(f.Data))) {
 				b.fail(w, r, errBusy)
 				return

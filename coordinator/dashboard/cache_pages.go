@@ -50,8 +50,8 @@ func (c *pageCache) stop() {
 }
 
 // fill wraps fill with the cache. For an HTML page, the returned function yields a
-// *cachedPage, and concurrent requests share one call of fill. Files and redirects are
-// returned as they are, and are not cached.
+// *cachedPage while the cache is enabled, and concurrent requests share one call of fill.
+// Files and redirects (the type link) are returned as they are, and are not cached.
 func (c *pageCache) fill(fill fillFunc) fillFunc {
 	return func(r *http.Request) (any, error) {
 		if kindOf(r.URL.Path) != kindPage {
@@ -87,8 +87,8 @@ func cacheKey(r *http.Request) string {
 	return url
 }
 
-// findOrAdd returns the cache entry for r, or nil if the cache is disabled. If mine is true, the
-// entry is new, and the caller must fill it with make.
+// findOrAdd returns the cache entry for r, or nil if the cache is disabled. If isNew is
+// true, the caller must fill the entry with load.
 func (c *pageCache) findOrAdd(r *http.Request) (entry *cachedPage, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,8 +108,8 @@ func (c *pageCache) findOrAdd(r *http.Request) (entry *cachedPage, isNew bool) {
 	return entry, true
 }
 
-// load fills f for all requests that wait for it, so it continues even if r is canceled. It
-// removes f from the cache if the result is a file, a redirect or nil.
+// load fills entry for all requests that wait for it, so it continues even if r is
+// canceled. It removes entry from the cache if the result is a file, a redirect or nil.
 func (c *pageCache) load(entry *cachedPage, r *http.Request, fill fillFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTime)
 	defer cancel()
@@ -123,6 +123,7 @@ func (c *pageCache) load(entry *cachedPage, r *http.Request, fill fillFunc) {
 	entry.value, entry.err = fill(r.WithContext(ctx))
 }
 
+// drop removes entry from the cache, unless another entry has replaced it.
 func (c *pageCache) drop(entry *cachedPage, key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 type valueCache[T any] struct {
 	fresh, usable time.Duration
 
+	// keyed by generation
 	refreshes singleflight.Group
 
 	mu         sync.Mutex
@@ -33,7 +34,7 @@ func (c *valueCache[T]) invalidate() {
 }
 
 // get returns the cached value, and calls read if that is missing or old. Concurrent
-// callers share one call of read, and its error.
+// callers share one call of read and its error, unless invalidate is called between them.
 func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T, error)) (*T, error) {
 	value, age, generation := c.snapshot()
 	if value != nil && age < c.fresh {
@@ -56,6 +57,8 @@ func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T,
 	}
 }
 
+// refresh calls read, and caches the result unless the cache was invalidated since
+// generation.
 func (c *valueCache[T]) refresh(ctx context.Context, generation int, read func(context.Context) (*T, error)) (value *T, err error) {
 	defer func() {
 		if p := recover(); p != nil { // this goroutine has no other recovery, so a panic would end the program

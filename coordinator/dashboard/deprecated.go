@@ -14,6 +14,9 @@ import (
 
 // withoutIndexes adapts a Reader that does not implement [IndexReader]. It reports no
 // indexes.
+//
+// Like the other adapters in this file, it keeps a Reader working that was written before
+// the dashboard needed these methods.
 type withoutIndexes struct{ Reader }
 
 func (withoutIndexes) Indexes(context.Context, int) ([]coordinator.IndexView, error) { return nil, nil }
@@ -99,8 +102,8 @@ func (withoutLists) OpenReleases(context.Context) ([]coordinator.OpenRelease, er
 
 func (withoutLists) Link(context.Context, int32) ([]byte, error) { return nil, coordinator.ErrNotFound }
 
-// changedSentences returns the values of the fields Gone, Added and Keys of [PolicyPage],
-// which Changes supersedes.
+// changedSentences returns the values of the old fields Gone, Added and Keys of
+// [PolicyPage]. The field Changes supersedes them.
 func changedSentences(before, after *policy.Policy) (gone, added, keys []string) {
 	return after.Changes(before)
 }
@@ -113,8 +116,9 @@ func (withoutWithdrawals) FileWithdrawals(context.Context, attest.Digest, int) (
 	return nil, nil
 }
 
-// withoutStandings adapts a Reader that does not implement [optional.StandingReader]. It
-// counts each recent release as one package.
+// withoutStandings adapts a Reader that does not implement [optional.StandingReader], which
+// gives the outcome for the newest version of each package. It counts each recent release
+// that is not withdrawn as one package.
 type withoutStandings struct{ ListReader }
 
 func (r withoutStandings) StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error) {
@@ -151,8 +155,8 @@ func (r withoutStandings) LastTryCounts(ctx context.Context) (map[string]map[coo
 	return r.Counts(ctx)
 }
 
-// withoutRates adapts a Reader that does not implement [optional.RateReader]. Its releases
-// have no comparison, and its packages are rated by their result.
+// withoutRates adapts a Reader that does not implement [optional.RateReader]. It does not
+// know how many builds of a file were compared, so it rates a package by its result alone.
 type withoutRates struct{ optional.StandingReader }
 
 func (withoutRates) Reproductions(context.Context, []attest.Digest) (map[attest.Digest]standing.Compared, error) {
@@ -163,6 +167,7 @@ func (r withoutRates) RatedCounts(ctx context.Context, since time.Time) ([]stand
 	counts, err := r.StandingCounts(ctx, since)
 	var all []standing.Count
 	for _, c := range counts {
+		// The slices results and ratings are parallel.
 		rated := ratings[slices.Index(results, c.Result)]
 		all = append(all, standing.Count{Suite: c.Suite, Day: c.Day, Result: string(c.Result), Rated: string(rated), Signed: c.Signed, Insecure: c.Insecure, N: c.N})
 	}

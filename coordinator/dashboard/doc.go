@@ -3,8 +3,9 @@
 //
 // Call [New] with a [Reader] first, then serve [Board.Handler].
 //
-// The Reader returns only public data. In particular it returns no digests of a release
-// before the release is decided. The database's views ensure this, not the dashboard.
+// The Reader returns only public data. In particular it returns no digests of built files
+// while rebuilders could still copy them. The database's views ensure this, not the
+// dashboard.
 //
 // A page and its JSON form are made from the same value. Pages load nothing from other
 // servers. If a page shows an unfinished release, one script keeps the page up to date;

@@ -37,7 +37,8 @@ func noValue(*http.Request) (any, error) { return struct{}{}, nil }
 // valuesOf converts one part of the packages to the JSON values of an export.
 type valuesOf func(ctx context.Context, part []coordinator.PackageView) ([]any, error)
 
-// export writes all packages, each as JSON on a line of its own.
+// export streams the package files that match the request's parameters, each as JSON on a
+// line of its own.
 func (b *Board) export(w http.ResponseWriter, r *http.Request, _ any) error {
 	q, err := packageParameters.read(r)
 	if err != nil {
@@ -67,7 +68,7 @@ type Verdict struct {
 var verdictParameters = parameters{"suite": packageParameters["suite"]}
 
 // reproducible serves /reproducible.json, with a [Verdict] for the newest version of each
-// package. It leaves out packages that have too few builds for a verdict.
+// package. It leaves out the packages for which [Board.verdicts] has none.
 func (b *Board) reproducible(w http.ResponseWriter, r *http.Request, _ any) error {
 	q, err := verdictParameters.read(r)
 	if err != nil {
@@ -76,6 +77,9 @@ func (b *Board) reproducible(w http.ResponseWriter, r *http.Request, _ any) erro
 	return b.sendPackages(w, r, q.with("newest", "true"), response.TypeJSON, b.verdicts)
 }
 
+// verdicts returns a [Verdict] for each package in part that is reproducible,
+// unreproducible, or fails to build. It skips the others, such as a package with only one
+// build.
 func (b *Board) verdicts(ctx context.Context, part []coordinator.PackageView) ([]any, error) {
 	var unknown []attest.Digest
 	for _, p := range part {
@@ -179,6 +183,8 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	return nil
 }
 
+// sendParts writes part, and then the parts that follow it, to out. If asArray is true, it
+// encloses the values in a JSON array.
 func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part []coordinator.PackageView, out *jsontext.Encoder, asArray bool, values valuesOf) error {
 	if asArray {
 		if err := out.WriteToken(jsontext.BeginArray); err != nil {

@@ -30,18 +30,24 @@ const (
 type Home struct {
 	Schema    string       `json:"schema"`
 	Insecure  bool         `json:"insecure"`       // the newest policy is marked as insecure
-	Level     *level.Level `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
+	Level     *level.Level `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
 	Attention []Notice     `json:"attention"`      // problems that need attention
-	Suites    []SuiteShare `json:"suites"`
-	Charts    []Chart      `json:"charts"` // of the first suites
-	Newest    []Summary    `json:"newest"`
-	Headline  string       `json:"headline"` // the rate and the rebuilders, in one sentence
-	History   rateHistory  `json:"history"`  // of the rate of the newest versions, oldest first
+	// the counts of packages by outcome, for each suite
+	Suites   []SuiteShare `json:"suites"`
+	Charts   []Chart      `json:"charts"` // for the first mostCharts of Suites
+	Newest   []Summary    `json:"newest"`
+	Headline string       `json:"headline"` // the reproducibility rate and the state of the rebuilders, in one sentence
+	History  rateHistory  `json:"history"`  // the reproducibility rate of the newest versions over time, oldest first
 
-	PublishedHistory  rateHistory                 `json:"publishedHistory"`            // of the rate that the page shows
-	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"` // of the suites with few packages
-	Shown             []publishedPart             `json:"-"`
-	Note              *policyNote                 `json:"-"`
+	// PublishedHistory is like History, but for the published versions. The page shows this
+	// rate.
+	PublishedHistory rateHistory `json:"publishedHistory"`
+	// PublishedVersions lists the published versions of the suites that have at most
+	// versionsOnHome packages.
+	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
+	// for each suite, the page's section about its published versions
+	Shown []publishedPart `json:"-"`
+	Note  *policyNote     `json:"-"`
 }
 
 // home loads the home page. A request for "/" with a query is an old link to the list of
@@ -122,8 +128,7 @@ func formatDuration(s policy.Seconds) string {
 
 const (
 	// overviewFresh limits how long the overview is cached, because it also changes with
-	// time alone. Every change of the data invalidates it earlier, so it is as current as
-	// the rest of a page.
+	// time alone. [Board.Run] invalidates it earlier when the data changes.
 	overviewFresh = 5 * time.Second
 	// recentReleases is the number of releases in the overview. Reading their votes is the
 	// slowest part of a page.
@@ -133,9 +138,10 @@ const (
 // overview holds the newest policy, the newest releases with their votes, and the state of
 // the rebuilders. It is cached, because many pages show parts of it.
 type overview struct {
-	policy     *policy.Policy
-	releases   []coordinator.Listed // newest first
-	votes      map[attest.Digest][]coordinator.VoteView
+	policy   *policy.Policy
+	releases []coordinator.Listed // newest first
+	votes    map[attest.Digest][]coordinator.VoteView
+	// by rebuilder
 	work       map[string]coordinator.WorkView
 	rebuilders []RebuilderSummary
 }
@@ -161,7 +167,8 @@ func (b *Board) overview(ctx context.Context) (*overview, error) {
 	})
 }
 
-// votesOf returns the votes of releases. It reads only those that the overview lacks.
+// votesOf returns the overview's votes together with those of releases. It reads only the
+// votes that the overview lacks.
 func (o *overview) votesOf(ctx context.Context, r ListReader, releases []coordinator.Listed) (map[attest.Digest][]coordinator.VoteView, error) {
 	lacking := slices.DeleteFunc(idsOf(releases), func(id attest.Digest) bool { return o.votes[id] != nil })
 	others, err := r.VotesOf(ctx, lacking)

@@ -11,10 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// lateDissent is the releases that were decided in spite of a vote for other files. See [coordinator.LateDissent].
+// lateDissent lists recent releases that were accepted although a rebuilder voted for
+// different files. The home page warns of them. See [coordinator.LateDissent].
 type lateDissent struct {
+	// up to mostNotices releases, the most recent dissent first
 	newest []coordinator.LateDissent
-	count  int
+	// all such releases within noticeWindow
+	count int
 }
 
 // lateDissentOf returns a function that reads the recent late dissent from r. The function
@@ -35,6 +38,8 @@ func (l lateDissent) mentions(release attest.Digest) bool {
 	return slices.ContainsFunc(l.newest, func(d coordinator.LateDissent) bool { return d.Release == release })
 }
 
+// notices returns a warning for each release in l.newest, and one that counts the remaining
+// releases.
 func (l lateDissent) notices(rules *policy.Policy) []Notice {
 	const what = "Dissent"
 	var notices []Notice
@@ -51,8 +56,8 @@ func (l lateDissent) notices(rules *policy.Policy) []Notice {
 	return notices
 }
 
-// operatorsIn returns the operators of some rebuilders, sorted. A rebuilder that has left the
-// policy keeps its own name.
+// operatorsIn returns the operators of rebuilders, sorted and without duplicates. For a
+// rebuilder that is not in rules, it returns the rebuilder's name instead.
 func operatorsIn(rules *policy.Policy, rebuilders []string) []string {
 	names := slices.Clone(rebuilders)
 	for _, r := range rules.Rebuilders {

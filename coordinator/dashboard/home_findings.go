@@ -12,7 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// findingsFresh is how long the coordinators' findings are used before they are read again.
+// findingsFresh is how long findings are cached before they are read again. A finding is a
+// problem that a coordinator's health check has detected and stored. Pages show it as a
+// [Notice], a warning with a link and advice.
 const findingsFresh = 2 * time.Second
 
 // findingsOf returns a function that reads the coordinators' findings from r. The function
@@ -53,11 +55,13 @@ func stoppedNotices(findings []health.Finding) []Notice {
 	return notices
 }
 
-// noticeOf returns a finding as a notice. serial is the serial number of the newest policy.
+// noticeOf returns a finding as a notice. Findings about topics without a page of their own
+// link to the policy with the given serial number. A caller that does not use that link
+// passes 0.
 func noticeOf(f health.Finding, serial uint64) Notice {
 	if releases := f.SuspectReleases(); len(releases) > 0 {
-		// The notice has no advice, because `explain --dashboard` prints every notice that has some.
-		// Its text begins with the name of a package, which must keep its case.
+		// The notice has no advice, because `explain --dashboard` would print it if it had
+		// some. Its text is not capitalized, because it begins with the name of a package.
 		return Notice{What: "Suspected machine", Text: f.Text + ".", Link: "/releases/" + releases[0].String()}
 	}
 	n := Notice{What: capitalize(strings.ReplaceAll(string(f.Topic), "-", " ")), Text: capitalize(f.Text) + ".", Link: "/log"}
@@ -65,6 +69,7 @@ func noticeOf(f health.Finding, serial uint64) Notice {
 		n.Advice = capitalize(f.Advice) + "."
 	}
 	switch f.Topic {
+	// these keep the link to the log
 	case health.Log, health.Witness:
 	case health.Index:
 		n.Link = "/indexes"
@@ -74,7 +79,8 @@ func noticeOf(f health.Finding, serial uint64) Notice {
 	return n
 }
 
-// capitalize makes the first letter upper case, unless the text begins with a path. Findings are in English.
+// capitalize makes the first letter of text upper case, unless text begins with a path.
+// Findings are in English, so that letter is one byte.
 func capitalize(text string) string {
 	if word, _, _ := strings.Cut(text, " "); strings.Contains(word, "/") {
 		return text
@@ -86,9 +92,12 @@ func capitalize(text string) string {
 // phrase is a text and the command that follows it, if any.
 type phrase struct{ Text, Command string }
 
-// commands splits a text at the commands in backquotes.
+// commands splits advice at the commands in backquotes. For example, "Run `ls` now" yields
+// {"Run ", "ls"} and {" now", ""}.
 func commands(advice string) []phrase {
 	var phrases []phrase
+	// The pieces alternate between text and command. The appended "" completes the last
+	// pair.
 	for pair := range slices.Chunk(append(strings.Split(advice, "`"), ""), 2) {
 		if len(pair) == 2 {
 			phrases = append(phrases, phrase{pair[0], pair[1]})
