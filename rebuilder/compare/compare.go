@@ -44,8 +44,8 @@ const (
 	DefaultPause = time.Minute
 
 	// diskBytes bounds what a comparison unpacks. Archives can hold much more than they seem to.
-	diskBytes = 16 << 30
-	processes = 256
+	diskBytes    = 16 << 30
+	maxProcesses = 256
 )
 
 // Bus is the part of the message bus that a worker uses.
@@ -235,7 +235,7 @@ func (w *Worker) compare(ctx context.Context, name string, first, second opener)
 		Mounts: append(mounts, sandbox.Mount{Host: scratch, Inside: workPath, Writable: true}), Dir: workPath,
 		Env: map[string]string{"TMPDIR": workPath},
 		Log: printed, LogLimit: bus.MaxComparison, Timeout: w.Timeout,
-		Limits: sandbox.Limits{Processes: processes, DiskBytes: diskBytes, Memory: w.Memory},
+		Limits: sandbox.Limits{Processes: maxProcesses, DiskBytes: diskBytes, Memory: w.Memory},
 	})
 	if err != nil {
 		return "", nil, err

@@ -11,7 +11,7 @@ import (
 // reportText returns note followed by diffoscope's output printed, sanitized for display.
 // cut indicates that printed is already truncated. The result has at least one byte and at
 // most [bus.MaxComparison] bytes.
-func reportText(note string, printed []byte, cut bool) []byte {
+func reportText(note string, printed []byte, truncated bool) []byte {
 	text := printed
 	if len(printed) == 0 && note == "" {
 		note = "diffoscope printed nothing."
@@ -20,7 +20,7 @@ func reportText(note string, printed []byte, cut bool) []byte {
 		text = append([]byte(note+"\n"), printed...)
 	}
 	text = clean(text)
-	if room := bus.MaxComparison - len(diffoscope.CutNote); cut || len(text) > room {
+	if room := bus.MaxComparison - len(diffoscope.CutNote); truncated || len(text) > room {
 		text = text[:min(len(text), room)]
 		text = text[:bytes.LastIndexByte(text, '\n')+1] // at the end of a line
 		return append(text, diffoscope.CutNote...)

@@ -133,8 +133,8 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 
 // keep extends the retention of the cached files of l to at least longer from now. That
 // also marks them as vouched for, so call it only for a list that has been verified.
-func (f *files) keep(l buildenv.List, longer time.Duration) {
-	until := time.Now().Add(longer)
+func (f *files) keep(l buildenv.List, retention time.Duration) {
+	until := time.Now().Add(retention)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for d := range filesOf(l) {
