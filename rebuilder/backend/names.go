@@ -11,8 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// checkName returns a build failure if an output's name has the form of a qualified name,
-// or is reserved for another source.
+// checkName returns a build failure if the output called name has the form of a qualified
+// name, or if the name that it gets in the vote is reserved for another source.
+//
+// A qualified name, such as hello@1.2@amd64@SHA256SUMS, identifies a file whose short name
+// (SHA256SUMS) can occur in every release. Only the rebuilder may form one.
 func (j Job) checkName(name, kind string) error {
 	if outputname.IsQualified(name) {
 		return failure(attest.BuildFailed, "the name of the output %q has the reserved form SOURCE@VERSION@ARCHITECTURE@NAME; rename the file", name)
@@ -20,12 +23,15 @@ func (j Job) checkName(name, kind string) error {
 	return j.checkReserved(outputname.Decided(j.request(), name, kind))
 }
 
-// qualifyNames renames the artifacts, and their copies in the directory keep, to the names
-// that appear in the vote.
+// qualifyNames renames the artifacts to the names that appear in the vote, see
+// [outputname.DecidedSet]. If keep is not empty, it also renames their copies in that
+// directory.
 func (r *Report) qualifyNames(job Job, keep string) error {
 	var renamed Report
 	for i, a := range outputname.DecidedSet(job.request(), r.Artifacts) {
 		renamed.insert(a, r.States[i])
+		// Derived values, which the rebuilder computes from an output, have no copy to
+		// rename.
 		if short := r.Artifacts[i].Name; keep != "" && short != a.Name && !attest.IsDerived(short) {
 			if err := os.Rename(filepath.Join(keep, short), filepath.Join(keep, a.Name)); err != nil {
 				return fmt.Errorf("storing output: %w", err)

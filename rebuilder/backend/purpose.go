@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/lookalike"
 )
 
-// checkPurpose returns a build failure if a client would accept a signature over the output
-// f as the signature of an index or a Git object. The signer sees only digests, so
-// rebuilders must make this check.
+// checkPurpose returns a build failure if a client could mistake a signature over the
+// output f for the signature of something else, such as a repository index or a Git tag.
+// The signer sees only digests, so rebuilders must make this check.
 func checkPurpose(ctx context.Context, f io.ReaderAt, size int64, name string) error {
 	err := lookalike.Check(ctx, f, size)
 	refusal, refused := errors.AsType[*lookalike.Error](err)

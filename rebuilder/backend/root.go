@@ -39,9 +39,9 @@ func hasRoot(recipe attest.Recipe) bool {
 }
 
 // enter obtains the job's build environment from store and makes it the root directory of
-// the site's commands. tools describes the environment for the statement: the versions of
-// its main packages, or the image's manifest digest. The directory is kept until leave is
-// called.
+// the commands in s, the job's place in the sandbox. tools describes the environment for
+// the rebuilder's statement: the versions of its main packages, or the image's manifest
+// digest. The store keeps the directory until leave is called.
 func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Writer) (tools map[string]string, leave func(), err error) {
 	if store == nil {
 		return nil, nil, Fault(attest.CauseConfiguration, "set packages.dir to a directory for the packages of build environments",
@@ -60,7 +60,7 @@ func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Wr
 		return nil, nil, err
 	}
 	wanted := roots.Wanted{List: list, Archives: job.Archives, Keep: job.KeepPackages}
-	if s.checkout != nil { // other sources accept any package list
+	if s.checkout != nil { // only a Git checkout states which packages it requires
 		wanted.Packages = s.checkout.Packages()
 	}
 	root, err := store.Root(ctx, wanted, log)

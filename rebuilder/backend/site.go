@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// The paths at which commands see a site's directories. The build path is fixed, since
-// compilers write it into their output.
+// The paths at which commands see a site's directories. They are the same on all
+// rebuilders, since compilers write paths into their output. A Debian build may replace
+// buildPath, see Site.scratch.
 const (
 	inPath       = "/in"       // fetched inputs, read-only
 	buildPath    = "/build"    // scratch
@@ -23,8 +24,9 @@ const (
 	evidencePath = "/evidence" // files that explain the artifacts
 )
 
-// Site holds the host paths of one job's directories in a sandbox slot. The rebuilder
-// writes to In, and the build writes to Build, Out and Evidence.
+// Site is the place where one job is fetched and built: a slot in the sandbox, and the host
+// paths of the job's directories in it. The rebuilder writes to In, and the build writes to
+// Build, Out and Evidence.
 type Site struct {
 	Slot     *sandbox.Slot
 	In       string
@@ -32,12 +34,13 @@ type Site struct {
 	Out      string
 	Evidence string
 	Timeout  time.Duration
-	LogLimit int64 // bytes of the build log
+	LogLimit int64 // maximum size of the build log, in bytes
 	// Root is the root directory of the job's build environment; without one commands see the host's system.
 	Root string
 	// image is set if Root is a container image.
 	image *sandbox.Image
-	// checkout is set by Fetch of the git back-end, for the later steps.
+	// checkout describes the tagged tree. Fetch of the git back-end sets it, and it is nil
+	// in other back-ends.
 	checkout *checkout
 	// locked describes the files that Fetch of the archlinux back-end downloaded for the
 	// build's tools. It may be nil.
@@ -102,7 +105,9 @@ var notFoundByMake = regexp.MustCompile(`(?m)^g?make(\[\d+\])?: \*\*\* \[.*\] Er
 // reported in the result. run returns an error if the sandbox failed, or if a fault of the
 // machine explains how the script ended.
 func (s *Site) run(ctx context.Context, log io.Writer, script string, args []string, adapt func(*sandbox.Spec)) (sandbox.Result, error) {
-	if s.Root == "" || s.image != nil || s.uniform() { // the build daemons of distributions have no home directory
+	// Create the home directory, except in a non-uniform build in an installed package
+	// list: that imitates a distribution's build daemons, which have none.
+	if s.Root == "" || s.image != nil || s.uniform() {
 		script = "mkdir -p \"$HOME\"\n" + script
 	}
 	spec := sandbox.Spec{
@@ -127,10 +132,13 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	switch {
 	case err != nil:
 		err = classifyStart(err, outputTail.kept)
+	// A timeout is reported in the result, even if the machine had a fault too.
 	case result.TimedOut:
 	case result.Fault.Cause != "":
 		err = Fault(result.Fault.Cause, result.Fault.Remedy, fmt.Errorf("command ended with status %d because of this machine: %s", result.ExitCode, result.Fault.Cause))
-	case s.Root != "": // the recipe chooses the programs of a build environment, so there the operator cannot add one
+	// In a build environment the recipe chooses the programs, so a missing one is no fault
+	// of the machine.
+	case s.Root != "":
 	case result.ExitCode == notFound || result.ExitCode == notExecutable, failed(result) && notFoundByMake.Match(outputTail.kept):
 		err = Fault(attest.CauseDependencies, "install the program that the end of the build log names",
 			fmt.Errorf("command ended with status %d: a program is not installed", result.ExitCode))

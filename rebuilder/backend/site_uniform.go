@@ -15,12 +15,15 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// uniform reports whether commands run with [sandbox.Spec.Uniform]. That changes the output
-// of some builds, so it applies only if the recipe selects version 2 or later of the rules.
+// uniform reports whether commands run with [sandbox.Spec.Uniform], which hides differences
+// between rebuilders such as the build's uid. That changes the output of some builds, so it
+// applies only to Git recipes that select version 2 or later of the built-in build rules
+// ([project.Rules]).
 func (s *Site) uniform() bool { return s.checkout != nil && s.checkout.Rules >= project.Rules2 }
 
-// openInputs lets the build read the fetched files. tar and cp -p record a file's owner and time,
-// so in a uniform build openInputs gives these files the same owner and time as the checkout.
+// openInputs lets the build read the fetched files. tar and cp -p record a file's time and
+// owner. So in a uniform build openInputs also sets the files' times to that of the commit,
+// and, if the sandbox has namespaces, makes the build their owner.
 func (s *Site) openInputs() error {
 	if err := makeReadable(s.In); err != nil || !s.uniform() {
 		return err
@@ -46,7 +49,10 @@ func (s *Site) describe(env map[string]string, result sandbox.Result) {
 	env["uid"] = strconv.FormatUint(uint64(result.UID), 10)
 	env["cpus"] = strconv.Itoa(runtime.NumCPU())
 	env["directory"] = s.scratch
-	if s.path(s.scratch) != s.scratch { // votes are public, and need not show the operator's paths
+	// Without namespaces the build runs under a path of the host.
+	// Without namespaces the build sees the host's path. Votes are public, so only the end
+	// of that path is recorded.
+	if s.path(s.scratch) != s.scratch {
 		env["directory"] = ".../" + filepath.Base(filepath.Dir(s.Build)) + buildPath
 	}
 }

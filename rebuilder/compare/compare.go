@@ -44,7 +44,8 @@ const (
 	DefaultPause = time.Minute
 
 	// diskBytes bounds what a comparison unpacks. Archives can hold much more than they seem to.
-	diskBytes    = 16 << 30
+	diskBytes = 16 << 30
+	// maxProcesses bounds the processes and threads of a comparison.
 	maxProcesses = 256
 )
 
@@ -57,13 +58,13 @@ type Bus interface {
 
 // Config configures a [Worker].
 type Config struct {
-	Rebuilder string // its name in the policy
+	Rebuilder string // the rebuilder's name in the policy
 	Bus       Bus
 	Sandbox   *sandbox.Sandbox
-	Program   string        // diffoscope, by absolute path
-	Timeout   time.Duration // of one comparison; zero means DefaultTimeout
-	Memory    uint64        // of each process, in bytes; zero means DefaultMemory
-	Pause     time.Duration // when there is nothing to do; zero means DefaultPause
+	Program   string        // absolute path of diffoscope
+	Timeout   time.Duration // time limit of one comparison; zero means DefaultTimeout
+	Memory    uint64        // memory limit of each process, in bytes; zero means DefaultMemory
+	Pause     time.Duration // wait when there is nothing to compare; zero means DefaultPause
 	Log       *slog.Logger  // nil discards
 	// StateFile holds the comparison in progress, so that a worker that was stopped repeats it at
 	// its next start. If it is empty, the comparison waits until the coordinators reassign it.
@@ -101,9 +102,10 @@ func New(c Config) (*Worker, error) {
 // Collectors returns the worker's metrics.
 func (w *Worker) Collectors() []prometheus.Collector { return []prometheus.Collector{w.comparisons} }
 
-// Run claims and runs comparisons until ctx is done, and then returns nil. After an error
-// it backs off and continues. A comparison that failed because of this machine or the bus
-// is left for the coordinators to reassign, unless it is still in the state file.
+// Run claims comparisons from the coordinators and runs them until ctx is done, and then
+// returns nil. After an error it backs off and continues. If the bus was unavailable, it
+// repeats the comparison from the state file. Other comparisons that ended with an error
+// are left for the coordinators to reassign.
 func (w *Worker) Run(ctx context.Context) error {
 	pauses := retry.Pauses{First: w.Pause, Longest: max(w.Pause, DefaultPause)}
 	for {
@@ -149,7 +151,8 @@ func (w *Worker) coordinators() bus.ExplainClient {
 	return bus.ExplainClient{Conn: w.Bus, Rebuilder: w.Rebuilder}
 }
 
-// complete runs a claimed comparison, reports its outcome, and uploads the report.
+// complete runs a claimed comparison, sends its outcome to the coordinators, and uploads
+// diffoscope's report.
 func (w *Worker) complete(ctx context.Context, c *bus.Comparison) error {
 	outcome, text, err := w.compare(ctx, c.Name, w.download(ctx, c.First), w.download(ctx, c.Second))
 	if err != nil {
@@ -198,7 +201,9 @@ func (w *Worker) download(ctx context.Context, f bus.RepositoryFile) opener {
 	}
 }
 
-// compare runs diffoscope on two versions of the artifact with that name.
+// compare runs diffoscope on two versions of the artifact called name, and returns the
+// outcome and the report. A timeout or a crash of diffoscope is an outcome, whereas a fault
+// of this machine is an error.
 func (w *Worker) compare(ctx context.Context, name string, first, second opener) (outcome string, text []byte, err error) {
 	if err := attest.CheckArtifactName(name); err != nil { // name is used as a file name below
 		return "", nil, err
@@ -259,7 +264,7 @@ func copyToFile(open opener, name string) error {
 		return err
 	}
 	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Chmod(0o644), to.Close()) // whatever the agent's umask
+	return errors.Join(err, to.Chmod(0o644), to.Close()) // readable in the sandbox, whatever the umask
 }
 
 // outcomeOf maps diffoscope's result to the outcome of the comparison. note is a sentence

@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// saveState writes a claimed comparison to the state file. It only logs a failure, because
-// the comparison can run without the file.
+// saveState writes the comparison that the coordinators assigned to this worker to the
+// state file, if one is configured, so that the worker can resume it after a restart. It
+// only logs a failure, because the comparison can run without the file.
 func (w *Worker) saveState(ctx context.Context, c *bus.Comparison) {
 	if w.StateFile == "" {
 		return

@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
-// reportText returns note followed by diffoscope's output printed, sanitized for display.
-// cut indicates that printed is already truncated. The result has at least one byte and at
-// most [bus.MaxComparison] bytes.
+// reportText returns the report of a comparison: note, followed by printed, which is
+// diffoscope's output, sanitized for display. truncated indicates that printed is already
+// incomplete. The result has at least one byte and at most [bus.MaxComparison] bytes.
 func reportText(note string, printed []byte, truncated bool) []byte {
 	text := printed
 	if len(printed) == 0 && note == "" {
@@ -22,7 +22,7 @@ func reportText(note string, printed []byte, truncated bool) []byte {
 	text = clean(text)
 	if room := bus.MaxComparison - len(diffoscope.CutNote); truncated || len(text) > room {
 		text = text[:min(len(text), room)]
-		text = text[:bytes.LastIndexByte(text, '\n')+1] // at the end of a line
+		text = text[:bytes.LastIndexByte(text, '\n')+1] // drop the incomplete last line
 		return append(text, diffoscope.CutNote...)
 	}
 	return text

@@ -12,9 +12,12 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// blame returns an [ErrInstall] that names the package with an unsafe entry. It reads the
-// packages again: the package manager's own lists are in the root directory, where any package
-// can change them.
+// blame explains unsafe, an entry of a new root directory that the sandbox refuses, such as
+// a symlink at /etc/passwd. It returns an [ErrInstall] that names the first package with
+// that entry, or says that no package has it.
+//
+// It reads the packages again, because the package manager's own file lists are in the root
+// directory, where any package can change them.
 func (i *installation) blame(ctx context.Context, unsafe *sandbox.LayoutError) error {
 	for _, p := range i.list.Packages {
 		if ctx.Err() != nil {

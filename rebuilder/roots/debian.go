@@ -16,8 +16,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Paths inside the sandbox during an installation: the package cache, dpkg's database, and
-// the copy of that database on disk. Nothing in /run remains in the root directory.
+// Paths inside the sandbox during an installation. dpkg's database at dpkgPath is then in
+// memory, and the root directory's own /var/lib/dpkg is mounted at dpkgDisk. packagesPath
+// shows the package cache.
 const (
 	packagesPath = "/run/packages"
 	dpkgPath     = "/var/lib/dpkg"
@@ -40,7 +41,8 @@ const keepUnmerged = `mkdir -p etc
 echo 'this system will not be supported in the future' >etc/unsupported-skip-usrmerge-conversion
 `
 
-// startDebian comes before installDebianPackages in the first stage.
+// startDebian gives the unpacked files to root and writes the host name. It runs before
+// installDebianPackages in the first stage, which starts from an empty directory.
 const startDebian = `set -e
 find / -xdev \( -path /dev -o -path /proc -o -path /run -o -path /tmp \) -prune -o -exec chown -h 0:0 {} +
 chown -hR 0:0 /run/dpkg
@@ -66,6 +68,8 @@ find /run/dpkg -mindepth 1 -delete
 cp -a /var/lib/dpkg/. /run/dpkg/
 `
 
+// debianInstaller installs Debian packages. In steps, the group matches dpkg's error
+// messages, see [stepPattern].
 var debianInstaller = installer{
 	relations: debianRelations,
 	bases:     debianBases,
@@ -74,9 +78,10 @@ var debianInstaller = installer{
 	steps:     stepPattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
 }
 
-// debianBases returns three groups: the packages that all others may rely on, the packages that
-// every package build needs, and the packages that nearly every build needs. The first group also
-// contains all packages that [usrLayout] looks at.
+// debianBases returns the packages of three bases, the cached intermediate root directories
+// that lists share: the essential packages, the packages that every package build needs,
+// and those that nearly every build needs. The first base also gets the packages that
+// [usrLayout] looks at.
 func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
 	if essential == nil {
 		return nil, fmt.Errorf("%w: no package is marked as essential; the list lacks the base system", ErrInstall)
@@ -84,9 +89,13 @@ func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
 	return [][]string{append(essential, "usrmerge", "usr-is-merged"), {"build-essential", "fakeroot"}, {"debhelper"}}, nil
 }
 
-// usrLayout returns the script that gives the first stage the layout of Debian's builders. The builders of
-// Debian 12 have usr-is-merged, and yet no merged /usr. Version 38 of that package no longer allows this.
-// Before Debian 12 nothing is merged, and since Debian 13 base-files has the links.
+// usrLayout returns the script that gives the first stage the same /usr as on Debian's
+// builders.
+//
+// The builders of Debian 12 have the package usr-is-merged, and yet no merged /usr. Version
+// 38 of that package no longer allows this. If packages has neither usrmerge nor
+// usr-is-merged, the script is empty: before Debian 12 nothing is merged, and since Debian
+// 13 base-files contains the symlinks.
 func usrLayout(packages []buildenv.Package) (script string) {
 	for _, p := range packages {
 		switch {
@@ -99,6 +108,8 @@ func usrLayout(packages []buildenv.Package) (script string) {
 	return script
 }
 
+// installDebian installs the packages of one stage with the root directory's own dpkg. In
+// the first stage there is no dpkg yet, so it first unpacks them with the host's tar.
 func installDebian(ctx context.Context, i *step) error {
 	script := installDebianPackages
 	if i.first {
@@ -125,7 +136,7 @@ func copyData(to io.Writer, from *io.SectionReader) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 	}
-	if strings.HasSuffix(name, ".zst") { // as in Ubuntu
+	if strings.HasSuffix(name, ".zst") { // Ubuntu uses zstd, which the host's tar runs as a separate program.
 		if _, err := os.Stat("/usr/bin/zstd"); err != nil {
 			return &MachineError{sandbox.Fault{Cause: attest.CauseConfiguration, Remedy: "install the package zstd"}, err}
 		}
@@ -134,8 +145,9 @@ func copyData(to io.Writer, from *io.SectionReader) error {
 	return err
 }
 
-// debianRelations reads the relations of p from its control fields, and reserves its
-// installed size. It fails if the file's name, version or architecture differs from p.
+// debianRelations reads the dependencies and provided names of p from its control fields,
+// and counts its installed size toward the root directory's limit. It fails if the file's
+// name, version or architecture differs from p.
 func debianRelations(i *installation, p buildenv.Package) (relations, error) {
 	f, err := i.store.files.open(p.File)
 	if err != nil {

@@ -7,7 +7,8 @@
 // The first build with a package list takes these steps. Later builds reuse the root
 // directory.
 //
-//  1. The archives' signed indexes must vouch for every package ([buildenv.List.Vouch]).
+//  1. A distribution's archive must vouch for every package, with a signed index or a
+//     signature over the package ([buildenv.List.Vouch]).
 //  2. Each package is downloaded and cached by its digest, so other lists can use it too.
 //  3. The packages are installed into a new directory, in a sandbox without a network.
 //
@@ -19,6 +20,7 @@
 // An image is also downloaded and unpacked by the first build that uses it. Its layers are
 // not cached.
 //
-// The cache limits the total size of packages and the number of root directories. It evicts
-// the least recently used entries first.
+// The cache limits the total size of packages and the number of root directories. It first
+// evicts the root directories that were used least recently, and the packages whose
+// retention ([Wanted].Keep) ends first.
 package roots

@@ -30,8 +30,10 @@ var ErrFetch = errors.New("download failed")
 
 const maxParallelDownloads = 6
 
-// open opens a file for [buildenv.List.Vouch]. If the file is not cached, open first
-// downloads it: a package from a peer or an archive, and an index from the coordinators.
+// open opens f, a package or a signed index of the package list l, so that
+// [buildenv.List.Vouch] can verify it. If the file is not cached, open first downloads it:
+// a package from a peer (another rebuilder of this operator) or a distribution's archive,
+// and an index from the coordinators.
 func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, archives []policy.Archive) (io.ReadCloser, error) {
 	if file, err := s.files.open(f); !errors.Is(err, fs.ErrNotExist) {
 		return file, err
@@ -139,7 +141,9 @@ func (s *Store) download(ctx context.Context, p buildenv.Package, from origin) e
 		return context.Cause(ctx)
 	case !fetch.All(err, fetch.ErrNotFound):
 		return fmt.Errorf("%w: package %s: %w", ErrFetch, p, err)
-	case from.archive.Snapshots == "": // a release keeps the policy that it was opened under
+	// A release keeps the policy that it was opened under, so a new policy helps only a
+	// retry.
+	case from.archive.Snapshots == "":
 		return fmt.Errorf("%w: package %s: no mirror has it; %s, or add snapshots to the policy's archive and then retry the release: %w", ErrFetch, p, again, err)
 	}
 	return fmt.Errorf("%w: package %s: no mirror has it, and no snapshot has it either; %s: %w", ErrFetch, p, again, err)
@@ -148,8 +152,9 @@ func (s *Store) download(ctx context.Context, p buildenv.Package, from origin) e
 // peerPath is where stores serve their files, by digest.
 const peerPath = "/packages/"
 
-// ServeHTTP serves the cached files that an archive has vouched for to the operator's other
-// rebuilders, at GET /packages/SHA256. Packages are public, so there is no authentication.
+// ServeHTTP serves cached files to the operator's other rebuilders, at GET
+// /packages/SHA256. It serves only files of lists that have passed verification against the
+// archives' signatures. Packages are public, so there is no authentication.
 func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, ok := strings.CutPrefix(r.URL.Path, peerPath)
 	digest, err := attest.ParseDigest(name)

@@ -18,8 +18,12 @@ import (
 )
 
 // files is a disk cache of packages and indexes, named by digest. A file's modification
-// time records until when it should be retained. The file with the earliest time is evicted
-// first.
+// time records until when it should be retained. Among the files that are not pinned, the
+// one with the earliest time is evicted first.
+//
+// A file is vouched for once a package list that contains it has been verified against the
+// signatures of a distribution's archive. Until then it has no retention time, and is not
+// served to other rebuilders.
 type files struct {
 	dir     string
 	limit   int64
@@ -55,7 +59,8 @@ func openFiles(dir string, limit int64, m *metrics) (*files, error) {
 			return nil, err
 		}
 		digest, err := attest.ParseDigest(e.Name())
-		if err != nil || info.ModTime().Equal(unvouchedModTime) { // left over from a crash
+		// Remove temporary and unverified files that an earlier process left behind.
+		if err != nil || info.ModTime().Equal(unvouchedModTime) {
 			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return nil, err
 			}
@@ -83,7 +88,7 @@ func (f *files) open(want buildenv.File) (*os.File, error) {
 }
 
 // pin protects the files of l from eviction until unpin is called, including files that are
-// downloaded later. unpin also trims the cache to its limit.
+// downloaded later. unpin also calls trim.
 func (f *files) pin(l buildenv.List) (unpin func()) {
 	wanted := filesOf(l)
 	f.mu.Lock()
@@ -131,8 +136,8 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 	return nil
 }
 
-// keep extends the retention of the cached files of l to at least longer from now. That
-// also marks them as vouched for, so call it only for a list that has been verified.
+// keep retains the cached files of l for at least retention from now. That also marks them
+// as vouched for, so call it only for a list that has been verified.
 func (f *files) keep(l buildenv.List, retention time.Duration) {
 	until := time.Now().Add(retention)
 	f.mu.Lock()
@@ -162,8 +167,9 @@ func filesOf(l buildenv.List) map[attest.Digest]bool {
 	return all
 }
 
-// discard removes the files of the list refused that no archive has vouched for and that no
-// other installation has pinned. The caller must have pinned the list.
+// discard removes the files of refused, a list that could not be verified, unless they are
+// vouched for or another installation has pinned them. The caller must have pinned the
+// list, so one pin is its own.
 func (f *files) discard(refused buildenv.List) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -174,14 +180,15 @@ func (f *files) discard(refused buildenv.List) {
 	}
 }
 
-// trim evicts unpinned files until the cache is within its limit. The caller holds f.mu.
+// trim evicts unpinned files until the cache is within its limit or none is left. The
+// caller holds f.mu.
 func (f *files) trim() {
 	defer f.updateMetrics()
 	if f.total <= f.limit {
 		return
 	}
 	var idle []attest.Digest
-	var unvouched int64 // not counted, so that unverified downloads cannot evict other files
+	var unvouched int64 // pinned, unverified bytes; not counted, so that they cannot evict other files
 	for d, k := range f.known {
 		if f.pinned[d] == 0 {
 			idle = append(idle, d)

@@ -34,11 +34,11 @@ const imageKey = "image 1 " + runtime.GOARCH + " "
 // Image returns the root directory for the container image
 // REGISTRY/NAME[:TAG]@sha256:DIGEST, and downloads and unpacks the image if it is not
 // cached. It writes progress to log. The caller must have checked that the policy allows
-// the image.
+// the image, and must call [Root.Release].
 //
-// An error that wraps [attest.ErrMalformed] or [ErrInstall] is the image's fault, and
-// occurs on every machine of the same architecture. An error that wraps [ErrFetch] is the
-// registry's fault. Any other error is a fault of this machine.
+// An error that wraps [attest.ErrMalformed] or [ErrInstall] means that the image is
+// refused. An error that wraps [ErrFetch] means that it could not be downloaded. Other
+// errors count as faults of this machine, unless ctx is done.
 func (s *Store) Image(ctx context.Context, reference string, log io.Writer) (*Root, error) {
 	ref, err := image.ParseReference(reference)
 	if err != nil {
@@ -57,8 +57,8 @@ func (s *Store) Image(ctx context.Context, reference string, log io.Writer) (*Ro
 	}, nil
 }
 
-// ensureImage unpacks the image ref into r unless r is ready, and returns the image's
-// description.
+// ensureImage unpacks the image ref into the directory of the cache entry r, unless that
+// directory exists already, and returns the image's description.
 func (s *Store) ensureImage(ctx context.Context, r *root, key attest.Digest, ref image.Reference, log io.Writer) (image.Image, error) {
 	var unpacked image.Image
 	if err := r.making.Acquire(ctx, 1); err != nil {
@@ -137,5 +137,5 @@ type classified struct {
 	class error
 }
 
-// Unwrap implements errors.Unwrap.
+// Unwrap returns the error and its class, for errors.Is and errors.As.
 func (c *classified) Unwrap() []error { return []error{c.error, c.class} }
