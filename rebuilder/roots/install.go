@@ -153,12 +153,12 @@ type tarWriter func(to io.Writer, from *io.SectionReader) error
 // unpack extracts the step's packages into the root directory, so that the package manager
 // among them can run and install them properly. After the extraction, the shell script then
 // runs with the host's programs.
-func (i *step) unpack(ctx context.Context, write tarWriter, then string) error {
+func (i *step) unpack(ctx context.Context, write tarWriter, afterScript string) error {
 	data, err := i.slot.Dir("data", sandbox.AgentWrites)
 	if err != nil {
 		return err
 	}
-	command := []string{"/bin/sh", "-c", unpackFiles + then, "sh"}
+	command := []string{"/bin/sh", "-c", unpackFiles + afterScript, "sh"}
 	for n, p := range i.packages {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

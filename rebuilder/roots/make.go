@@ -68,11 +68,11 @@ func (s *Store) findRoots(ctx context.Context) error {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		digest, notRoot := attest.ParseDigest(strings.TrimSuffix(e.Name(), markerSuffix))
+		digest, nameErr := attest.ParseDigest(strings.TrimSuffix(e.Name(), markerSuffix))
 		data, err := os.ReadFile(s.rootDir(digest) + markerSuffix)
 		var m rootMarker
 		switch {
-		case errors.Join(notRoot, err, json.Unmarshal(data, &m)) != nil || m.Boot != s.boot || m.Method != installMethod:
+		case errors.Join(nameErr, err, json.Unmarshal(data, &m)) != nil || m.Boot != s.boot || m.Method != installMethod:
 			if err := sandbox.RemoveRoot(ctx, path); err != nil {
 				return err
 			}

@@ -26,19 +26,19 @@ func stepPattern(steps string) *regexp.Regexp {
 }
 
 func (p *progress) Write(data []byte) (int, error) {
-	const enough = 512
+	const maxLineBytes = 512
 	for part := range bytes.Lines(data) {
 		text, complete := bytes.CutSuffix(part, []byte("\n"))
-		p.line = append(p.line, text[:min(len(text), enough-len(p.line))]...)
+		p.line = append(p.line, text[:min(len(text), maxLineBytes-len(p.line))]...)
 		if complete {
-			p.read(string(p.line))
+			p.scanLine(string(p.line))
 			p.line = p.line[:0]
 		}
 	}
 	return len(data), nil
 }
 
-func (p *progress) read(line string) {
+func (p *progress) scanLine(line string) {
 	m := p.steps.FindStringSubmatch(line)
 	if m == nil || p.failed {
 		return

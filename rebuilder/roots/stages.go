@@ -91,8 +91,8 @@ func (f installer) satisfying(packages []buildenv.Package, all []relations) map[
 
 // baseKey returns the cache key of the base that results from installing stage on the base
 // with the key before. For the first stage, before is zero.
-func baseKey(before attest.Digest, list buildenv.List, stage []buildenv.Package) attest.Digest {
-	text := fmt.Appendf(nil, "base %s %s %s", list.Format, list.Architecture, before)
+func baseKey(parent attest.Digest, list buildenv.List, stage []buildenv.Package) attest.Digest {
+	text := fmt.Appendf(nil, "base %s %s %s", list.Format, list.Architecture, parent)
 	for _, p := range stage {
 		text = fmt.Appendf(text, " %s %s", p.Name, p.SHA256)
 	}
@@ -107,21 +107,21 @@ func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, forma
 	if err != nil {
 		return err
 	}
-	var before attest.Digest
+	var parent attest.Digest
 	for _, stage := range stages[:len(stages)-1] {
-		base, release := s.use(baseKey(before, list, stage))
+		base, release := s.use(baseKey(parent, list, stage))
 		defer release() //nolint:gocritic // from then on r keeps it
-		if err := i.ensureBase(ctx, base, before, stage); err != nil {
+		if err := i.ensureBase(ctx, base, parent, stage); err != nil {
 			return err
 		}
-		before = base.key
+		parent = base.key
 	}
-	return s.makeRoot(ctx, r, rootMarker{Rules: rules, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stages[len(stages)-1]) })
+	return s.makeRoot(ctx, r, rootMarker{Rules: rules, Base: parent}, func(dir string) error { return i.fill(ctx, dir, parent, stages[len(stages)-1]) })
 }
 
 // ensureBase creates base unless it is ready. If another installation is creating it,
 // ensureBase waits.
-func (i *installation) ensureBase(ctx context.Context, base *root, before attest.Digest, stage []buildenv.Package) error {
+func (i *installation) ensureBase(ctx context.Context, base *root, parent attest.Digest, stage []buildenv.Package) error {
 	if err := base.making.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
 	}
@@ -130,7 +130,7 @@ func (i *installation) ensureBase(ctx context.Context, base *root, before attest
 		_, err := fmt.Fprintf(i.log, "Using %d packages that are installed already\n", len(stage))
 		return err
 	}
-	return i.store.makeRoot(ctx, base, rootMarker{Shared: true, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stage) })
+	return i.store.makeRoot(ctx, base, rootMarker{Shared: true, Base: parent}, func(dir string) error { return i.fill(ctx, dir, parent, stage) })
 }
 
 // fill turns the empty directory dir into a root directory. It contains the packages of base,

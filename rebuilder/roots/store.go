@@ -105,11 +105,11 @@ type Wanted struct {
 
 // rules returns a digest of the archives and requirements that the list is checked against.
 func (w Wanted) rules() (attest.Digest, error) {
-	permitted, err := attest.MarshalCanonical(w.Archives)
+	encoded, err := attest.MarshalCanonical(w.Archives)
 	if w.Packages != nil {
-		permitted = fmt.Appendf(permitted, "%q", w.Packages)
+		encoded = fmt.Appendf(encoded, "%q", w.Packages)
 	}
-	return attest.SHA256(permitted), err
+	return attest.SHA256(encoded), err
 }
 
 // Root is a root directory that stays until Release is called.
