@@ -37,12 +37,16 @@ func (m *MachineError) Error() string { return m.err.Error() }
 const installTimeout = time.Hour // for one command, or for fetching one image
 
 // installer holds the operations and properties of one package format.
+//
+// A package list is installed into a root directory in stages. The result of each stage but
+// the last is a base: a cached root directory that other lists with the same stage reuse.
 type installer struct {
 	// relations reads a package's dependencies and the names it provides. It may also
 	// reserve disk space for the package.
 	relations func(*installation, buildenv.Package) (relations, error)
 	// bases returns for each base the names of the packages that it adds, without their
-	// dependencies. Names that the list lacks are ignored.
+	// dependencies. essential names the list's essential packages. Returned names that the
+	// list lacks are ignored.
 	bases func(l buildenv.List, essential []string) ([][]string, error)
 	// install installs the step's packages into its root directory, and leaves the
 	// directory ready for builds.
@@ -81,7 +85,7 @@ type installation struct {
 	list     buildenv.List
 	store    *Store
 	log      io.Writer
-	reserved int64 // bytes, see reserve
+	reserved int64 // bytes counted toward Config.RootBytes so far
 }
 
 // step is the installation of one stage.
@@ -121,8 +125,8 @@ func (i *step) files() []string {
 
 // reserve adds the size that a package declares to the installation's total, before the
 // files are written. It returns a [MachineError] if the total would exceed
-// Config.RootBytes. The sandbox enforces that limit on packages that write more than they
-// declare.
+// Config.RootBytes. The sandbox also watches that limit, for packages that write more than
+// they declare.
 func (i *installation) reserve(bytes int64) error {
 	limit := i.store.cfg.RootBytes
 	if bytes > limit-i.reserved {
@@ -135,8 +139,9 @@ func (i *installation) reserve(bytes int64) error {
 	return nil
 }
 
-// unpackFiles is a script that unpacks one archive for each argument with the host's tar.
-// All files are owned by the user who runs it.
+// unpackFiles is a script that unpacks the archives /data/0, /data/1 and so on with the
+// host's tar. Its arguments are the names of their packages. The files belong to the user
+// who runs it.
 const unpackFiles = `set -e
 cd /root-directory
 n=0
@@ -151,8 +156,8 @@ done
 type tarWriter func(to io.Writer, from *io.SectionReader) error
 
 // unpack extracts the step's packages into the root directory, so that the package manager
-// among them can run and install them properly. After the extraction, the shell script then
-// runs with the host's programs.
+// among them can run and install them properly. After the extraction it runs the shell code
+// afterScript, with the host's programs.
 func (i *step) unpack(ctx context.Context, write tarWriter, afterScript string) error {
 	data, err := i.slot.Dir("data", sandbox.AgentWrites)
 	if err != nil {
@@ -187,13 +192,13 @@ func (i *installation) writeTar(p buildenv.Package, name string, write tarWriter
 	if err != nil {
 		return err
 	}
-	// The slot's user must read it, whatever the agent's umask.
+	// The sandbox's user must read the file, whatever the rebuilder's umask.
 	return errors.Join(to.Chmod(0o644), write(to, io.NewSectionReader(from, 0, p.Size)), to.Close())
 }
 
-// run runs one command of the installation; what describes it in errors. If the command
-// fails, run returns a [MachineError] for a timeout or a fault of the machine, and
-// otherwise an error that wraps [ErrInstall].
+// run runs one command of the installation. The phrase what describes the command in
+// errors. If the command starts and then fails, run returns a [MachineError] for a timeout
+// or a fault of the machine, and otherwise an error that wraps [ErrInstall].
 func (i *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
 	seen := &progress{steps: i.format.steps, packages: i.list.Packages}
 	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTimeout

@@ -30,15 +30,18 @@ const (
 	installMethod = 2
 )
 
-// rootMarker marks a root directory as complete, and describes it.
+// rootMarker marks a root directory as complete, and describes it. A root directory is
+// either one that builds run in, or a base: an intermediate result of an installation, from
+// which other root directories are derived.
 type rootMarker struct {
 	// Boot is the machine's boot ID. The directory's files are not synced to disk, so they
 	// may be incomplete after a reboot.
-	Boot   string        `json:"boot"`
+	Boot string `json:"boot"`
+	// Method is the installMethod that created the directory.
 	Method int           `json:"method"`
-	Rules  attest.Digest `json:"rules,omitzero"`  // digest of the rules that the list has passed
+	Rules  attest.Digest `json:"rules,omitzero"`  // what the package list was verified against, see [Wanted.rules]
 	Base   attest.Digest `json:"base,omitzero"`   // key of the base it was derived from
-	Shared bool          `json:"shared,omitzero"` // it is a base itself
+	Shared bool          `json:"shared,omitzero"` // whether the directory is a base itself
 }
 
 func lockDirectory(dir string) (*durable.Locked, error) {
@@ -68,6 +71,8 @@ func (s *Store) findRoots(ctx context.Context) error {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
+		// An entry is a root directory or its marker. Both are removed unless the marker is
+		// valid and current.
 		digest, nameErr := attest.ParseDigest(strings.TrimSuffix(e.Name(), markerSuffix))
 		data, err := os.ReadFile(s.rootDir(digest) + markerSuffix)
 		var m rootMarker
@@ -106,8 +111,8 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 	if err != nil {
 		return err
 	}
-	// An agent that is not root does not own the directory after the installation, and must still
-	// read it. The directory above keeps other users out.
+	// A rebuilder that is not root does not own the directory after the installation, and
+	// must still read it. The parent directory keeps other users out.
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return errors.Join(err, os.Remove(dir))
 	}
@@ -131,8 +136,8 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 }
 
 // dropRoots evicts the least recently used root directories until at most Config.Roots
-// remain, and the bases from which no remaining directory is derived. Directories in use
-// are kept.
+// remain, not counting bases. It also evicts the bases from which no remaining directory is
+// derived. Directories in use are kept.
 func (s *Store) dropRoots(ctx context.Context) error {
 	for {
 		dropped, err := s.dropRoot(ctx, s.cfg.Roots)
@@ -142,7 +147,8 @@ func (s *Store) dropRoots(ctx context.Context) error {
 	}
 }
 
-// dropRoot removes one root directory if there are more than limit, or else a base that nothing needs.
+// dropRoot removes the directory that [Store.nextEvictable] selects for limit, and reports
+// whether it removed one.
 func (s *Store) dropRoot(ctx context.Context, limit int) (dropped bool, _ error) {
 	dir, err := s.detachEvictable(limit)
 	if err == nil && dir != "" {

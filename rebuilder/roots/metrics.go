@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics reports the store's disk usage, downloads and installation times.
+// metrics reports the store's disk usage, downloads and installation times. newMetrics
+// describes each metric.
 type metrics struct {
 	*metric.Set
 

@@ -15,19 +15,21 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// startPacman comes before installPacmanPackages in the first stage.
+// startPacman gives the unpacked files to root and creates pacman's directories. It runs
+// before installPacmanPackages in the first stage, which starts from an empty directory.
 const startPacman = `set -e
 find / -xdev \( -path /run -o -path /dev -o -path /proc -o -path /sys \) -prune -o -exec chown -h 0:0 {} +
 mkdir -p /var/lib/pacman /var/cache/pacman/pkg
 `
 
-// installPacmanPackages lets the root directory's own pacman install the packages, which gives
-// files their owners, and runs the packages' scripts. Their signatures are verified already. The
-// locales are those that devtools makes.
+// installPacmanPackages lets the root directory's own pacman install the packages, which
+// gives files their owners, and runs the packages' scripts. Its arguments are the
+// architecture and the package files, whose signatures are verified already. It generates
+// the same locales as devtools, Arch Linux's build tools.
 //
-// Without DisableSandboxNetwork, the pacman of CachyOS would skip scripts and hooks, because it may not
-// create a network namespace for them. The sandbox has no network anyway. A pacman that does not
-// know the option only prints a warning.
+// Without DisableSandboxNetwork, the pacman of CachyOS would skip scripts and hooks,
+// because it may not create a network namespace for them. The sandbox has no network
+// anyway. A pacman that does not know the option only prints a warning.
 const installPacmanPackages = `set -e
 printf '[options]\nArchitecture = %s\nSigLevel = Never\nLocalFileSigLevel = Never\nDisableSandboxNetwork\n' "$1" >/tmp/pacman.conf
 shift
@@ -40,6 +42,8 @@ fi
 rm -rf /var/log/pacman.log /var/cache/pacman/pkg/*
 `
 
+// pacmanInstaller installs pacman packages. In steps, the group that [stepPattern] requires
+// for error messages is empty, so no line counts as an error.
 var pacmanInstaller = installer{
 	relations:      pacmanRelations,
 	bases:          pacmanBases,
@@ -50,9 +54,10 @@ var pacmanInstaller = installer{
 	checksVersions: true,
 }
 
-// pacmanBases returns one base: the packages that devtools installs for every build, and
-// the programs that an installation runs. Nothing marks packages as essential, so a list
-// without base-devel has no base.
+// pacmanBases returns the packages of one base, a cached intermediate root directory that
+// lists share: the packages that devtools installs for every build, and the programs that
+// an installation runs. pacman marks no packages as essential, so a list without base-devel
+// has no base.
 func pacmanBases(l buildenv.List, _ []string) ([][]string, error) {
 	if !slices.ContainsFunc(l.Packages, func(p buildenv.Package) bool { return p.Name == "base-devel" }) {
 		return nil, nil
@@ -63,6 +68,7 @@ func pacmanBases(l buildenv.List, _ []string) ([][]string, error) {
 // maxPackageInfo is the maximum number of bytes read from a .PKGINFO file.
 const maxPackageInfo = 1 << 20
 
+// pacmanRelations reads the dependencies and provided names of p from its .PKGINFO.
 func pacmanRelations(i *installation, p buildenv.Package) (relations, error) {
 	f, err := i.store.files.open(p.File)
 	if err != nil {
@@ -105,6 +111,8 @@ func packageInfo(f io.Reader) ([]byte, error) {
 	}
 }
 
+// installPacman installs the packages of one stage with the root directory's own pacman. In
+// the first stage there is no pacman yet, so it first unpacks them with the host's tar.
 func installPacman(ctx context.Context, i *step) error {
 	script := installPacmanPackages
 	if i.first {
@@ -120,9 +128,9 @@ func installPacman(ctx context.Context, i *step) error {
 	})
 }
 
-// plainTar writes the files of the package f as an uncompressed tar archive, without its
-// metadata files, and reserves disk space for them. It decompresses because the host may
-// have no zstd program.
+// plainTar writes the files of the package f as an uncompressed tar archive, and counts
+// their sizes toward the root directory's limit. It omits metadata files such as .PKGINFO.
+// It decompresses because the host may have no zstd program.
 func (i *installation) plainTar(out io.Writer, f *io.SectionReader) error {
 	from, closeArchive, err := packaging.OpenPacman(f)
 	if err != nil {

@@ -11,16 +11,22 @@ import (
 // progress scans an installation's output to find the package at which it failed. Packages
 // can print anything, so it accepts only packages that are in the list.
 type progress struct {
+	// steps is the result of [stepPattern].
 	steps    *regexp.Regexp
 	packages []buildenv.Package
 	line     []byte // the beginning of the unfinished line
-	at       *buildenv.Package
-	failed   bool // an error was seen; dpkg continues, but the first error explains the rest
+	// at is the package of the first error, or else the package that was named last. It is
+	// nil until a line names one.
+	at     *buildenv.Package
+	failed bool // an error was seen; dpkg continues, but the first error explains the rest
 }
 
-// stepPattern matches the lines in which unpackFiles or a package manager names a package or its
-// file. steps matches what the package manager prints before the name, and has one group, which is
-// not empty if the line reports an error.
+// stepPattern returns a pattern for the lines in which the script unpackFiles or a package
+// manager names a package or its file. steps matches what the package manager prints before
+// the name, and must have exactly one group.
+//
+// In a match, group 1 is not empty if the line reports an error. Group 2 is the package's
+// name, or its digest, which is the name of its file.
 func stepPattern(steps string) *regexp.Regexp {
 	return regexp.MustCompile(`^(?:Unpacking |` + steps + `)([^\s:]+?)(?:[ :]|\.\.\.$|$)`)
 }

@@ -9,11 +9,13 @@ import (
 )
 
 // Shrink frees disk space for as long as isShort reports that the store's directory is
-// short of space. It removes the least recently used root directories first, and only then
-// packages, because an archive may no longer have those. It keeps everything that is in
-// use, and returns the number of directories and files removed.
+// short of space. It first removes root directories, the least recently used first. Only
+// then does it remove packages, because an archive may no longer have those. It keeps the
+// directories in use and the packages of running installations, and returns the number of
+// directories and files removed.
 func (s *Store) Shrink(ctx context.Context, isShort func(dir string) bool) (removed int, err error) {
 	for isShort(s.cfg.Dir) {
+		// With a limit of zero, every idle directory may be removed.
 		dropped, err := s.dropRoot(ctx, 0)
 		if err != nil {
 			return removed, err
@@ -26,6 +28,8 @@ func (s *Store) Shrink(ctx context.Context, isShort func(dir string) bool) (remo
 	return removed + s.files.shrink(isShort), nil
 }
 
+// shrink removes files that no installation has pinned, those whose retention ends first,
+// while isShort reports true. It returns the number of files removed.
 func (f *files) shrink(isShort func(dir string) bool) (removed int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -24,8 +24,8 @@ type relations struct {
 }
 
 // stages splits the list into groups of packages that are installed in order. Each stage
-// but the last produces a base, which other lists can share. Only the last stage can be
-// empty.
+// but the last produces a base: a cached root directory on which the next stage is
+// installed, and which other lists can share. Only the last stage can be empty.
 //
 // The stages depend on the list alone, and no rebuilder merges or skips them. So a root
 // directory is the same regardless of which bases a rebuilder had cached.
@@ -51,6 +51,8 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 	// their transitive dependencies, unless an earlier base has them.
 	stageOf := slices.Repeat([]int{len(seeds)}, len(packages))
 	for stage, wanted := range seeds {
+		// wanted is a work queue of names, which grows by the dependencies of each package
+		// taken.
 		for wanted = slices.Clone(wanted); len(wanted) > 0; wanted = wanted[1:] {
 			for _, n := range satisfying[wanted[0]] {
 				if stageOf[n] > stage {
@@ -63,6 +65,7 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 	for n, p := range packages {
 		stages[stageOf[n]] = append(stages[stageOf[n]], p)
 	}
+	// Drop empty bases, but keep the last stage even if it is empty.
 	rest := stages[len(seeds)]
 	return append(slices.DeleteFunc(stages[:len(seeds)], func(s []buildenv.Package) bool { return s == nil }), rest), nil
 }
@@ -81,7 +84,9 @@ func (f installer) satisfying(packages []buildenv.Package, all []relations) map[
 		switch {
 		case f.checksVersions: // take all providers, since only one may have the right version
 			named[name] = append(named[name], providers...)
-		case named[name] == nil: // take one provider, or gawk next to mawk would change the first base
+		// Take one provider, a required one if possible. Otherwise a list that adds gawk
+		// next to mawk would get a different first base.
+		case named[name] == nil:
 			best := max(0, slices.IndexFunc(providers, func(n int) bool { return all[n].required }))
 			named[name] = providers[best : best+1]
 		}
@@ -90,7 +95,7 @@ func (f installer) satisfying(packages []buildenv.Package, all []relations) map[
 }
 
 // baseKey returns the cache key of the base that results from installing stage on the base
-// with the key before. For the first stage, before is zero.
+// with the key parent. For the first stage, parent is zero.
 func baseKey(parent attest.Digest, list buildenv.List, stage []buildenv.Package) attest.Digest {
 	text := fmt.Appendf(nil, "base %s %s %s", list.Format, list.Architecture, parent)
 	for _, p := range stage {
@@ -99,8 +104,9 @@ func baseKey(parent attest.Digest, list buildenv.List, stage []buildenv.Package)
 	return attest.SHA256(text)
 }
 
-// install creates the root directory r for list, and any missing bases. The caller holds
-// r.making.
+// install creates the root directory r for list, and any missing bases. rules is the digest
+// of what list was verified against, and is stored with the directory. The caller holds the
+// lock r.making.
 func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, format installer, list buildenv.List, log io.Writer) error {
 	i := &installation{format: format, list: list, store: s, log: log}
 	stages, err := i.stages()
@@ -119,8 +125,8 @@ func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, forma
 	return s.makeRoot(ctx, r, rootMarker{Rules: rules, Base: parent}, func(dir string) error { return i.fill(ctx, dir, parent, stages[len(stages)-1]) })
 }
 
-// ensureBase creates base unless it is ready. If another installation is creating it,
-// ensureBase waits.
+// ensureBase creates base by installing stage on the base with the key parent, unless base
+// is ready. If another installation is creating it, ensureBase waits.
 func (i *installation) ensureBase(ctx context.Context, base *root, parent attest.Digest, stage []buildenv.Package) error {
 	if err := base.making.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
@@ -140,6 +146,7 @@ func (i *installation) fill(ctx context.Context, dir string, base attest.Digest,
 	if base.IsZero() {
 		return install()
 	}
+	// Without a change to make, DeriveRoot only links the base's files.
 	if packages == nil {
 		install = nil
 	}

@@ -29,16 +29,17 @@ import (
 const (
 	DefaultLimit     = 40 << 30 // bytes of packages
 	DefaultRoots     = 16       // root directories, of about 500 MB each unless they share a base
-	DefaultRootBytes = 32 << 30 // of one root directory
+	DefaultRootBytes = 32 << 30 // bytes of one root directory
 )
 
 // Config configures a store's directory, limits and package sources.
 type Config struct {
 	// Dir is the store's directory. It must exist, and must not be used for anything else.
 	Dir string
-	// Limit is the maximum size of the cached packages, in bytes. Roots is the maximum
-	// number of cached root directories of lists and images. Bases do not count, and are
-	// kept as long as a root directory is derived from them.
+	// Limit is the size, in bytes, to which the cached packages are trimmed. Roots is the
+	// number of root directories of lists and images that are kept. Entries in use can
+	// exceed both. Bases, the intermediate root directories that lists share, do not count,
+	// and are kept as long as a root directory is derived from them.
 	Limit int64
 	Roots int
 	// RootBytes bounds the size of one root directory.
@@ -47,7 +48,8 @@ type Config struct {
 	Sandbox *sandbox.Sandbox
 	// Client sends the HTTP requests. If it is nil, a client with Go's defaults is used.
 	Client *http.Client
-	// Open opens a file that the publisher gave to the coordinators: the signed indexes.
+	// Open downloads a signed index of a distribution's archive from the coordinators, to
+	// which the publisher uploaded it.
 	Open func(context.Context, buildenv.File) (io.ReadCloser, error)
 	// Peers are the URLs of the operator's other stores, see [Store.ServeHTTP]. They are
 	// tried before the archives, and may have versions that the archives have dropped.
@@ -58,13 +60,14 @@ type Config struct {
 	Log                 *slog.Logger // nil discards
 }
 
-// Store keeps packages and root directories. Several builds may use it at the same time.
+// Store caches the root directories that builds run in, and the packages from which they
+// are installed. Several builds may use it at the same time.
 type Store struct {
 	cfg     Config
 	files   *files
 	metrics *metrics
 	lock    *durable.Locked
-	boot    string // changes when the machine starts
+	boot    string // the boot ID, which changes when the machine starts
 
 	mu    sync.Mutex
 	roots map[attest.Digest]*root
@@ -95,8 +98,9 @@ type Wanted struct {
 	// Archives are the archives that the release's policy permits.
 	Archives []policy.Archive
 	// Packages are the source's requirements, as Debian relations without versions. The
-	// list must contain them, and no package that neither they nor the essential packages
-	// depend on. If Packages is nil, any list is accepted.
+	// list must have exactly the packages that apt.CheckEnvironment selects for them, which
+	// include their dependencies and the base system. If Packages is nil, this check is
+	// skipped.
 	Packages []string
 	// Keep is how long the packages should be retained after this use. The cache evicts the
 	// packages whose retention ends first.
@@ -125,8 +129,8 @@ type Root struct {
 // Release ends the use of the directory.
 func (r *Root) Release() { r.release() }
 
-// Open opens a store. Root directories of an earlier process are used again, unless the machine
-// was restarted.
+// Open opens a store and locks its directory. Root directories of an earlier process are
+// used again, unless the machine was restarted or the installation procedure has changed.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	cfg.Limit = cmp.Or(cfg.Limit, DefaultLimit)
 	cfg.Roots = cmp.Or(cfg.Roots, DefaultRoots)
@@ -161,9 +165,9 @@ func (s *Store) Close() error {
 // Root returns the root directory for the package list in w, and installs it if it is not
 // cached. It writes the installation's output to log. The caller must call [Root.Release].
 //
-// An error that wraps [attest.ErrMalformed], [buildenv.ErrUnvouched] or [ErrInstall] is the
-// list's fault, and occurs on every machine. An error that wraps [ErrFetch] names a file
-// that could not be downloaded. Any other error is a fault of this machine.
+// An error that wraps [attest.ErrMalformed], [buildenv.ErrUnvouched] or [ErrInstall] counts
+// as the list's fault. An error that wraps [ErrFetch] names a file that could not be
+// downloaded. Other errors count as faults of this machine, unless ctx is done.
 func (s *Store) Root(ctx context.Context, w Wanted, log io.Writer) (*Root, error) {
 	list, err := buildenv.Parse(w.List)
 	if err != nil {
@@ -255,8 +259,8 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 	return s.dropRoots(ctx)
 }
 
-// check returns an error if the archives do not vouch for list, or if list does not match
-// the source's requirements.
+// check returns an error if the signatures of the permitted archives do not vouch for the
+// packages of list, or if list does not match the source's requirements.
 func (s *Store) check(ctx context.Context, list buildenv.List, w Wanted) error {
 	var openErr error
 	open := func(f buildenv.File) (r io.ReadCloser, _ error) {
@@ -267,6 +271,7 @@ func (s *Store) check(ctx context.Context, list buildenv.List, w Wanted) error {
 		return err
 	}
 	err := apt.CheckEnvironment(list, w.Packages, open)
+	// A failure to download or read a file is not the list's fault. Any other error is.
 	if _, disk := errors.AsType[*os.PathError](err); err == nil || openErr != nil || disk {
 		return err
 	}

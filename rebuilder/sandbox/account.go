@@ -35,7 +35,8 @@ func (a Account) validate() error {
 // writeHostAccounts writes the passwd, group and hosts files for a command without a root
 // directory.
 func (s *Slot) writeHostAccounts(spec Spec) error {
-	spec.RootInside = false // root has a line of its own
+	// Look up the uid of the ordinary user, because root has a line of its own in passwd.
+	spec.RootInside = false
 	id := strconv.FormatUint(uint64(s.seenID(spec)), 10)
 	files := map[string]string{
 		"passwd": "root:x:0:0:root:" + Home + ":/bin/sh\n" + userName + ":x:" + id + ":" + id + "::" + Home + ":/bin/sh\nnobody:x:65534:65534::/nonexistent:/bin/false\n",
@@ -50,7 +51,9 @@ func (s *Slot) writeHostAccounts(spec Spec) error {
 	return nil
 }
 
-// writeEtc writes a file that is mounted read-only in /etc.
+// writeEtc writes the host file name, which will be mounted read-only in /etc. With
+// spec.Uniform it makes the build the file's owner, as the build is in a user namespace
+// anyway.
 func (s *Slot) writeEtc(spec Spec, name, content string) error {
 	if err := writeFile(name, content); err != nil || !spec.Uniform {
 		return err
@@ -58,9 +61,10 @@ func (s *Slot) writeEtc(spec Spec, name, content string) error {
 	return s.Lend(name)
 }
 
-// accountArgs writes copies of the root directory's passwd, group and hosts files with the
-// command's account added. It returns the bubblewrap arguments that mount the copies below
-// top.
+// accountArgs writes copies of the root directory's passwd and group files with the
+// command's account added, and of its hosts file if the host name is not the default. It
+// returns the bubblewrap arguments that mount the copies below top, the path at which the
+// root directory is assembled.
 func (s *Slot) accountArgs(top string, spec Spec) ([]string, error) {
 	a, id := spec.Account.withDefaults(), strconv.FormatUint(uint64(s.seenID(spec)), 10)
 	lines := map[string]string{

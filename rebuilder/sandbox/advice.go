@@ -27,7 +27,8 @@ func requireTool(program, pkg string) error {
 	return &advisedError{fmt.Errorf("%s is not installed", program), "install the package " + pkg}
 }
 
-// packagedProfile is where reprosign's packages put deploy/apparmor/reprosign. AppArmor does not load it from there.
+// packagedProfile is where reprosign's packages install its AppArmor profile,
+// deploy/apparmor/reprosign. AppArmor does not load it from there.
 const packagedProfile = "/usr/share/apparmor/extra-profiles/reprosign"
 
 // appArmorRemedy returns instructions for installing reprosign's AppArmor profile. The
@@ -41,9 +42,9 @@ func (h host) appArmorRemedy() string {
 	return "the machine's administrator can install reprosign's own profile for the programs in " + h.programDir + "; see " + manual
 }
 
-// capabilityAdvice blames Ubuntu's AppArmor profile without checking that it exists,
-// because the profile also confines a privileged container, which cannot see the host's
-// profiles.
+// capabilityAdvice returns advice for programs that are denied their capabilities inside
+// bubblewrap. It blames Ubuntu's AppArmor profile without checking that it exists, because
+// the profile also confines a privileged container, which cannot see the host's profiles.
 func (h host) capabilityAdvice() string {
 	return "the usual cause is Ubuntu's AppArmor profile bwrap-userns-restrict: " + h.appArmorRemedy()
 }
@@ -78,8 +79,10 @@ func (h host) namespaceAdvice(message string) string {
 }
 
 // subordinateAdvice returns advice for the most likely reason why the user cannot use
-// subordinate ids.
+// subordinate ids, the additional uids and gids that /etc/subuid and /etc/subgid assign.
 func (h host) subordinateAdvice() string {
+	// The advice suggests this range. If it does not exist here, this is a container with
+	// few ids.
 	example := idRange{1_000_000, 65_536}
 	switch {
 	case strings.Contains(h.read("/proc/self/status"), "NoNewPrivs:\t1"):
@@ -97,6 +100,8 @@ func (h host) subordinateAdvice() string {
 	return "find out why `unshare --map-auto --map-root-user true` fails, or run this as root"
 }
 
+// listedIn reports whether file, such as /etc/subuid, has a row for this user's name or
+// uid.
 func (h host) listedIn(file string) bool {
 	return slices.ContainsFunc(h.table(file), func(row []string) bool { return row[0] == h.user || row[0] == strconv.Itoa(h.uid) })
 }

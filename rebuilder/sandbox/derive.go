@@ -28,11 +28,11 @@ const (
 // and calls change, which may run commands with Spec.Install in dir. Both paths must be
 // absolute and on the same file system.
 //
-// change works on a copy, so it cannot affect base. Afterwards the files that it did not
-// modify are replaced by hard links to the files in base, to save space. From then on
-// neither directory may be modified, but each can be removed without the other. If change
-// is nil, all files are linked and nothing is copied. If the disk is full, the error wraps
-// [syscall.ENOSPC].
+// change works on a copy, so it cannot affect base. Afterwards the regular files that it
+// did not modify are replaced by hard links to the files in base, to save space. From then
+// on neither directory may be modified, but each can be removed without the other. If
+// change is nil, all files are linked and nothing is copied. If copying or linking fills
+// the disk, the error wraps [syscall.ENOSPC].
 func DeriveRoot(ctx context.Context, dir, base string, change func() error) error {
 	run := func(what, script string, input []byte) ([]byte, error) {
 		out, err := runAsRoot(ctx, input, "/bin/sh", "-c", script, "sh", dir, base)
@@ -65,7 +65,8 @@ func DeriveRoot(ctx context.Context, dir, base string, change func() error) erro
 	return err
 }
 
-// unchanged returns the paths that have the same state in two outputs of listFiles. Each ends with a zero byte.
+// unchanged returns the paths that have the same state in two outputs of listFiles. Each
+// path is terminated by a NUL, as linkFiles expects.
 func unchanged(before, after []byte) (paths []byte) {
 	states := map[string][]byte{}
 	for state, path := range parseListing(before) {

@@ -17,9 +17,10 @@ import (
 // Fault describes a problem of the machine that explains how a command ended. The zero
 // value means that no such problem was found.
 //
-// A failure of the source ends a release for everybody, whereas a fault of the machine only
-// costs time. So a doubtful case counts as a fault of the machine. A source can fake such a
-// fault, but is then only rebuilt until its own release expires.
+// A build failure that is blamed on the source code can end its release for everybody,
+// whereas a fault of the machine only costs time. So a doubtful case counts as a fault of
+// the machine. A build can fake such a fault, but is then only repeated until its own
+// release expires.
 type Fault struct {
 	Cause  attest.Cause
 	Remedy string // what the operator has to do
@@ -41,16 +42,18 @@ type machineWatch struct {
 	limits Limits
 	full   chan string // receives the result of firstFull
 	stop   context.CancelFunc
+	// vmstat is the path of /proc/vmstat, or of a substitute in tests.
 	vmstat string
 	kills  int64 // the kernel's count of out-of-memory kills before the command
 }
 
+// watch starts to watch the machine for a command with spec. Call explain to end the watch.
 func (s *Slot) watch(ctx context.Context, spec Spec) *machineWatch {
 	w := &machineWatch{slot: s, limits: spec.Limits, full: make(chan string, 1), vmstat: s.box.vmstat}
 	w.kills = oomKills(w.vmstat)
 	dirs := spec.written()
 	if !namespaces(s.box.level) {
-		dirs = append(dirs, "/tmp") // the host's
+		dirs = append(dirs, "/tmp") // without namespaces, the command uses the host's /tmp
 	}
 	ctx, w.stop = context.WithCancel(ctx)
 	go func() { w.full <- firstFull(ctx, dirs) }()
@@ -86,6 +89,8 @@ func (w *machineWatch) explain(r Result, symptom attest.Cause) Fault {
 		// truncated.
 		return Fault{attest.CauseDisk, "free space or inodes on " + w.slot.displayDir(full)}
 	}
+	// The exit code of a command that a signal ended is 128 plus the signal's number.
+	// SIGXFSZ enforces the limit on the size of a file.
 	if r.OverDisk || r.ExitCode == 128+int(syscall.SIGXFSZ) {
 		return Fault{attest.CauseDisk, "build it where builds may write more than " + strconv.FormatInt(w.limits.DiskBytes, 10) +
 			" bytes, and " + strconv.FormatUint(w.limits.FileBytes, 10) + " in one file"}
@@ -99,6 +104,8 @@ func (w *machineWatch) explain(r Result, symptom attest.Cause) Fault {
 	if symptom == "" && slices.Contains(killSignals, syscall.Signal(r.ExitCode-128)) {
 		symptom = attest.CauseKilled
 	}
+	// CauseOther comes from messages about a failed fork. Without a symptom, this is the
+	// zero Fault.
 	return Fault{symptom, map[attest.Cause]string{
 		attest.CauseDisk:   "free space on " + w.slot.box.cfg.WorkDir + ", or on the disk that the build log names",
 		attest.CauseMemory: "give builds more memory, or a higher limit of the rebuilder's control group (MemoryMax)",

@@ -8,15 +8,17 @@ import (
 	"strings"
 )
 
-// host provides the facts about this machine on which advice and the choice of uids depend.
+// host provides the facts about this machine that determine the advice in error messages
+// and the uids that builds get. Its functions are fields so that tests can replace them.
 type host struct {
-	uid    int
-	user   string // the name, or else the uid
+	uid  int
+	user string // the name, or else the uid
+	// has reports whether a program is installed.
 	has    func(program string) bool
 	exists func(file string) bool
-	read   func(file string) string // empty if it cannot be read
+	read   func(file string) string // trimmed content; empty if the file cannot be read
 
-	programDir string // contains the running program
+	programDir string // directory of the running executable
 }
 
 func thisHost() host {
