@@ -11,8 +11,8 @@ import (
 
 // unpack returns a reader that decompresses r. Like dpkg, it chooses the method by the file
 // name suffix end.
-func unpack(r io.Reader, end string) (io.Reader, error) {
-	switch end {
+func unpack(r io.Reader, suffix string) (io.Reader, error) {
+	switch suffix {
 	case "":
 		return r, nil
 	case ".gz":
@@ -22,7 +22,7 @@ func unpack(r io.Reader, end string) (io.Reader, error) {
 	case ".zst":
 		return decompress.Files.Zstd(r)
 	}
-	return nil, fmt.Errorf("compressed by an unknown method %.20q", end)
+	return nil, fmt.Errorf("compressed by an unknown method %.20q", suffix)
 }
 
 // eachMember calls f for every member of the tar archive r, and fails if the archive

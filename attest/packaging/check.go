@@ -30,8 +30,8 @@ func (d Description) Check(fileName string, request attest.Request) error {
 		return &Contradiction{File: fileName, What: what, Requested: requested, Found: found}
 	}
 	if d == (Description{}) {
-		for end, kind := range packageSuffixes {
-			if strings.HasSuffix(fileName, end) {
+		for suffix, kind := range packageSuffixes {
+			if strings.HasSuffix(fileName, suffix) {
 				return contradiction("kind", kind, "no "+kind+" package")
 			}
 		}
@@ -40,25 +40,25 @@ func (d Description) Check(fileName string, request attest.Request) error {
 	if tagpackage.Applies(request.Recipe) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
 		return d.checkBuiltFromTag(fileName, request)
 	}
-	normal := func(s string) string { return s }
-	version := normal
+	normalizeName := func(s string) string { return s }
+	normalizeVersion := normalizeName
 	switch d.Kind {
 	case Wheel, Sdist:
-		normal, version = normalizeProjectName, normalizeProjectVersion
+		normalizeName, normalizeVersion = normalizeProjectName, normalizeProjectVersion
 	case RPM, SourceRPM:
-		version = withoutEpoch // an rpm does not record the epoch of its source
+		normalizeVersion = withoutEpoch // an rpm does not record the epoch of its source
 	}
-	if normal(d.Source) != normal(request.Source) {
+	if normalizeName(d.Source) != normalizeName(request.Source) {
 		return contradiction("source", request.Source, d.Source)
 	}
-	if version(d.SourceVersion) != version(request.Version) && !d.isRPMOfTag(request) {
+	if normalizeVersion(d.SourceVersion) != normalizeVersion(request.Version) && !d.isRPMOfTag(request) {
 		return contradiction("version", request.Version, d.SourceVersion)
 	}
 	if a := Architecture(d.Architecture); d.Architecture != "" && a != Independent && a != Architecture(request.Architecture) {
 		return contradiction("architecture", request.Architecture, d.Architecture)
 	}
-	if own, ok := d.expectedFileName(fileName); !ok {
-		return contradiction("file name", fileName, own)
+	if expected, ok := d.expectedFileName(fileName); !ok {
+		return contradiction("file name", fileName, expected)
 	}
 	return nil
 }
@@ -76,27 +76,27 @@ var packageSuffixes = map[string]string{".deb": Deb, ".udeb": Deb, ".ddeb": Deb,
 
 // expectedFileName returns the file name that follows from d, and reports whether fileName
 // is that name or a permitted variant of it.
-func (d Description) expectedFileName(fileName string) (own string, ok bool) {
+func (d Description) expectedFileName(fileName string) (expected string, ok bool) {
 	switch d.Kind {
 	case Deb:
-		own = d.Name + "_" + withoutEpoch(d.Version) + "_" + d.Architecture
-		for _, end := range []string{".deb", ".udeb", ".ddeb"} {
-			ok = ok || fileName == own+end
+		expected = d.Name + "_" + withoutEpoch(d.Version) + "_" + d.Architecture
+		for _, suffix := range []string{".deb", ".udeb", ".ddeb"} {
+			ok = ok || fileName == expected+suffix
 		}
-		return own + ".deb", ok
+		return expected + ".deb", ok
 	case Pacman:
-		own = d.Name + "-" + d.Version + "-" + d.Architecture + ".pkg.tar.zst"
+		expected = d.Name + "-" + d.Version + "-" + d.Architecture + ".pkg.tar.zst"
 	case RPM:
-		own = d.Name + "-" + d.Version + "." + d.Architecture + ".rpm"
+		expected = d.Name + "-" + d.Version + "." + d.Architecture + ".rpm"
 	case SourceRPM:
-		own = d.Name + "-" + d.Version + ".src.rpm"
-		ok = fileName == strings.TrimSuffix(own, "src.rpm")+"nosrc.rpm" // a source package that omits sources which may not be distributed
+		expected = d.Name + "-" + d.Version + ".src.rpm"
+		ok = fileName == strings.TrimSuffix(expected, "src.rpm")+"nosrc.rpm" // a source package that omits sources which may not be distributed
 	case Wheel:
 		return d.matchWheelName(fileName)
 	case Sdist:
 		return d.matchSdistName(fileName)
 	}
-	return own, ok || fileName == own
+	return expected, ok || fileName == expected
 }
 
 // withoutEpoch returns version without its epoch, such as the "1:" in 1:2.3-1. Most file

@@ -14,8 +14,8 @@ type FileName struct {
 // the naming scheme of a known kind of package. Python source distributions have no
 // distinctive naming scheme, so they are not recognized.
 func ParseFileName(name string) (FileName, bool) {
-	for end, kind := range packageSuffixes {
-		stem, ok := strings.CutSuffix(name, end)
+	for suffix, kind := range packageSuffixes {
+		stem, ok := strings.CutSuffix(name, suffix)
 		if !ok {
 			continue
 		}
@@ -68,9 +68,9 @@ func cutLast(s, sep string) (before, after string, ok bool) {
 
 // FullVersion restores the epoch, which the name of a package file leaves out. It returns the version
 // of the source if that version differs only by its epoch, and otherwise the version of the file.
-func FullVersion(file, source string) string {
-	if withoutEpoch(source) == file {
-		return source
+func FullVersion(fileVersion, sourceVersion string) string {
+	if withoutEpoch(sourceVersion) == fileVersion {
+		return sourceVersion
 	}
-	return file
+	return fileVersion
 }
