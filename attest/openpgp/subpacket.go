@@ -35,8 +35,8 @@ const (
 	MaxNotationValue = 512 // bytes
 )
 
-// Notation is a named text inside a signature (RFC 9580 §5.2.3.24). Name has the form
-// word@domain in printable ASCII. Value is one line of UTF-8.
+// Notation is a name and a text value inside an OpenPGP signature (RFC 9580 §5.2.3.24).
+// Name has the form word@domain in printable ASCII. Value is one line of UTF-8.
 type Notation struct {
 	Name  string
 	Value string
@@ -79,7 +79,8 @@ func checkNotations(notations []Notation) error {
 	return nil
 }
 
-// isOneLine reports whether s can be printed on a terminal without harm.
+// isOneLine reports whether s is valid UTF-8 and has only printable characters, which
+// excludes line breaks and terminal escapes.
 func isOneLine(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })
 }
@@ -92,6 +93,7 @@ func (n Notation) encode() []byte {
 }
 
 func parseNotation(b []byte) (Notation, error) {
+	// The flags (4 bytes) and the lengths of the name and the value (2 each) come first.
 	const fixed = 8
 	if len(b) < fixed || binary.BigEndian.Uint32(b) != notationFlags {
 		return Notation{}, malformed("notation is not human-readable text")
@@ -110,8 +112,8 @@ type subpacket struct {
 	content  []byte
 }
 
-// appendSubpacket writes a non-critical subpacket. There is no way to write a
-// critical one: rpm would refuse to import the certificate.
+// appendSubpacket appends a non-critical subpacket. This package writes no critical
+// subpackets, because rpm refuses to import certificates that have certain ones.
 func appendSubpacket(b []byte, kind byte, content []byte) []byte {
 	b = append(appendLength(b, len(content)+1), kind)
 	return append(b, content...)

@@ -7,7 +7,8 @@ import (
 	"io"
 )
 
-// Verify verifies a binary signature over all bytes of message, and returns its contents.
+// Verify verifies a binary signature by cert over all bytes of message, and returns the
+// signature's contents. It accepts only signatures in the form that this package writes.
 // Errors wrap [ErrMalformed], [ErrOtherKey], [ErrNotValidThen], [ErrBadSignature] or the
 // error from reading message.
 //
@@ -25,8 +26,9 @@ func Verify(cert *Certificate, signature []byte, message io.Reader) (*Signature,
 	return s.verify(cert, h)
 }
 
-// VerifyState verifies a binary signature over a file of which only the SHA-512 state is
-// known, see [SignState]. It does not check that the state belongs to the file.
+// VerifyState is like [Verify], but takes the internal state of SHA-512 after hashing the
+// file instead of the file itself, as [SignState] does. It does not check that the state
+// belongs to a particular file.
 func VerifyState(cert *Certificate, signature, state []byte) (*Signature, error) {
 	return verifyState(cert, DetachedBinary, signature, state)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/keytable"
 )
 
-// Plain is a public key.
+// Plain verifies signatures by the key Public.
 type Plain struct{ Public *ecdsa.PublicKey }
 
 // Bytes returns the uncompressed point, or nil if the key is invalid.
@@ -33,7 +33,8 @@ func (p Plain) Verify(message, signature []byte) bool {
 // Table returns the result of [NewTable] for p.
 func (p Plain) Table() (keytable.Verifier, error) { return NewTable(p.Public) }
 
-// Table verifies signatures by one public key.
+// Table verifies signatures by one public key. Despite its name it has no precomputed
+// table, and behaves like [Plain].
 type Table struct{ plain Plain }
 
 // NewTable returns the verifier of a key, which must be on P-256.

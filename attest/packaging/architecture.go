@@ -27,14 +27,15 @@ func Architecture(name string) string {
 	return name
 }
 
-// Covers reports whether an entry of a list of architectures, such as the field Architecture
-// of a .dsc, covers an architecture. Entries can be wildcards such as any, linux-any and
-// any-arm (Debian policy §11.1). The architecture must have the name that [Architecture]
-// returns.
+// Covers reports whether entry, an item of a list such as the Architecture field of a .dsc,
+// matches architecture. An entry can be a wildcard such as any, linux-any or any-arm
+// (Debian policy §11.1). A wildcard is compared only by operating system and CPU, and never
+// matches [Independent]. architecture must be a name that [Architecture] returns.
 func Covers(entry, architecture string) bool {
 	if entry == architecture {
 		return true
 	}
+	// An entry is a wildcard if one of its hyphen-separated parts is "any".
 	if architecture == Independent || !strings.Contains("-"+entry+"-", "-any-") {
 		return false
 	}

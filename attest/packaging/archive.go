@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// unpack returns a reader that decompresses r. Like dpkg, it chooses the method by the file
-// name suffix end.
+// unpack returns a reader that decompresses r. Like dpkg, it chooses the method by a file
+// name suffix, such as ".xz". An empty suffix means no compression.
 func unpack(r io.Reader, suffix string) (io.Reader, error) {
 	switch suffix {
 	case "":

@@ -20,16 +20,17 @@ type BuildInfo struct {
 	Base         string // names the PKGBUILD, which can make several packages
 	Version      string // with epoch and release, such as 1:2.3-4
 	Architecture string
-	PKGBUILD     attest.Digest
-	Packager     string
-	Date         time.Time // SOURCE_DATE_EPOCH
-	BuildDir     string    // where the source was unpacked and built
-	StartDir     string    // where the PKGBUILD was; empty in format 1
-	Tool         string    // the tool that ran makepkg, such as devtools; empty in format 1
-	ToolVersion  string
-	BuildEnv     []string // as in makepkg.conf
-	Options      []string // as in makepkg.conf
-	Installed    []InstalledPackage
+	// PKGBUILD is the SHA-256 of the build script of that name.
+	PKGBUILD    attest.Digest
+	Packager    string
+	Date        time.Time // SOURCE_DATE_EPOCH
+	BuildDir    string    // where the source was unpacked and built
+	StartDir    string    // where the PKGBUILD was; empty in format 1
+	Tool        string    // the tool that ran makepkg, such as devtools; empty in format 1
+	ToolVersion string
+	BuildEnv    []string // as in makepkg.conf
+	Options     []string // as in makepkg.conf
+	Installed   []InstalledPackage
 }
 
 // InstalledPackage is a package that was installed during a build.

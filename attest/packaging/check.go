@@ -11,7 +11,7 @@ import (
 // Contradiction is the error for a file that is not what was requested.
 type Contradiction struct {
 	File      string // name of the file
-	What      string // what differs: source, version, architecture, file name
+	What      string // what differs: "source", "version", "architecture", "file name" or "kind"
 	Requested string
 	Found     string
 }
@@ -21,10 +21,13 @@ func (c *Contradiction) Error() string {
 	return fmt.Sprintf("%s: %s %q was requested, but found %q", c.File, c.What, c.Requested, c.Found)
 }
 
-// Check returns a *[Contradiction] if source, version or architecture differ from the request, or
-// if the file name does not match the package. The zero Description stands for a file that is not a
-// package. For such a file, Check fails only if the file name ends like the name of a package.
-// The packages of a Git tag have wider rules; see docs/spec/what-is-built.md.
+// Check returns a *[Contradiction] if the package's source, version or architecture does
+// not match the request, or if fileName does not match the package. Source packages and
+// architecture-independent packages match every architecture. Packages that are built from
+// a Git tag may follow wider rules; see docs/spec/what-is-built.md.
+//
+// The zero Description stands for a file that is not a package. For such a file, Check
+// fails only if fileName has a package's suffix, such as .deb.
 func (d Description) Check(fileName string, request attest.Request) error {
 	contradiction := func(what, requested, found string) error {
 		return &Contradiction{File: fileName, What: what, Requested: requested, Found: found}
@@ -63,8 +66,9 @@ func (d Description) Check(fileName string, request attest.Request) error {
 	return nil
 }
 
-// isRPMOfTag reports whether d is an rpm with the version of the requested Git tag. The tagged tree
-// chooses the release. rpm allows no hyphen in a version, and writes 1.2-rc1 as 1.2~rc1.
+// isRPMOfTag reports whether d is an rpm with the version of the requested Git tag. The
+// rpm's release number, the 3 in 1.2-3, comes from the tagged tree and may have any value.
+// rpm allows no hyphen in a version, so the tag 1.2-rc1 becomes 1.2~rc1.
 func (d Description) isRPMOfTag(request attest.Request) bool {
 	release, ok := strings.CutPrefix(d.SourceVersion, strings.ReplaceAll(request.Version, "-", "~")+"-")
 	return (d.Kind == RPM || d.Kind == SourceRPM) && request.Recipe.Backend == attest.GitBackend && ok && !strings.Contains(release, "-")

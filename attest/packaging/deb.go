@@ -24,6 +24,9 @@ const (
 // parentheses if it differs from the package's version.
 var sourceField = regexp.MustCompile(`\A([^\s()]+)(?: \(([^\s()]+)\))?\z`)
 
+// readDeb returns the description of a Debian package and the fields of its control file. A
+// .deb is an ar archive with one tar archive for the metadata and one for the installed
+// files.
 func readDeb(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
 	member, name, err := debMember(r, size, controlName)
 	if err != nil {
@@ -76,6 +79,9 @@ func DebData(r io.ReaderAt, size int64) (data *io.SectionReader, name string, er
 // members are an error, because repository tools may select a member by name while dpkg
 // selects it by position.
 func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionReader, name string, err error) {
+	// An ar archive begins with 8 magic bytes. Each member has a 60-byte header with its
+	// name in bytes 0 to 15 and its decimal size in bytes 48 to 57, and is padded to an
+	// even size.
 	const magic, headerSize = 8, 60
 	header := make([]byte, headerSize)
 	for at, i := int64(magic), 0; at < size; i++ {

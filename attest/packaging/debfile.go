@@ -16,9 +16,10 @@ const maxData = 64 << 30
 // errFound stops the iteration over an archive once the wanted file has been read.
 var errFound = errors.New("found")
 
-// OpenDeb returns a reader for the data archive of a .deb, and a cleanup function that the
-// caller must call when done. Use it only for packages with a trusted signature, because it
-// limits nothing but the unpacked size.
+// OpenDeb returns a reader for the data archive of a .deb, and a cleanup function to call
+// when done, which currently does nothing. The reader ends after maxData bytes. OpenDeb
+// does not check the archive's members, so use it only for packages with a trusted
+// signature.
 func OpenDeb(r io.ReaderAt, size int64) (*tar.Reader, func(), error) {
 	unpacked, err := unpackData(r, size)
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 type Description struct {
 	Kind    string
 	Name    string
-	Version string // of an rpm: version, hyphen and release, without epoch
+	Version string // for an rpm, "version-release" without the epoch
 	// Architecture is empty for a source package.
 	Architecture string
 	// Source and SourceVersion name the source that the package was built from.

@@ -1,6 +1,6 @@
-// Package packaging reads name, version, architecture and source from a package file, and
-// compares them with a request. It knows .deb, pacman and rpm packages, wheels and source
-// distributions of Python, and Debian's .dsc files.
+// Package packaging reads the name, version, architecture and source from a package file,
+// and compares them with a publisher's request for a release. It knows .deb, pacman and rpm
+// packages, wheels and source distributions of Python, and Debian's .dsc files.
 //
 // Call [KindOf], [Read] and then [Description.Check]:
 //
@@ -8,10 +8,10 @@
 //	…
 //	err = found.Check("hello_2.10-3_amd64.deb", request) // a *Contradiction if they differ
 //
-// A policy says which source names a publisher may request. This check ensures that a
-// build gave packages of that source, and not of another one.
+// A policy says which source names a publisher may request. Check detects a build that
+// produced packages of a source other than the requested one.
 //
-// The build may have been hostile. If two programs could read a package in different ways,
-// for example because a field is given twice, reading it is an error. The memory that is
-// used has a fixed limit, however large the unpacked package is.
+// The build may have been hostile, so Read rejects ambiguities that two programs could
+// resolve differently, such as a package name that is given twice. It streams archives and
+// limits the size of metadata, so its memory use does not grow with the unpacked package.
 package packaging

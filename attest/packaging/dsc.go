@@ -21,7 +21,8 @@ type SourcePackage struct {
 	Version string
 	// Architectures are those that the source can be built for, with wildcards such as any.
 	Architectures []string
-	// Files are the files of the source package, sorted by name. They have no URLs.
+	// Files lists the name, size and digest of each file of the source package, sorted by
+	// name.
 	Files []attest.Source
 }
 

@@ -4,15 +4,16 @@ import "strings"
 
 // FileName holds the package metadata that is encoded in a package's file name.
 type FileName struct {
-	Kind         string // as in [Description], such as "deb"
+	Kind         string // [Deb], [Pacman], [Wheel] or [RPM], which here includes source rpms
 	Name         string
 	Version      string // without an epoch for Deb and RPM
 	Architecture string // in the spelling of the package format; empty if the name has none
 }
 
-// ParseFileName parses the name of a package file. It returns false if name does not follow
-// the naming scheme of a known kind of package. Python source distributions have no
-// distinctive naming scheme, so they are not recognized.
+// ParseFileName parses the name of a package file, such as hello_2.10-3_amd64.deb. It
+// returns false if name has no known suffix or cannot be split by that format's naming
+// scheme. Python source distributions have no distinctive naming scheme, so they are not
+// recognized.
 func ParseFileName(name string) (FileName, bool) {
 	for suffix, kind := range packageSuffixes {
 		stem, ok := strings.CutSuffix(name, suffix)
@@ -66,8 +67,9 @@ func cutLast(s, sep string) (before, after string, ok bool) {
 	return s, "", false
 }
 
-// FullVersion restores the epoch, which the name of a package file leaves out. It returns the version
-// of the source if that version differs only by its epoch, and otherwise the version of the file.
+// FullVersion restores the epoch that a package's file name omits, such as the "1:" in
+// 1:2.3-1. It returns sourceVersion if that equals fileVersion without the epoch, and
+// fileVersion otherwise.
 func FullVersion(fileVersion, sourceVersion string) string {
 	if withoutEpoch(sourceVersion) == fileVersion {
 		return sourceVersion

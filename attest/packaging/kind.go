@@ -19,14 +19,17 @@ const (
 	maxKindBytes   = 4 << 20 // decompressed
 )
 
-// KindOf detects the kind of a file from its content. size is in bytes. It returns [File]
-// if the file is damaged or unreadable. Rebuilders vote on the kind, so the result for the
-// same bytes must not change between versions of this program.
+// KindOf detects the kind of a file, such as [Deb] or [Executable], from its content. size
+// is in bytes. It returns [File] if it cannot read or recognize the file. It does not check
+// that the file is intact. Rebuilders vote on the kind, so the result for the same bytes
+// must not change between versions of this program.
 func KindOf(r io.ReaderAt, size int64) string {
 	head := make([]byte, 512)
+	// A short or failed read leaves a shorter head, which the cases below tolerate.
 	n, _ := r.ReadAt(head, 0)
 	head = head[:n]
 	whole := func() *bufio.Reader { return bufio.NewReader(io.NewSectionReader(r, 0, size)) }
+	// The magic numbers are those of ar, zstd, rpm, zip, gzip and ELF, in this order.
 	switch {
 	case bytes.HasPrefix(head, []byte("!<arch>\n")):
 		if isDeb(whole()) {
@@ -37,7 +40,8 @@ func KindOf(r io.ReaderAt, size int64) string {
 			return Pacman
 		}
 	case bytes.HasPrefix(head, []byte{0xed, 0xab, 0xee, 0xdb}) && len(head) >= 96:
-		// The lead holds the type at offset 6: 0 is binary, 1 is source.
+		// The lead, the first 96 bytes of an rpm, holds the type at offset 6: 0 is binary,
+		// 1 is source.
 		switch binary.BigEndian.Uint16(head[6:]) {
 		case 0:
 			return RPM
@@ -62,9 +66,12 @@ func KindOf(r io.ReaderAt, size int64) string {
 	return File
 }
 
-// isDeb looks for the first two members that deb(5) prescribes.
+// isDeb reports whether the ar archive r begins with the two members that deb(5)
+// prescribes.
 func isDeb(r io.Reader) bool {
 	const header = 60
+	// Read the archive's magic (8 bytes), the first member's header and content (4 bytes),
+	// and the second member's header.
 	buf := make([]byte, 8+header+4+header)
 	if _, err := io.ReadFull(r, buf); err != nil {
 		return false
@@ -118,7 +125,7 @@ func tarHas(r io.Reader, match func(name string) bool) bool {
 	return false
 }
 
-// isWheel looks for NAME.dist-info/WHEEL.
+// isWheel reports whether r is a zip archive that contains NAME.dist-info/WHEEL.
 func isWheel(r io.ReaderAt, size int64) bool {
 	z, err := OpenZip(r, size)
 	if err != nil {
@@ -156,6 +163,8 @@ func isELFExecutable(r io.ReaderAt) bool {
 	return err == nil && len(flags) == 1 && elf.DynFlag1(flags[0])&elf.DF_1_PIE != 0
 }
 
+// isPE reports whether head contains the MS-DOS header and the PE signature of a Windows or
+// EFI program. The MS-DOS header holds the signature's position at offset 60.
 func isPE(head []byte) bool {
 	if len(head) < 64 || string(head[:2]) != "MZ" {
 		return false
@@ -164,6 +173,8 @@ func isPE(head []byte) bool {
 	return int64(at)+4 <= int64(len(head)) && string(head[at:at+4]) == "PE\x00\x00"
 }
 
+// isMachO reports whether head begins a little-endian Mach-O executable. The magic numbers
+// of the 32-bit and 64-bit formats differ only in the lowest bit.
 func isMachO(head []byte) bool {
 	return len(head) >= 16 && binary.LittleEndian.Uint32(head)&^1 == 0xfeedface && binary.LittleEndian.Uint32(head[12:]) == 2 // MH_EXECUTE
 }

@@ -40,8 +40,9 @@ func readPacman(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error
 	return parsePackageInfo(string(info))
 }
 
-// parsePackageInfo parses a .PKGINFO file, whose lines have the form "name = value". It
-// returns the package's description, and every line as a field.
+// parsePackageInfo parses a .PKGINFO file, a pacman package's metadata, whose lines have
+// the form "name = value". It returns the package's description, and every line as a field.
+// The type for Debian's control fields serves here as a plain list of names and values.
 func parsePackageInfo(info string) (Description, deb822.Paragraph, error) {
 	d := Description{Kind: Pacman}
 	var all deb822.Paragraph

@@ -26,9 +26,10 @@ type PacmanHead struct {
 var compressionByMagic = map[string]string{"\x1f\x8b": ".gz", "\xfd7zXZ\x00": ".xz", "\x28\xb5\x2f\xfd": ".zst"}
 
 // OpenPacman returns a tar reader for a pacman package that is compressed with gzip, xz or
-// zstd, and a cleanup function that the caller must call when done.
+// zstd, and a cleanup function to call when done, which currently does nothing.
 func OpenPacman(r io.Reader) (*tar.Reader, func(), error) {
 	buffered := bufio.NewReader(r)
+	// If no magic matches, unpack rejects "none" as an unknown method.
 	method := "none"
 	for magic, extension := range compressionByMagic {
 		if b, _ := buffered.Peek(len(magic)); string(b) == magic {
@@ -63,6 +64,8 @@ func readPacmanHead(archive *tar.Reader) (PacmanHead, error) {
 	var info []byte
 	for range maxHeadMembers {
 		h, err := archive.Next()
+		// The metadata files have names that begin with a dot, so any other name ends the
+		// head.
 		if errors.Is(err, io.EOF) || err == nil && !strings.HasPrefix(h.Name, ".") {
 			break
 		}

@@ -19,6 +19,9 @@ const (
 	maxSdist   = 4 << 30  // unpacked
 )
 
+// readWheel reads the description of a Python wheel, which is a zip archive. Its top-level
+// directory NAME.dist-info has the name and version in the file METADATA, and tags such as
+// py3-none-any, which end in the platform, in the file WHEEL.
 func readWheel(r io.ReaderAt, size int64) (Description, error) {
 	z, err := OpenZip(r, size)
 	if err != nil {
@@ -62,6 +65,8 @@ func readWheel(r io.ReaderAt, size int64) (Description, error) {
 	return d, nil
 }
 
+// readSdist reads the description of a Python source distribution, a gzip-compressed tar
+// archive, from its file PKG-INFO.
 func readSdist(r io.ReaderAt, size int64) (Description, error) {
 	z, err := decompress.Gzip(io.NewSectionReader(r, 0, size))
 	if err != nil {
