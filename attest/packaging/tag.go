@@ -11,13 +11,13 @@ import (
 func (d Description) checkBuiltFromTag(fileName string, request attest.Request) error {
 	p := tagpackage.Package(d)
 	expectedName, hasExpectedName := d.expectedFileName(fileName)
-	fits, _ := p.FitsName(fileName)
+	fitsTagScheme, _ := p.FitsName(fileName)
 	switch {
 	case !p.IsOfSource(request.Source):
 		return &Contradiction{File: fileName, What: "source", Requested: request.Source, Found: d.Source}
 	case d.SourceVersion != request.Version && !p.IsOfVersion(request.Version) && !d.isRPMOfTag(request):
 		return &Contradiction{File: fileName, What: "version", Requested: request.Version, Found: d.SourceVersion}
-	case !hasExpectedName && (!fits || d.Version != d.SourceVersion):
+	case !hasExpectedName && (!fitsTagScheme || d.Version != d.SourceVersion):
 		return &Contradiction{File: fileName, What: "file name", Requested: fileName, Found: expectedName}
 	}
 	return nil

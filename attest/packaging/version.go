@@ -53,8 +53,8 @@ func isDigit(r rune) bool   { return r >= '0' && r <= '9' }
 func isNoDigit(r rune) bool { return !isDigit(r) }
 
 // cutAt cuts s before the first character for which ends returns true.
-func cutAt(s string, ends func(rune) bool) (part, rest string) {
-	if at := strings.IndexFunc(s, ends); at >= 0 {
+func cutAt(s string, isEnd func(rune) bool) (part, rest string) {
+	if at := strings.IndexFunc(s, isEnd); at >= 0 {
 		return s[:at], s[at:]
 	}
 	return s, ""

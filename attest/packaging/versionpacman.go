@@ -41,9 +41,9 @@ func compareSegments(a, b string) int {
 		if a == "" || b == "" {
 			break
 		}
-		ends, compare := isNoLetter, strings.Compare
+		isEnd, compare := isNoLetter, strings.Compare
 		if isDigit(rune(a[0])) {
-			ends, compare = isNoDigit, compareNumbers
+			isEnd, compare = isNoDigit, compareNumbers
 		}
 		if c := cmp.Compare(len(beforeA), len(beforeB)); c != 0 {
 			return c
@@ -53,8 +53,8 @@ func compareSegments(a, b string) int {
 			return c
 		}
 		var segmentA, segmentB string
-		segmentA, a = cutAt(a, ends)
-		segmentB, b = cutAt(b, ends)
+		segmentA, a = cutAt(a, isEnd)
+		segmentB, b = cutAt(b, isEnd)
 		if c := compare(segmentA, segmentB); c != 0 {
 			return c
 		}

@@ -39,8 +39,8 @@ func (c *Chain) Adopt(e *attest.Envelope) (*Version, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	at, taken := slices.BinarySearchFunc(c.versions, v.Serial, func(old *Version, serial uint64) int { return cmp.Compare(old.Serial, serial) })
-	if taken {
+	at, found := slices.BinarySearchFunc(c.versions, v.Serial, func(old *Version, serial uint64) int { return cmp.Compare(old.Serial, serial) })
+	if found {
 		old := c.versions[at]
 		if old.Digest != v.Digest {
 			return nil, fmt.Errorf("%w: policy %d is %s in one and %s in the other", ErrOtherChain, v.Serial, old.Digest.Short(), v.Digest.Short())

@@ -78,12 +78,12 @@ func (p Policy) checkApprovers() error {
 // checkApprovals validates the approval rules of s, and its certificates with the use
 // [UseApproved].
 func (p Policy) checkApprovals(s *Suite) error {
-	signing := s.ApprovedCertificates()
-	if len(signing) > MaxApprovedCertificates {
-		return malformed("%d certificates have use %s, must be one, or two while its key is replaced", len(signing), UseApproved)
+	certificates := s.ApprovedCertificates()
+	if len(certificates) > MaxApprovedCertificates {
+		return malformed("%d certificates have use %s, must be one, or two while its key is replaced", len(certificates), UseApproved)
 	}
-	if len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint {
-		return malformed("certificate %s is listed twice for use %s", signing[0].Fingerprint, UseApproved)
+	if len(certificates) > 1 && certificates[0].Fingerprint == certificates[1].Fingerprint {
+		return malformed("certificate %s is listed twice for use %s", certificates[0].Fingerprint, UseApproved)
 	}
 	if s.Approvals == nil {
 		return nil
@@ -91,7 +91,7 @@ func (p Policy) checkApprovals(s *Suite) error {
 	if len(s.Approvals) == 0 {
 		return malformed("approvals has no rule; leave it out")
 	}
-	if len(signing) == 0 {
+	if len(certificates) == 0 {
 		return malformed("approvals require a certificate with use: %s, which signs nothing else", UseApproved)
 	}
 	for i := range s.Approvals {

@@ -112,12 +112,12 @@ func (p Policy) checkArchives() error {
 }
 
 func (a Archive) check() error {
-	allowed := indexFormats[a.Format]
-	if !allowed.archive {
+	traits := indexFormats[a.Format]
+	if !traits.archive {
 		formats := slices.DeleteFunc(IndexFormats(), func(f IndexFormat) bool { return !indexFormats[f].archive })
 		return malformed("format %q, expected one of %v", clip(string(a.Format)), formats)
 	}
-	if allowed.components {
+	if traits.components {
 		if err := checkList("component", a.Components, checkPath); err != nil {
 			return err
 		}

@@ -47,13 +47,13 @@ func (u Use) signedObjects() string {
 // ApprovedCertificates returns the certificates for the suite's approved files and tags, in
 // the policy's order. A signer signs with the first certificate that it can use.
 func (s *Suite) ApprovedCertificates() []Certificate {
-	var signing []Certificate
+	var certificates []Certificate
 	for _, c := range s.Certificates {
 		if c.Use == UseApproved {
-			signing = append(signing, c)
+			certificates = append(certificates, c)
 		}
 	}
-	return signing
+	return certificates
 }
 
 // ApprovedUses returns the number of suites in which the certificate signs approved files
