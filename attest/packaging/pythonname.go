@@ -21,9 +21,9 @@ var versionPattern = regexp.MustCompile(`\Av?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 	`(?:[-_.]?(dev)[-_.]?(\d*))?` +
 	`(?:\+([a-z0-9]+(?:[-_.][a-z0-9]+)*))?\z`)
 
-// normalizeProjectVersion returns a canonical spelling of a PEP 440 version, so that
-// versions can be compared as strings: v1.0-Alpha becomes 1a0. It returns an invalid
-// version unchanged.
+// normalizeProjectVersion normalizes the spelling of a PEP 440 version, so that versions
+// can be tested for equality as strings: v1.0-Alpha becomes 1a0. Leading zeros in the local
+// version, after the +, are kept. It returns an invalid version unchanged.
 func normalizeProjectVersion(version string) string {
 	m := versionPattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(version)))
 	if m == nil {

@@ -10,9 +10,14 @@ import (
 	"github.com/reprosign/reprosign/attest/internal/relations"
 )
 
-// Relations returns the value [attest.DeriveRelations] of a package of kind [Deb] or [Pacman]: a text
-// with the fields by which apt or pacman decide what to install (docs/spec/relations.md). It reads
-// the whole file. A correct entry in an index gives the same text.
+// Relations returns a text with the fields by which apt or pacman decide whether and how to
+// install a package, such as its dependencies and conflicts (docs/spec/relations.md). kind
+// must be [Deb] or [Pacman]. Relations reads the whole file, because the text includes the
+// file's SHA-256.
+//
+// Rebuilders vote on this text as the derived value [attest.DeriveRelations]. A correct
+// entry for the package in a repository index gives the same text, so the entry can be
+// checked without the package.
 func Relations(r io.ReaderAt, size int64, kind string) ([]byte, error) {
 	if kind != Deb && kind != Pacman {
 		return nil, fmt.Errorf("a file of kind %q has no relations; only %s and %s have", kind, Deb, Pacman)

@@ -14,6 +14,7 @@ import (
 // Layout and limits of an rpm file. It consists of a lead, a signature header, a main
 // header that describes the package, and the payload. The payload is not read.
 const (
+	// rpmLead is the size of the lead in bytes.
 	rpmLead       = 96
 	rpmIntro      = 16 // size of a header's start: magic, number of entries, size of data
 	rpmEntry      = 16 // size of an index entry: tag, type, offset, count
@@ -39,6 +40,8 @@ const (
 // end.
 type rpmHeader struct{ entries, data, end int64 }
 
+// readRPMHeader locates the parts of the header that begins at the offset at, in a file of
+// size bytes.
 func readRPMHeader(r io.ReaderAt, at, size int64) (rpmHeader, error) {
 	intro := make([]byte, rpmIntro)
 	if _, err := r.ReadAt(intro, at); err != nil {
@@ -79,8 +82,9 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	d.Source = d.Name
 	d.SourceVersion = d.Version
 	source := text[rpmSource]
-	// A missing source rpm tag is not enough to identify a source rpm, because some
-	// libraries omit it from binary rpms too.
+	// A missing rpmSource tag is not enough to identify a source rpm, because some
+	// libraries omit it from binary rpms too. The tag rpmIsSource or the lead, which KindOf
+	// reads, must confirm it.
 	if source == "" && (tags[rpmIsSource] || KindOf(r, size) != RPM) {
 		// A source rpm states the architecture of the machine that packed it.
 		d.Kind = SourceRPM
@@ -116,6 +120,7 @@ func (h rpmHeader) readStringTags(r io.ReaderAt, text map[uint32]string) (tags m
 			return nil, fmt.Errorf("tag %d is given twice, or is not a string", tag)
 		}
 		data := make([]byte, maxRPMText)
+		// Read at most maxRPMText bytes, and nothing beyond the end of the header.
 		n, err := r.ReadAt(data[:max(0, min(maxRPMText, h.end-h.data-offset))], h.data+offset)
 		if err != nil {
 			return nil, unexpectedEOF(err)

@@ -6,11 +6,14 @@ import (
 )
 
 // checkBuiltFromTag implements [Description.Check] for a deb, rpm or pacman package that
-// was built from a Git tag. Such a request names the architecture of the build machines, so
-// the package's architecture is not compared with it.
+// was built from a Git tag. Such a request names the architecture of the build machines,
+// which may cross-compile, so the package's architecture is not compared with it.
 func (d Description) checkBuiltFromTag(fileName string, request attest.Request) error {
 	p := tagpackage.Package(d)
 	expectedName, hasExpectedName := d.expectedFileName(fileName)
+	// Besides the distribution's naming scheme, the file name may follow the looser one of
+	// tools such as nfpm, as in hello_1.2_linux_amd64.deb. That is accepted only if the
+	// package has the same version as its source.
 	fitsTagScheme, _ := p.FitsName(fileName)
 	switch {
 	case !p.IsOfSource(request.Source):

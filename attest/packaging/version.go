@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// CompareVersions orders versions of Debian packages, as dpkg --compare-versions does. For
-// pacman use [ComparePacmanVersions].
+// CompareVersions returns -1, 0 or +1 if the Debian package version a is lower than, equal
+// to or higher than b, in the order of dpkg --compare-versions. For pacman use
+// [ComparePacmanVersions].
 func CompareVersions(a, b string) int {
 	epochA, upstreamA, revisionA := SplitVersion(a)
 	epochB, upstreamB, revisionB := SplitVersion(b)

@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// ComparePacmanVersions orders versions of pacman packages, as vercmp does. It differs from
-// [CompareVersions]: 1.0rc1 is lower than 1.0, and a tilde is an ordinary separator. A version
-// without a release is equal to every release of it.
+// ComparePacmanVersions returns -1, 0 or +1 if the pacman package version a is lower than,
+// equal to or higher than b, in the order of vercmp. Unlike in [CompareVersions], 1.0rc1 is
+// lower than 1.0, and a tilde is an ordinary separator. Releases are compared only if both
+// versions have one, so 1.0 equals 1.0-2.
 func ComparePacmanVersions(a, b string) int {
 	epochA, versionA, releaseA := splitPacmanVersion(a)
 	epochB, versionB, releaseB := splitPacmanVersion(b)

@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// CompareRPMVersions orders versions of the form [epoch:]version[-release], as rpm does. A missing epoch
-// is 0. A tilde sorts before the end of a version and a caret after it, so 1.0~rc1 < 1.0 < 1.0^git1 < 1.0.1.
-// All other separators are equal.
+// CompareRPMVersions returns -1, 0 or +1 if a is lower than, equal to or higher than b in
+// rpm's order. Versions have the form [epoch:]version[-release], and a missing epoch is 0.
+// A tilde sorts before the end of a version and a caret after it, so 1.0~rc1 < 1.0 <
+// 1.0^git1 < 1.0.1. Other punctuation only separates segments, so 1.0 equals 1_0.
 func CompareRPMVersions(a, b string) int {
 	epochA, versionA, releaseA := SplitVersion(a)
 	epochB, versionB, releaseB := SplitVersion(b)

@@ -37,8 +37,9 @@ func (p *Policy) InForce(at attest.Time) error {
 	return nil
 }
 
-// Invited returns the rebuilders that may vote on a release: those of suite that list
-// architecture, in the policy's order.
+// Invited returns the rebuilders that are asked to vote on a release: those that suite
+// lists and that build for architecture, in the policy's order. It does not check whether
+// their keys are valid.
 func (p *Policy) Invited(suite *Suite, architecture string) []*Rebuilder {
 	invited := make([]*Rebuilder, 0, len(suite.Rebuilders))
 	for i := range p.Rebuilders {
@@ -57,9 +58,12 @@ const (
 	commandDigest  = "sha256"
 )
 
-// Admit returns an error if the policy does not allow opening a release for r. The caller
-// must already have checked that r is well-formed and verified its signature. The error
-// message tells the user what to change.
+// Admit returns an error if the policy does not allow a release for the publisher's request
+// r. It checks the request against the rules of its publisher and its suite (a group of
+// releases with common rules), and that enough operators run rebuilders for its
+// architecture. It does not check [Policy.InForce].
+//
+// The caller must already have checked that r is well-formed and verified its signature.
 func (p *Policy) Admit(r attest.Request) error {
 	if err := p.checkHasSigner(); err != nil {
 		return err

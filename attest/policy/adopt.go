@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ErrOtherChain indicates that two trusted policies cannot belong to the same chain: they
-// come from different installations, or the admins signed two successors of one policy.
+// ErrOtherChain indicates that two policies cannot belong to the same [Chain], the sequence
+// of an installation's policies, ordered by serial number. For example, they come from
+// different installations, or the admins signed two successors of one policy.
 var ErrOtherChain = errors.New("policies of different chains")
 
 // ChainOf returns a new chain that consists of versions. The caller must pass at least one
@@ -21,14 +22,14 @@ func ChainOf(versions ...*Version) *Chain { return &Chain{versions: slices.Clone
 // Adopt inserts the policy in e into the chain, ordered by serial, and returns its version.
 // If the chain already contains the policy, Adopt returns the existing version.
 //
-// The caller must already trust the policy, for example because it accepted it earlier
-// under a different pinned policy. Do not pass untrusted policies, because the checks are
+// The caller must already trust the policy, for example because it accepted it earlier in a
+// chain with another root of trust. Do not pass untrusted policies, because the checks are
 // weaker than those of [Chain.Add]:
 //
 //   - Between policies with consecutive serials, the later must name the digest of the
 //     earlier.
 //   - A policy that becomes the newest must name the previously newest policy as its
-//     predecessor, or be signed by that policy's admins.
+//     predecessor, or be signed by the threshold of that policy's admins.
 //
 // If the policy fails these checks, or the chain has a different policy with the same
 // serial, the error wraps [ErrOtherChain].

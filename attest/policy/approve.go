@@ -22,7 +22,9 @@ var (
 	ErrTooFewApprovers = errors.New("too few approvers")
 )
 
-// Approved is an approval together with the eligible approvers who have signed it.
+// Approved is an approval together with the eligible approvers who have signed it. An
+// approval is a statement by which people permit signing a file or Git tag that nobody
+// rebuilt.
 type Approved struct {
 	Approval  attest.SigningApproval
 	Approvers []string             // names, sorted and unique
@@ -35,9 +37,9 @@ type Approved struct {
 	Envelope *attest.Envelope
 }
 
-// Approve returns an error unless the policy permits, at time at, signing the subject of
-// the approval in e. The coordinator, the signer and the offline verifier all call it, so
-// they reach the same result. It does not check for withdrawals.
+// Approve returns an error unless the policy permits, at time at, signing the file or tag
+// that the approval in e names. It does not check whether anybody has withdrawn the
+// approval.
 //
 // Invalid or ineligible signatures are ignored, as long as enough valid signatures remain.
 // On error the result is partly filled in: Approval is set if the approval could be parsed,
@@ -96,13 +98,13 @@ func countApprovers(a attest.SigningApproval, e *attest.Envelope, eligible Admin
 	return found
 }
 
-// FollowsApproval checks that decision d follows from the approval that it contains. It
-// returns an error if a signer with policy v and that approval would have made a different
-// decision, or none, at the decision's time. It is the counterpart of [Follows] for
-// approvals.
+// FollowsApproval checks a signer's decision d against the approval that d contains. The
+// decision must name the policy v, [Policy.Approve] must accept the approval at the
+// decision's time with the approvers and counts that d states, and d's certificate must be
+// allowed to sign approved files. It is the counterpart of [Follows] for approvals.
 //
-// It does not check the witnesses' timestamp; for that, also call [Policy.Approve] with
-// their time.
+// The signer chose the decision's time. To check against an independent clock, also call
+// Approve with the time at which the log's witnesses saw the decision.
 func FollowsApproval(v *Version, d attest.ApprovedDecision) (Approved, error) {
 	if d.Policy != v.Digest || d.PolicySerial != v.Serial {
 		return Approved{}, fmt.Errorf("it was made under policy %d with digest %s, not under policy %d with digest %s",

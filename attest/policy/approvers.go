@@ -10,7 +10,8 @@ import (
 )
 
 // ApprovalRule defines who may approve signing a file or tag that was not rebuilt, and how
-// many of them must approve. Certificates with the use [UseApproved] make these signatures.
+// many of them must approve. The signer then signs the file or tag with a certificate whose
+// use is [UseApproved].
 type ApprovalRule struct {
 	Approvers []string            `json:"approvers,omitzero"` // names of admins or approvers; absent: all admins
 	Kind      attest.ApprovedKind `json:"kind"`
@@ -29,7 +30,8 @@ func (s *Suite) ApprovalRule(kind attest.ApprovedKind) *ApprovalRule {
 }
 
 // Eligible returns the keys that may sign an approval of the given kind for suite, and how
-// many of them must sign. Errors wrap [ErrUnknown] or [ErrNoApprovalRule].
+// many of them must sign. The type [Admins] serves only as a pair of keys and threshold;
+// the keys need not be admins' keys. Errors wrap [ErrUnknown] or [ErrNoApprovalRule].
 func (p *Policy) Eligible(suite string, kind attest.ApprovedKind) (Admins, error) {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -99,6 +101,8 @@ func (p Policy) checkApprovals(s *Suite) error {
 		if !slices.Contains(attest.ApprovedKinds(), rule.Kind) {
 			return malformed("approvals: kind %q, expected one of %v", clip(string(rule.Kind)), attest.ApprovedKinds())
 		}
+		// ApprovalRule returns the first rule of a kind, so another pointer means a
+		// duplicate.
 		if s.ApprovalRule(rule.Kind) != rule {
 			return malformed("approvals: two rules are of kind %s", rule.Kind)
 		}

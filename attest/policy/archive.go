@@ -9,16 +9,21 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Archive is a package archive from which build environments may be made. Its keys vouch
-// for compilers and build tools, so that no publisher chooses them freely.
+// Archive is a distribution's package repository, such as Debian's, from which rebuilders
+// may install build environments. The policy lists the archives and their keys, so that a
+// publisher cannot choose arbitrary compilers and build tools.
+//
+// In this type, a release is a distribution's release, such as trixie, and a snapshot is a
+// past state of the archive.
 type Archive struct {
-	// Buildinfo is the URL of a pool of .buildinfo files, with paths such as
+	// Buildinfo is the URL of a pool of .buildinfo files, which list the packages that were
+	// installed during a published build. Their paths are like
 	// h/hello/hello_2.10-3_amd64.buildinfo. These files do not authenticate packages: they
 	// only select among packages that are signed. For apt only.
 	Buildinfo string `json:"buildinfo,omitzero"`
-	// BuiltIn lists other releases in the same snapshots, such as unstable, in which
-	// packages of this release were built. Their indexes are accepted only from snapshots.
-	// For apt only.
+	// BuiltIn lists other releases, such as unstable, in which packages of this release
+	// were originally built. The indexes of those releases are accepted only from
+	// Snapshots. For apt only.
 	BuiltIn    []string `json:"builtIn,omitzero"`
 	Components []string `json:"components,omitzero"` // for apt: such as main
 	// Format is the format of the archive's index. In an apt archive, the signed index vouches for the
@@ -39,8 +44,8 @@ type Archive struct {
 	// also contain the directories packages and repos.
 	Snapshots string   `json:"snapshots,omitzero"`
 	URLs      []string `json:"urls"` // mirrors, tried in this order
-	// With names other archives whose packages are also installed when a package of this
-	// archive is built.
+	// With names other archives whose packages may also be installed when a package of this
+	// archive is built. For example, Debian's security archive names the main archive.
 	With []string `json:"with,omitzero"`
 }
 
@@ -51,6 +56,7 @@ const (
 	maxArchiveKeys = 1024 // Arch Linux has about 200, including the keys of former packagers
 	maxBuiltIn     = 8
 
+	// An archive with more keys requires version 3 of the policy format.
 	maxArchiveKeysOfFormat2 = 128
 )
 
@@ -64,8 +70,8 @@ func (a Archive) Vouching(snapshot bool) (keys, releases []string) {
 	return slices.Concat(a.Keys, a.SnapshotKeys), slices.Concat([]string{a.Release}, a.BuiltIn)
 }
 
-// usesRecordedBuilds reports whether the archive sets a field that serves to reproduce
-// recorded build environments.
+// usesRecordedBuilds reports whether the archive sets one of the fields for recreating the
+// environment that a .buildinfo file records.
 func (a Archive) usesRecordedBuilds() bool {
 	return a.Buildinfo != "" || a.BuiltIn != nil || a.SnapshotKeys != nil
 }

@@ -4,16 +4,23 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Case is the input of [Evaluate]: a release with the statements and objections about it.
-// The caller must have verified every envelope under the case's policy: the request, the
-// opening, whose digest is Release, and the statements behind the votes and objections.
+// Case is the input of [Evaluate]: a release with the rebuilders' statements and the
+// objections about it. A release is one attempt at a publisher's request, and begins with
+// the opening, a statement that the coordinator signs. A set is the list of files that a
+// build produced, identified by its digest.
+//
+// Evaluate verifies no signatures, so the caller must have verified the request, the
+// opening and the statements behind the votes and objections.
 type Case struct {
 	Policy        *Version // the policy that the opening names
 	Request       attest.Request
 	RequestDigest attest.Digest
 	Opening       attest.Opening
-	Release       attest.Digest
-	Claim         *attest.Claim // the claim behind the request's salted digest; nil if there is none
+	// Release is the release's id, the digest of the opening.
+	Release attest.Digest
+	// Claim holds the digests of the publisher's own build, of which the request has only a
+	// salted digest. It is nil if there is none.
+	Claim *attest.Claim
 	// Lists maps set digests to their artifact lists. The caller must have checked each
 	// list against its digest. If the claim covers only some files ([attest.Claim].Files),
 	// the lists show which sets contain those files. The list of the agreed set is enough
@@ -60,10 +67,16 @@ type Outcome string
 
 // The outcomes, whose conditions [Evaluate] defines. Only Agreed permits signing.
 const (
-	Waiting   Outcome = "waiting"
-	Agreed    Outcome = "agreed"
-	Held      Outcome = "held"
-	Conflict  Outcome = "conflict"
+	// Waiting means that the release needs more votes or more time.
+	Waiting Outcome = "waiting"
+	// Agreed means that enough operators built the same set.
+	Agreed Outcome = "agreed"
+	// Held means that enough operators agree, but too many others dissent.
+	Held Outcome = "held"
+	// Conflict means that no attempt can reach agreement, or that the policy does not admit
+	// the case.
+	Conflict Outcome = "conflict"
+	// Expired means that this attempt has ended without agreement, but another may succeed.
 	Expired   Outcome = "expired"
 	Withdrawn Outcome = "withdrawn"
 )
@@ -81,15 +94,18 @@ const (
 	ViewEquivocated View = "equivocated"
 )
 
-// Verdict is the result of [Evaluate]. The lists of operators, Agree to Lapsed, are sorted
-// and disjoint.
+// Verdict is the result of [Evaluate]. It counts operators, the people or organizations
+// that run the rebuilders. The lists of operators, Agree to Lapsed, are sorted and
+// disjoint. If the policy does not admit the case, only the outcome and the explanations
+// are set.
 type Verdict struct {
 	Outcome   Outcome
 	Set       attest.Digest // the agreed set if Agreed, else zero
-	Threshold int           // n: how many operators must agree
-	Operators int           // m: distinct operators invited for this architecture
+	Threshold int           // how many operators must agree
+	Operators int           // the number of operators invited for this architecture
 	// Reproduced reports whether the decision carries the property SLSA_BUILD_REPRODUCED.
-	// It does if the policy enables SLSA properties and at least two operators agree.
+	// It does if the outcome is Agreed, the policy enables SLSA properties and at least two
+	// operators agree.
 	Reproduced bool
 
 	Agree       []string // voted for the agreed, claimed or leading set
@@ -101,15 +117,16 @@ type Verdict struct {
 	Lapsed      []string // have no key that is valid from the opening until now
 
 	Accepted []attest.Digest          // the accepted votes and reports, sorted, as the decision lists them
-	Ignored  map[attest.Digest]string // the statements that do not count, each with the reason
+	Ignored  map[attest.Digest]string // the votes and reports that Accepted omits, each with the reason
 	Views    map[string]View          // by rebuilder name, for every invited rebuilder
 
-	Next        attest.Time // when the verdict may next change without a new statement; zero for never
-	Retry       bool        // set with Expired: another attempt may reach agreement
-	Explanation string      // one human-readable sentence; has digests only where it quotes a report
-	// Progress is the explanation that may be shown before the release is decided. It
-	// states who has not answered, how long the release waits and what happens then, but
-	// does not reveal who agrees with whom.
+	// Next is when to evaluate the case again if no statement arrives. It is zero unless
+	// the outcome is Waiting, Held or Agreed.
+	Next        attest.Time
+	Retry       bool   // set with Expired: another attempt may reach agreement
+	Explanation string // one human-readable sentence about the outcome
+	// Progress is a form of Explanation that may be shown before the release is decided,
+	// because it does not reveal who agrees with whom.
 	Progress string
 
 	ExplanationCode, ProgressCode ReasonCode // machine-readable forms of Explanation and Progress

@@ -6,7 +6,9 @@ import (
 )
 
 // MaySign returns an error unless the certificate with this fingerprint may sign artifacts
-// of the suite. [attest.SignatureKind.Signs] determines which artifacts it signs.
+// of the suite. That is an OpenPGP certificate with the use [UseArtifacts], or an X.509
+// certificate for Secure Boot. [attest.SignatureKind.Signs] determines which artifacts it
+// signs.
 func (s *Suite) MaySign(fingerprint string) error {
 	if slices.Contains(s.SecureBoot, fingerprint) {
 		return nil
@@ -15,7 +17,8 @@ func (s *Suite) MaySign(fingerprint string) error {
 }
 
 // MaySignApproved returns an error unless the certificate with this fingerprint may sign
-// the suite's approved files and tags.
+// the suite's approved files and tags, which are signed on people's approval instead of a
+// rebuild.
 func (s *Suite) MaySignApproved(fingerprint string) error {
 	return s.checkCertificateUse(fingerprint, UseApproved)
 }
@@ -23,7 +26,8 @@ func (s *Suite) MaySignApproved(fingerprint string) error {
 // checkCertificateUse refuses a certificate unless the suite lists it for a use.
 func (s *Suite) checkCertificateUse(fingerprint string, use Use) error {
 	err := fmt.Errorf("certificate %s: %w of suite %s", clip(fingerprint), ErrUnknown, s.Name)
-	// A shared certificate has several entries, so an entry with another use does not end the search.
+	// A certificate that is marked as shared may be listed once for each of its uses, so an
+	// entry with another use does not end the search.
 	for _, c := range s.Certificates {
 		if c.Fingerprint != fingerprint {
 			continue
@@ -67,9 +71,9 @@ func (p *Policy) ApprovedUses(fingerprint string) (suites int) {
 	return suites
 }
 
-// Uses returns the number of suites whose artifacts the certificate signs, and the number
-// of indexes that it signs. Only a shared certificate has more than one use. See also
-// [Policy.ApprovedUses].
+// Uses returns the number of suites whose artifacts the OpenPGP certificate signs, and the
+// number of indexes that it signs. Only a certificate that is marked as shared has more
+// than one use. See also [Policy.ApprovedUses].
 func (p *Policy) Uses(fingerprint string) (suites, indexes int) {
 	for i := range p.Suites {
 		for _, c := range p.Suites[i].Certificates {
