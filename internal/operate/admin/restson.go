@@ -58,22 +58,22 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 			"upgrade the coordinator if it is older than this program, and run the command again", err)
 	}
 
-	var resting []bus.Item
-	holding := 0
+	var dependent []bus.Item
+	independent := 0
 	for _, item := range slices.Concat(items, files) {
 		switch {
 		case !q.selects(item):
 		case item.Holds:
-			holding++
+			independent++
 		default:
-			resting = append(resting, item)
+			dependent = append(dependent, item)
 		}
 	}
-	if holding > 0 {
-		c.Note("not listed: %s with enough other votes or approvers", words.Count(holding, "decision"))
+	if independent > 0 {
+		c.Note("not listed: %s with enough other votes or approvers", words.Count(independent, "decision"))
 	}
-	slices.SortStableFunc(resting, func(a, b bus.Item) int { return cmp.Compare(b.At, a.At) })
-	return resting, nil
+	slices.SortStableFunc(dependent, func(a, b bus.Item) int { return cmp.Compare(b.At, a.At) })
+	return dependent, nil
 }
 
 // itemsWith returns the items in which keys took part, limited by q.Since and q.SinceEntry.

@@ -43,8 +43,8 @@ func filesWith(ctx context.Context, conn *bus.Conn, keys foundKeys, q Reliance, 
 		}
 	}
 	var files []bus.Item
-	for some := range slices.Chunk(ids, bus.MaxListed) {
-		found, err := allPages(ctx, conn, bus.ItemsRequest{BroughtBy: &bus.BroughtBy{IDs: some, UntilPolicy: keys.adminsStolenIn}})
+	for batch := range slices.Chunk(ids, bus.MaxListed) {
+		found, err := allPages(ctx, conn, bus.ItemsRequest{BroughtBy: &bus.BroughtBy{IDs: batch, UntilPolicy: keys.adminsStolenIn}})
 		if err != nil {
 			return nil, err
 		}

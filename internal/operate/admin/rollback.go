@@ -37,7 +37,7 @@ type Rollback struct {
 //
 // RollBack goes as far as the available keys and the repository allow, and reports the
 // remaining steps. Calling it again resumes an interrupted rollback.
-func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, report func(*publisher.IndexResult) error) error {
+func (c Client) RollBack(ctx context.Context, pub *publisher.Client, q Rollback, report func(*publisher.IndexResult) error) error {
 	if q.Dir != "" && q.Remote != "" {
 		return failure.Usagef("--dir and --remote both name the repository; pass only one of them")
 	}
@@ -46,12 +46,12 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, 
 		return err
 	}
 	defer func() { _ = os.RemoveAll(downloads) }() // The repository has its own copies.
-	r := &rollback{Client: c, Rollback: q, publisher: as, conn: as.Conn, report: report, downloads: downloads}
+	r := &rollback{Client: c, Rollback: q, publisher: pub, conn: pub.Conn, report: report, downloads: downloads}
 	switch {
 	case q.Remote != "":
-		return as.OnRemote(ctx, q.Remote, func(site *publisher.Site) error { return r.run(ctx, site) })
+		return pub.OnRemote(ctx, q.Remote, func(site *publisher.Site) error { return r.run(ctx, site) })
 	case q.Dir != "":
-		return r.run(ctx, as.InDirectory(q.Dir))
+		return r.run(ctx, pub.InDirectory(q.Dir))
 	}
 	return r.run(ctx, nil)
 }

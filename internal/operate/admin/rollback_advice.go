@@ -14,49 +14,49 @@ import (
 )
 
 // explainRefusal turns a refusal of [offer.Choose] into an error with advice for the user.
-func (x *indexRollback) explainRefusal(q *offer.Refusal) error {
+func (x *indexRollback) explainRefusal(refusal *offer.Refusal) error {
 	index := x.index.Name()
-	other := words.Plain(q.Other.Version)
+	other := words.Plain(refusal.Other.Version)
 	switch {
-	case errors.Is(q, offer.ErrUnknownPackage):
-		return failure.Advise(failure.Usagef("%v does not list a package %s, and the server has no record that it ever did", index, q.Name),
+	case errors.Is(refusal, offer.ErrUnknownPackage):
+		return failure.Advise(failure.Usagef("%v does not list a package %s, and the server has no record that it ever did", index, refusal.Name),
 			"check the name; to bring back a package that the record lacks, pass its file")
-	case errors.Is(q, offer.ErrUnknownVersion):
-		return failure.Advise(failure.Usagef("%v last listed %s %s, and there is no version %s in its record", index, q.Name, other, q.Version),
+	case errors.Is(refusal, offer.ErrUnknownVersion):
+		return failure.Advise(failure.Usagef("%v last listed %s %s, and there is no version %s in its record", index, refusal.Name, other, refusal.Version),
 			"name the bad version as the index spells it; if it left before the record begins, pass only the files that are to return")
-	case errors.Is(q, offer.ErrUnrecorded):
-		return failure.Advise(failure.Usagef("%s %s was published before the server kept a record of the index, so it may be the result of a rollback; nothing was changed", q.Name, other),
-			"if %s is the bad version, run `%s`", other, x.command(x.argumentsWith(q.Name, q.Name+"="+other)...))
-	case errors.Is(q, offer.ErrNotServed):
+	case errors.Is(refusal, offer.ErrUnrecorded):
+		return failure.Advise(failure.Usagef("%s %s was published before the server kept a record of the index, so it may be the result of a rollback; nothing was changed", refusal.Name, other),
+			"if %s is the bad version, run `%s`", other, x.command(x.argumentsWith(refusal.Name, refusal.Name+"="+other)...))
+	case errors.Is(refusal, offer.ErrNotServed):
 		err := failure.Usagef("%s offers %s %s, but %s was signed after it, by a job that died or by a thief; nothing was changed",
-			x.repositoryName(), q.Name, words.Plain(q.Rival.SourceVersion), words.Plain(q.Other.SourceVersion))
-		return x.adviseNamingVersion(err, q.Name, q.Rival, q.Other)
-	case errors.Is(q, offer.ErrMayBeFix):
+			x.repositoryName(), refusal.Name, words.Plain(refusal.Rival.SourceVersion), words.Plain(refusal.Other.SourceVersion))
+		return x.adviseNamingVersion(err, refusal.Name, refusal.Rival, refusal.Other)
+	case errors.Is(refusal, offer.ErrMayBeFix):
 		err := failure.Usagef("%s %s has taken the place of the withdrawn version %s, so it may be the fix; nothing was changed",
-			q.Name, words.Plain(q.Other.SourceVersion), words.Plain(q.Rival.SourceVersion))
-		return x.adviseNamingVersion(err, q.Name, q.Rival, q.Other)
-	case errors.Is(q, offer.ErrTwoReleases):
+			refusal.Name, words.Plain(refusal.Other.SourceVersion), words.Plain(refusal.Rival.SourceVersion))
+		return x.adviseNamingVersion(err, refusal.Name, refusal.Rival, refusal.Other)
+	case errors.Is(refusal, offer.ErrTwoReleases):
 		err := failure.Usagef("the last release of %s is %s in %v, but %s in the other index; nothing was changed",
-			q.Name, words.Plain(q.Other.SourceVersion), index, words.Plain(q.Rival.SourceVersion))
-		return x.adviseNamingVersion(err, q.Name, q.Other, q.Rival)
-	case errors.Is(q, offer.ErrNoEarlier):
-		return x.errNoEarlierVersion(q.Other)
-	case errors.Is(q, offer.ErrWithdrawn):
-		return failure.Advise(failure.Newf(failure.Refused, "%s %s is withdrawn or named as bad, so no index may list it; nothing was changed", q.Name, q.File.Version),
-			"name the package instead of the file, to go back to the last version that is not withdrawn: `%s`", x.command(q.Name))
-	case errors.Is(q, offer.ErrOtherContent):
-		return failure.Advise(failure.Usagef("the index lists %s with other content; nothing was changed", q.File.FileName),
+			refusal.Name, words.Plain(refusal.Other.SourceVersion), index, words.Plain(refusal.Rival.SourceVersion))
+		return x.adviseNamingVersion(err, refusal.Name, refusal.Other, refusal.Rival)
+	case errors.Is(refusal, offer.ErrNoEarlier):
+		return x.errNoEarlierVersion(refusal.Other)
+	case errors.Is(refusal, offer.ErrWithdrawn):
+		return failure.Advise(failure.Newf(failure.Refused, "%s %s is withdrawn or named as bad, so no index may list it; nothing was changed", refusal.Name, refusal.File.Version),
+			"name the package instead of the file, to go back to the last version that is not withdrawn: `%s`", x.command(refusal.Name))
+	case errors.Is(refusal, offer.ErrOtherContent):
+		return failure.Advise(failure.Usagef("the index lists %s with other content; nothing was changed", refusal.File.FileName),
 			"pass the file from the repository instead")
-	case errors.Is(q, offer.ErrNotOlder):
-		return failure.Advise(failure.Usagef("%s is newer than %s %s, which the index offered last", q.File.FileName, q.Name, other),
+	case errors.Is(refusal, offer.ErrNotOlder):
+		return failure.Advise(failure.Usagef("%s is newer than %s %s, which the index offered last", refusal.File.FileName, refusal.Name, other),
 			"a newer version needs no rollback; pass it to reprosign publish")
-	case errors.Is(q, offer.ErrOvertaken):
-		return failure.Advise(failure.Usagef("%v now lists %s %s, which is newer than the bad version; nothing was changed", index, q.Name, other),
-			"to withdraw %s too, run `%s`", other, x.command(append([]string{argumentFor(q.Other)}, x.given...)...))
-	case errors.Is(q, offer.ErrTwoVersions):
-		return failure.Usagef("%s and %s are for the same machines; name only the files that clients are to get", q.File.FileName, q.Other.FileName)
+	case errors.Is(refusal, offer.ErrOvertaken):
+		return failure.Advise(failure.Usagef("%v now lists %s %s, which is newer than the bad version; nothing was changed", index, refusal.Name, other),
+			"to withdraw %s too, run `%s`", other, x.command(append([]string{argumentFor(refusal.Other)}, x.given...)...))
+	case errors.Is(refusal, offer.ErrTwoVersions):
+		return failure.Usagef("%s and %s are for the same machines; name only the files that clients are to get", refusal.File.FileName, refusal.Other.FileName)
 	}
-	return q
+	return refusal
 }
 
 // adviseNamingVersion adds to err a suggested command for each of choices, the versions
