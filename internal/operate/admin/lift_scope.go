@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// scopeFormat appends the scope of a lift to its reason.
+// scopeFormat appends the scope of a lift to its reason. A lift is the admins' approval
+// that ends withdrawals, so that their files may be signed again.
 //
 // An approval can lift only whole withdrawals, and the withdrawal of a release covers all
 // its files. To free only some files, an admin first withdraws each of the other files
@@ -30,8 +31,11 @@ var scopePattern = regexp.MustCompile(` \(frees only ([0-9a-f]{64})(?: and ([0-9
 // scope identifies the files that the first admin has named, and to which a lift is
 // limited.
 type scope struct {
-	target  attest.Digest // a file or a release; zero if the lift has no limit
-	derived attest.Digest // the file's derived value, if it had to be computed locally
+	target attest.Digest // a file or a release; zero if the lift has no limit
+	// derived is the digest of the file's derived value, if that had to be computed
+	// locally. Rebuilders compute such a value from a built file, for example an rpm
+	// header, and vote on it like on a file.
+	derived attest.Digest
 }
 
 // String returns the scope as it is written in a reason.
@@ -129,7 +133,7 @@ func withDerived(artifacts []bus.ArtifactStatus, sha256 attest.Digest) []bus.Art
 type liftEffect struct {
 	freed   affectedFiles
 	covered affectedFiles // still covered by a withdrawal that is not lifted
-	unnamed affectedFiles // outside the scope, so they need a withdrawal of their own
+	unnamed affectedFiles // outside the scope, and still without a withdrawal of their own
 }
 
 // effectOf classifies the covered files by what lifting withdrawals does to them. named are
@@ -195,7 +199,7 @@ func hasStatement(all []*attest.Envelope, e *attest.Envelope) bool {
 	return slices.ContainsFunc(all, func(other *attest.Envelope) bool { return other.Digest() == e.Digest() })
 }
 
-// fileWithdrawalAmong returns a withdrawal that names a file and no release, or nil.
+// fileWithdrawalAmong returns the first of withdrawals that names a file, or nil.
 func fileWithdrawalAmong(withdrawals []*attest.Envelope) *attest.Envelope {
 	for _, e := range withdrawals {
 		if w, err := attest.ParseWithdrawal(e.Payload); err == nil && !w.File.IsZero() {
@@ -245,8 +249,8 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 				"nothing is lifted; upgrade the signers and the coordinators, or lift the whole release")
 		}
 	}
-	// Resubmit one withdrawal that is already stored, because the response reveals whether
-	// the signer obeys the withdrawals of files.
+	// A repeated command finds the files withdrawn already. Resubmit one such withdrawal,
+	// because the response reveals whether the signer obeys the withdrawals of files.
 	for _, f := range e.covered {
 		if stored := fileWithdrawalAmong(f.Withdrawals); stored != nil && !hasStatement(lifted, stored) {
 			return submitFileWithdrawal(ctx, conn, stored)
@@ -269,8 +273,8 @@ func submitFileWithdrawal(ctx context.Context, conn *bus.Conn, withdrawal *attes
 	return nil
 }
 
-// reasonFor returns the reason for the individual withdrawal of f, which is the reason of
-// the lifted withdrawal that covers f.
+// reasonFor returns the reason for the individual withdrawal of f. It is the reason of the
+// first lifted withdrawal that covers f, or a generic text if there is none.
 func reasonFor(f affectedFile, lifted []*attest.Envelope) string {
 	for _, e := range f.Withdrawals {
 		if w, err := attest.ParseWithdrawal(e.Payload); err == nil && hasStatement(lifted, e) {

@@ -46,7 +46,8 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 	return p, nil
 }
 
-// isOvertaken reports whether another policy is in force that has the serial of p, or a higher serial.
+// isOvertaken reports whether another policy is in force that has the serial of p, or a
+// higher serial. It returns false if the query fails.
 func isOvertaken(ctx context.Context, conn *bus.Conn, p *policy.Version) bool {
 	known, err := allPolicies(ctx, conn)
 	if err != nil {
@@ -56,8 +57,8 @@ func isOvertaken(ctx context.Context, conn *bus.Conn, p *policy.Version) bool {
 	return current.Serial >= p.Serial && current.Digest != p.Digest
 }
 
-// TryPolicy is a dry run of [Client.SubmitPolicy]. It checks that the policy in file can
-// follow the policy in force, and returns both.
+// TryPolicy is a dry run of [Client.SubmitPolicy]. It checks that the policy in file is the
+// policy in force or can directly follow it, and returns both.
 func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current, next *policy.Version, err error) {
 	if next, err = policyedit.ReadSigned(file, "--policy"); err != nil {
 		return nil, nil, err
@@ -83,8 +84,9 @@ func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current,
 	return current, next, checkSameLogKey(ctx, conn, next, file)
 }
 
-// reviewKeys warns if next uses retired keys, and returns an error if it uses stolen keys.
-// Admins who signed next offline may not have known the earlier policies.
+// reviewKeys warns if next brings back keys that an earlier policy has removed, and returns
+// an error if one of them was declared stolen. Admins who signed next offline may not have
+// known the earlier policies.
 func (c Client) reviewKeys(ctx context.Context, conn *bus.Conn, next *policy.Version) error {
 	known, err := allPolicies(ctx, conn)
 	if errors.Is(err, errNoPolicy) { // No key can be retired yet.

@@ -13,12 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// affectedFile is a file or a derived value that a withdrawal or a lift affects, with the
-// releases that contain it and the withdrawals that cover it now.
+// affectedFile is a file that is about to be withdrawn, or freed by lifting a withdrawal.
+// It can also be a derived value, which rebuilders compute from a built file, such as an
+// rpm header. The embedded Withdrawable has the releases that contain it (its holders), and
+// the withdrawals that cover it now.
 type affectedFile struct {
 	*bus.Withdrawable
 
-	name   string // as it was decided; empty if a withdrawal names only the bytes
+	name   string // as in its release; empty if only the digest is known
 	sha256 attest.Digest
 }
 
@@ -90,9 +92,9 @@ func statusOf(ctx context.Context, conn *bus.Conn, release attest.Digest) (*bus.
 	return query.Submitted(release, attest.Digest{}).Find(ctx, conn)
 }
 
-// attemptsAt returns release and all other attempts at its request. A withdrawal of the
-// release covers the files of all these attempts. The error wraps [query.ErrUnknown] if
-// there is no such release.
+// attemptsAt returns release and all other attempts at its request. The coordinator opens a
+// new release for the same request if an attempt expires, and a withdrawal of one attempt
+// covers the files of all. The error wraps [query.ErrUnknown] if there is no such release.
 func attemptsAt(ctx context.Context, conn *bus.Conn, release attest.Digest) ([]attest.Digest, error) {
 	s, err := statusOf(ctx, conn, release)
 	if err != nil {
@@ -130,7 +132,8 @@ func (s sharer) String() string {
 	return fmt.Sprintf("%s, release %s, which has %s", titleOf(s.Holder), s.Release.Short(), strings.Join(s.files, ", "))
 }
 
-// sharers returns the decided releases that have one of the files.
+// sharers returns the releases that the coordinator has reported as containing one of the
+// files.
 func (r *affectedFiles) sharers() []sharer {
 	var all []sharer
 	for _, f := range *r {

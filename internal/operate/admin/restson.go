@@ -11,14 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Reliance is a query for the items that depend on some keys; see [Client.RestsOn]. A
-// filter with the zero value matches everything.
+// Reliance is a query for the items, such as releases, indexes and approvals, that depend
+// on some keys. Admins use it to find what to withdraw after a theft; see [Client.RestsOn].
+// A filter with the zero value matches everything.
 type Reliance struct {
 	// Keys identifies the keys: by the names of parties, as for policy edit --stolen, or by
 	// the fingerprints or files of certificates and tag keys.
 	Keys                 []string
 	Suite, Source, State string
-	// Since and SinceEntry leave out what was decided earlier.
+	// Since and SinceEntry leave out the items that were decided before this time, or
+	// before this index in the log. Undecided items are not left out.
 	Since      attest.Time
 	SinceEntry int64
 }
@@ -27,14 +29,15 @@ func (q Reliance) isRecentEnough(item bus.Item) bool {
 	return item.LogIndex == nil || *item.LogIndex >= q.SinceEntry && item.At >= q.Since
 }
 
+// selects reports whether item matches the filters of q and may still need a withdrawal.
 func (q Reliance) selects(item bus.Item) bool {
 	fits := func(wanted, value string) bool { return wanted == "" || wanted == value }
 	return !item.Over && fits(q.Suite, item.Suite) && fits(q.Source, item.Source) && fits(q.State, item.State)
 }
 
-// RestsOn returns the items that are signed, waiting or withdrawn, and would not be without
-// the keys in q, newest first. It omits decisions that have enough other votes or
-// approvers. The result comes from the coordinator and is not verified.
+// RestsOn returns the items that match q and depend on its keys, newest first. It omits
+// items that need no withdrawal ([bus.Item].Over), and decisions that have enough other
+// votes or approvers. The result comes from the coordinator and is not verified.
 func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	conn, err := c.Connect(ctx)
 	if err != nil {
@@ -76,7 +79,8 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	return dependent, nil
 }
 
-// itemsWith returns the items in which keys took part, limited by q.Since and q.SinceEntry.
+// itemsWith returns the items in which keys took part, and the releases of tags whose
+// approval depends on them. It applies only the filters q.Since and q.SinceEntry.
 func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys, q Reliance) ([]bus.Item, error) {
 	var found []bus.Item
 	for _, kind := range bus.ItemKinds() {
@@ -100,7 +104,7 @@ func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys
 			}
 			// Releases of a tag that these keys approved depend on the keys too. That
 			// includes a tag that is now withdrawn, because its releases may already be
-			// signed.
+			// signed. Approvals are queried first, so the later queries include the commit.
 			if kind == bus.ItemApproval && item.Commit != "" && item.LogIndex != nil && !item.Holds {
 				keys.Commits = append(keys.Commits, item.Commit)
 			}

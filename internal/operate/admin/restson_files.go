@@ -10,9 +10,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// filesWith returns the files without a decision that entered an index with the help of
-// keys. A publisher's key brings such files in by requesting an index, and an admin's key
-// by exempting a name. items are the other items in which the keys took part.
+// filesWith returns the files that entered an index with the help of keys, although no
+// decision about a rebuild covers them. A publisher's key brings such files in by
+// requesting an index, and an admin's key by exempting a package name from rebuilds. items
+// are the results so far: the releases, approvals and other statements in which the keys
+// took part.
 //
 // The keys of signers, logs and certificates also take part in indexes, but they do not
 // select files.
@@ -58,11 +60,12 @@ func filesWith(ctx context.Context, conn *bus.Conn, keys foundKeys, q Reliance, 
 	return files, nil
 }
 
-// firstDeclaringStolen returns the serial of the first policy that declares all of the keys stolen, or 0.
-// The policies are in the order of their serials.
+// firstDeclaringStolen returns the serial of the first of policies that declares all of
+// keys stolen. It returns 0 if there is none, or if keys is empty.
 func firstDeclaringStolen(policies []*policy.Version, keys []attest.VerifierKey) uint64 {
 	for _, v := range policies {
 		isTrusted := func(key attest.VerifierKey) bool {
+			// MaxInt64 matches a declaration that takes effect at any log entry.
 			_, stolen := v.StolenAt(key, math.MaxInt64)
 			return !stolen
 		}

@@ -31,9 +31,10 @@ type Rollback struct {
 }
 
 // RollBack withdraws a bad release, signs the admins' permission for the previous versions
-// where that is required, and publishes them. It makes one plan for all indexes of the
-// repository, and checks the whole plan before it prompts the user or signs anything. It
-// calls report with the result of each index that was signed or refused.
+// where that is required, and publishes them through pub. A repository has one index, or
+// two if it serves both apt and rpm. RollBack makes one plan for the selected indexes, and
+// checks the whole plan before it prompts the user or signs anything. It calls report with
+// the result of each index that was signed or refused.
 //
 // RollBack goes as far as the available keys and the repository allow, and reports the
 // remaining steps. Calling it again resumes an interrupted rollback.
@@ -69,8 +70,8 @@ type rollback struct {
 	downloads string // a temporary directory
 
 	confirmed *rollbackStatements // the statements that the user has confirmed; nil until then
-	// foundNothingBad is true if an earlier attempt found no bad release, because the
-	// passed files were already offered.
+	// foundNothingBad is true if the previous attempt found no bad release, for example
+	// because the index already offered the files that the user passed.
 	foundNothingBad bool
 }
 
@@ -80,15 +81,16 @@ type rollbackAttempt struct {
 	site *publisher.Site // nil if nothing is published
 
 	indexes []*indexRollback // the indexes that go back
-	// bystanders are the indexes that --index excludes, but for which the user has passed a
-	// file. They take part only in the choice of the plan, so that the file selects its
-	// release for the other index.
+	// bystanders are the indexes that do not go back, for example because --index excludes
+	// them, but for which the user has passed a package file. They take part only in the
+	// choice of the plan, so that the file's release becomes the target of the other index
+	// too.
 	bystanders []*indexRollback
 
 	requests []offer.Request
 	given    []string // the paths of the files among the arguments
-	// unlisted are the bad releases that no index has listed. They need no plan, but are withdrawn so that a
-	// repeated job cannot publish them.
+	// unlisted are the bad releases that are not in the server's record of any index. They
+	// need no plan, but are withdrawn so that a repeated job cannot publish them.
 	unlisted []offer.Release
 }
 
@@ -120,7 +122,7 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 		return err
 	}
 	r.showPlan(statements)
-	// A withdrawal is hard to undo, so everything that can fail comes before it.
+	// A withdrawal is hard to undo, so the checks and uploads come before it.
 	if err := r.check(ctx); err != nil {
 		return err
 	}

@@ -13,7 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// explainRefusal turns a refusal of [offer.Choose] into an error with advice for the user.
+// explainRefusal turns a refusal of [offer.Choose], which plans a rollback, into an error
+// with advice for the user. In the messages, the record is the server's history of the
+// files that the index has listed.
 func (x *indexRollback) explainRefusal(refusal *offer.Refusal) error {
 	index := x.index.Name()
 	other := words.Plain(refusal.Other.Version)
@@ -60,7 +62,9 @@ func (x *indexRollback) explainRefusal(refusal *offer.Refusal) error {
 }
 
 // adviseNamingVersion adds to err a suggested command for each of choices, the versions
-// that the user may mean by name. They are printed in the given order.
+// that the user may mean by name. Advice is printed in the reverse order of adding it, so
+// the functions in this file add the last step first. The choices are printed in the given
+// order.
 func (r *rollback) adviseNamingVersion(err error, name string, choices ...offer.File) error {
 	for _, f := range slices.Backward(choices) {
 		version := words.Plain(f.SourceVersion)
@@ -121,6 +125,7 @@ func (x *indexRollback) errNotRebuilt(files []offer.File) error {
 	return failure.Advise(err, "to offer such files all the same, the admins exempt them with `%s`", x.exemptCommand(files))
 }
 
+// errStopped returns the error for files whose signing depended on a stolen key.
 func (x *indexRollback) errStopped(files []offer.File) error {
 	err := failure.Newf(failure.Refused, "the signing of %s depended on a key that is declared stolen; nothing was changed", listFiles(files))
 	err = failure.Advise(err, "then run `%s`", x.command(x.arguments()...))
@@ -152,12 +157,16 @@ func (r *rollback) errMissingSignatures(pending []savedApproval) error {
 	return err
 }
 
-// findRemovable returns the listed files that are withdrawn now. It returns none if machines would fall back
-// to a file of another architecture, and the signer would refuse that without the permission.
+// findRemovable returns the withdrawn files that can leave the index before the admins have
+// permitted the older versions. It returns none if removing them would make machines fall
+// back to a listed file of another architecture, which the signer may refuse without that
+// permission.
 func (x *indexRollback) findRemovable() []offer.File {
 	withdrawn := slices.DeleteFunc(slices.Clone(x.plan.Leaving), func(f offer.File) bool {
 		return !slices.Contains(x.plan.Bad, f) && x.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
 	})
+	// With keep_exempted, a version that an admin has withdrawn does not block the lower
+	// versions that are still listed.
 	if len(x.plan.Returning) == 0 && x.index.Index.KeepExempted {
 		return withdrawn
 	}
@@ -174,8 +183,8 @@ func (x *indexRollback) findRemovable() []offer.File {
 
 // adviseOnOutdated adds advice to refusal for the case that the directory lacks the last
 // signed index. The plan is based on that index, whose last release may be the fix for the
-// version that the directory offers. So the advice has a command for each of the two
-// versions.
+// version that the directory offers. So if the directory offers a lower version, the advice
+// has a command for each of the two.
 func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 	if r.Remote != "" || errors.Is(refusal, publisher.ErrWrongPlace) {
 		return refusal
@@ -195,8 +204,8 @@ func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 	return failure.Advise(err, "get the current repository, with a new download from your object store or with `%s`", r.publishCommand("--restore"))
 }
 
-// findOlderOffers returns NAME=VERSION for the newest version that the directory has of each bad package, if
-// that version is lower than the bad version.
+// findOlderOffers returns NAME=VERSION for each bad release of which the directory's index
+// lists only lower versions. VERSION is the highest of these.
 func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
 	served, _, _ := x.site.Listing(ctx, x.index) // Without the entries, the advice is merely shorter.
 	byVersion := func(a, b offer.File) int { return x.format.CompareVersions(a.Version, b.Version) }

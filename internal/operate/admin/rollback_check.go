@@ -10,9 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// check fetches the returning files, and gets the signer's verdict on the next version of
-// each index. Without a repository there is no index to submit, so it only checks the files
-// against the rule of each index. It signs nothing.
+// check tests the plan of a rollback without signing anything. For each index, it checks
+// that the returning files, the older packages that are to be listed again, may be listed.
+// If the command publishes to a repository, it also fetches these files, and gets the
+// signer's verdict on the next version of each index.
 func (r *rollback) check(ctx context.Context) error {
 	for _, x := range r.indexes {
 		// A stolen key stops a whole release, so do not suggest rolling back the other
@@ -44,7 +45,8 @@ func (r *rollback) check(ctx context.Context) error {
 	return err
 }
 
-// findPassingAlone returns the indexes that pass the check by themselves, after all indexes together have failed.
+// findPassingAlone returns the indexes that pass the signer's check by themselves, after
+// all indexes together have failed it.
 func (r *rollback) findPassingAlone(ctx context.Context) []*indexRollback {
 	if len(r.indexes) == 1 {
 		return nil
@@ -60,7 +62,8 @@ func (r *rollback) without(x *indexRollback) []*indexRollback {
 	return slices.DeleteFunc(slices.Clone(r.indexes), func(other *indexRollback) bool { return other == x })
 }
 
-// adviseOthersAlone adds to the error of one index the commands that roll back only the other indexes.
+// adviseOthersAlone adds to err, the error of one index, a command for each of others that
+// has something to roll back. Each command rolls back only that index.
 func (r *rollback) adviseOthersAlone(err error, others []*indexRollback) error {
 	for _, x := range others {
 		if len(x.plan.Bad) > 0 || x.plan.ChangesIndex() {

@@ -16,8 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// choose collects the facts, and sets the plan of each index. It changes nothing on the
-// server or in the repository.
+// choose decides what the rollback does to each index. It collects the facts (the files
+// that each index has listed, their releases and their withdrawals), and has [offer.Choose]
+// compute the plans from them. It changes nothing on the server or in the repository.
 func (r *rollback) choose(ctx context.Context) error {
 	if err := r.openIndexes(ctx); err != nil {
 		return err
@@ -30,8 +31,9 @@ func (r *rollback) choose(ctx context.Context) error {
 	if err := r.readFacts(ctx); err != nil {
 		return err
 	}
-	// Trial runs of offer.Choose reveal which facts are still missing: files from before
-	// the record, and packages with which one index can follow the other.
+	// Trial runs of offer.Choose reveal which facts are still missing: files that left an
+	// index before the server began to record its history, and packages that one index
+	// needs in order to go back to the same release as the other.
 	r.setAsideUnlisted()
 	for _, x := range r.indexes {
 		if err := x.readUnrecorded(ctx); err != nil {
@@ -49,7 +51,9 @@ func (r *rollback) choose(ctx context.Context) error {
 	return err
 }
 
-// participants returns the indexes that take part in the choice, in the order that [offer.Request].Index refers to.
+// participants returns the indexes that take part in the choice, in the order that
+// [offer.Request].Index refers to. They include the bystanders, which do not go back, but
+// for which the user has passed a package file.
 func (r *rollback) participants() []*indexRollback { return slices.Concat(r.indexes, r.bystanders) }
 
 func (r *rollback) histories() []*offer.History {
@@ -74,8 +78,9 @@ func (r *rollback) updatePlans() error {
 }
 
 // dropUnconcerned removes from r.indexes an index that the rollback does not affect, so
-// that it cannot hold up the other index. On a remote, all indexes stay, because the
-// rollback also delivers the packages of an interrupted publishing job.
+// that it cannot hold up another index that is affected. On a remote (a bucket or a Git
+// branch), all indexes stay, because the rollback also delivers the packages of an
+// interrupted publishing job.
 func (r *rollback) dropUnconcerned() {
 	if r.Remote != "" {
 		return
@@ -178,8 +183,9 @@ func (r *rollback) addFile(ctx context.Context, path string, format *indexformat
 	return nil
 }
 
-// addBystander adds to r.bystanders the suite's index with the given format, which is the
-// format of the package file at path.
+// addBystander adds to r.bystanders the suite's index that has the given format and can
+// share the repository. path is the package file that needs this index, and is named in the
+// error if there is none.
 func (r *rollback) addBystander(ctx context.Context, path string, format *indexformat.Format) error {
 	own := r.indexes[0].index
 	for i := range own.Suite.Indexes {
@@ -229,9 +235,10 @@ func (r *rollback) readFacts(ctx context.Context) error {
 			return err
 		}
 	}
-	// Skip the check for lost releases if only unserved versions are rolled back. A version
-	// listed with a stolen key keeps publish from recording what a restore has lost, so its
-	// rollback must come first.
+	// After a restore of the server from a backup, the user must normally run publish
+	// first, so that the server records the releases that it has lost. But publish fails
+	// while a version is listed that was requested with a stolen key. So skip the check if
+	// the rollback concerns only versions that the remote does not serve.
 	if r.namesOnlyUnservedVersions() {
 		return nil
 	}
