@@ -220,10 +220,10 @@ func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) er
 	if err != nil {
 		return err
 	}
-	counts := func(h bus.Holder) bool { return slices.Contains(f.suites, h.Suite) }
+	isInCountedSuite := func(h bus.Holder) bool { return slices.Contains(f.suites, h.Suite) }
 	for i, state := range states {
 		f.Withdrawn[unknown[i]] = state.withdrawal
-		if first := slices.IndexFunc(state.holders, counts); first >= 0 {
+		if first := slices.IndexFunc(state.holders, isInCountedSuite); first >= 0 {
 			f.Releases[unknown[i]] = offer.Release{Source: state.holders[first].Source, Version: state.holders[first].Version}
 		}
 	}
@@ -262,16 +262,16 @@ func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fil
 // queryEach calls fetch for each of digests concurrently, and returns the results in the
 // same order.
 func queryEach[A any](ctx context.Context, conn *bus.Conn, digests []attest.Digest, fetch func(context.Context, *bus.Conn, attest.Digest) (A, error)) ([]A, error) {
-	answers := make([]A, len(digests))
+	results := make([]A, len(digests))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentQueries)
 	for i, digest := range digests {
 		group.Go(func() (err error) {
-			answers[i], err = fetch(ctx, conn, digest)
+			results[i], err = fetch(ctx, conn, digest)
 			return err
 		})
 	}
-	return answers, group.Wait()
+	return results, group.Wait()
 }
 
 // appendNew appends the items that list does not contain yet. It is meant for short lists.

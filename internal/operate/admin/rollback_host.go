@@ -52,8 +52,8 @@ func (x *indexRollback) readHost(ctx context.Context) error {
 // namesOnlyUnservedVersions reports whether each request has the form NAME=VERSION, and the rollback would take
 // no file away from the remote's indexes.
 func (r *rollback) namesOnlyUnservedVersions() bool {
-	isVague := func(q offer.Request) bool { return q.Version == "" || q.File != nil }
-	if r.Remote == "" || slices.ContainsFunc(r.requests, isVague) {
+	lacksBadVersion := func(q offer.Request) bool { return q.Version == "" || q.File != nil }
+	if r.Remote == "" || slices.ContainsFunc(r.requests, lacksBadVersion) {
 		return false
 	}
 	plans, err := offer.Choose(r.histories(), r.requests...)

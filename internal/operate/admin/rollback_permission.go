@@ -147,9 +147,9 @@ func (a *Approval) canStandInFor(next *Approval) bool {
 		isRecent := a.At.Add(attest.MaxRollback) > next.At // An older exemption is the one that is being renewed.
 		return isRecent && slices.Equal(a.Digests, next.Digests) && lastsFor(a.Until, publishingTime)
 	}
-	begun, wanted := *a.Rollback, *next.Rollback
-	isSameIndex := begun.Log == wanted.Log && begun.Suite == wanted.Suite && begun.Index == wanted.Index
-	return isSameIndex && begun.At <= wanted.At && permitsAll(begun, wanted) && permitsAll(wanted, begun)
+	earlier, wanted := *a.Rollback, *next.Rollback
+	isSameIndex := earlier.Log == wanted.Log && earlier.Suite == wanted.Suite && earlier.Index == wanted.Index
+	return isSameIndex && earlier.At <= wanted.At && permitsAll(earlier, wanted) && permitsAll(wanted, earlier)
 }
 
 // checkReturningAreAllowed returns an error if a returning file was never rebuilt and is
