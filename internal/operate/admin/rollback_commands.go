@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// unknownDir is the placeholder in hints for a repository that was not found.
+// unknownDir stands for a repository that was not found, in the commands that a rollback
+// suggests to the user.
 const unknownDir = "REPOSITORY"
 
 // remoteAdvice follows a suggested command with --dir if the user has not specified the
@@ -22,9 +23,9 @@ const remoteAdvice = "for a bucket or a branch, pass --remote REMOTE in place of
 // argumentFor returns the argument SOURCE=VERSION that names the release of f as bad.
 func argumentFor(f offer.File) string { return words.Plain(f.Source + "=" + f.SourceVersion) }
 
-// arguments returns the arguments for a command that continues this plan. They name the bad
-// versions explicitly, so that the command cannot start a further rollback. If the plan has
-// no bad release, they are the user's own arguments.
+// arguments returns the arguments for a command that continues this rollback. They name the
+// bad versions explicitly, so that the command cannot start a further rollback. If the plan
+// has no bad release, they are r.Packages.
 func (r *rollback) arguments() []string {
 	var arguments []string
 	var releases []offer.Release
@@ -45,7 +46,8 @@ func (r *rollback) arguments() []string {
 	return append(arguments, r.given...)
 }
 
-// argumentsWith returns the user's arguments without old, followed by replacement.
+// argumentsWith returns r.Packages without old, followed by replacement. "NAME=" counts as
+// "NAME".
 func (r *rollback) argumentsWith(old, replacement string) []string {
 	others := slices.DeleteFunc(slices.Clone(r.Packages), func(argument string) bool { return strings.TrimSuffix(argument, "=") == old })
 	return append(others, replacement)
@@ -136,6 +138,7 @@ func findRepository(index publisher.IndexTarget) string {
 	candidates := []string{"."}
 	entries, _ := os.ReadDir(".") // Without them, the hint has a placeholder.
 	for _, e := range entries {
+		// In a command, such a name would be read as a flag.
 		if !strings.HasPrefix(e.Name(), "-") {
 			candidates = append(candidates, e.Name())
 		}

@@ -25,8 +25,12 @@ import (
 const maxConcurrentQueries = 4
 
 // rollbackFacts holds the coordinator's information about the sources that a rollback
-// concerns, for one index. Most of it is unverified, so it only suggests a plan, which the
-// admins review before they sign.
+// concerns, for one index. Its core is the record, the coordinator's history of the index.
+// The record consists of spans ([offer.Span]), each a period during which the index listed
+// a file.
+//
+// Most of this is unverified, so it only suggests a plan, which the admins review before
+// they sign.
 type rollbackFacts struct {
 	offer.History
 
@@ -34,7 +38,7 @@ type rollbackFacts struct {
 	index  bus.IndexName
 	suites []string     // the suites whose decisions count for the index
 	listed []offer.Span // the entries of the last signed index, which is verified
-	twin   string       // see [mergeIntoMain]
+	twin   string       // a component that lists the same packages as main, or ""
 
 	isSigned    bool                            // the index has been signed at least once
 	sources     []string                        // the names for which the history is complete
@@ -195,7 +199,8 @@ func (f *rollbackFacts) allReleases() []*bus.ReleaseStatus {
 	return all
 }
 
-// attemptsAt returns the status of each known attempt at releases, for all architectures.
+// attemptsAt returns the status of each known build request and retry that has the source
+// and version of one of releases, for all architectures.
 func (f *rollbackFacts) attemptsAt(releases ...offer.Release) []*bus.ReleaseStatus {
 	return slices.DeleteFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
 		return !slices.Contains(releases, offer.Release{Source: r.Source, Version: r.Version})
@@ -209,8 +214,9 @@ func (f *rollbackFacts) packagesOf(release *bus.ReleaseStatus) []bus.ArtifactSta
 	})
 }
 
-// readFiles fetches the first release and the withdrawal state of each of files that is not
-// known yet, and stores them in f.Releases and f.Withdrawn.
+// readFiles fetches the withdrawal state of each of files that is not known yet, and stores
+// it in f.Withdrawn. If a release in f.suites contains the file, it stores the first such
+// release in f.Releases.
 func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) error {
 	unknown := slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool {
 		_, known := f.Withdrawn[file]
@@ -253,6 +259,7 @@ func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fil
 	switch {
 	case slices.ContainsFunc(found.Withdrawals, isByAdmin):
 		state.withdrawal = offer.WithdrawnByAdmin
+	// This includes withdrawals whose log entries were lost in a restore from a backup.
 	case len(found.Withdrawals) > 0 || len(lost.Withdrawals) > 0:
 		state.withdrawal = offer.WithdrawnByOthers
 	}

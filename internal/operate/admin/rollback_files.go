@@ -19,7 +19,7 @@ import (
 const downloadTimeout = time.Minute
 
 // readStoredCopies adds to x.copies the repository's files whose file name or package name
-// is in names.
+// is in names. It does nothing if the rollback has no repository.
 func (x *indexRollback) readStoredCopies(names ...string) error {
 	if !x.publishes() {
 		return nil
@@ -33,7 +33,8 @@ func (x *indexRollback) readStoredCopies(names ...string) error {
 	return err
 }
 
-// fetchReturning gets a copy of each returning file, if this run is to publish them.
+// fetchReturning gets a copy of each returning file, an older package that the index is to
+// list again. It does nothing if the rollback has no repository to publish to.
 func (x *indexRollback) fetchReturning(ctx context.Context) error {
 	if !x.publishes() {
 		return nil
@@ -72,7 +73,8 @@ func (x *indexRollback) findCopy(ctx context.Context, name string, sha256 attest
 	return p, err
 }
 
-// findLocalCopy looks for a file in the working directory, and beside the files that the person has passed.
+// findLocalCopy looks for a file in the working directory, and beside the files that the
+// user has passed.
 func (x *indexRollback) findLocalCopy(name string, sha256 attest.Digest) (repository.Package, bool) {
 	dirs := []string{"."}
 	for _, path := range x.given {
@@ -115,7 +117,7 @@ func digestsOf(files []offer.File) []attest.Digest {
 	return digests
 }
 
-// offersAfter returns the files that machines get after some changes.
+// offersAfter returns the files that clients get once changes are made, each once.
 func offersAfter(changes []offer.Change) []offer.File {
 	var files []offer.File
 	for _, c := range changes {

@@ -9,15 +9,18 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// indexHistory reads the decisions about one index, from the last signed index backwards.
-// Each decision names the files that have left the index, even from the time before the
-// server kept a record.
+// indexHistory reads the signer's decisions about one index, from the last signed index
+// backwards. Each decision names the files that have just left the index. A rollback thus
+// finds older versions even from the time before the server recorded the contents of
+// indexes.
 //
 // The decisions come from the coordinator and are not verified. They only suggest a
 // version, which the admins review before they sign.
 type indexHistory struct {
-	conn      *bus.Conn
-	name      bus.IndexName
+	conn *bus.Conn
+	name bus.IndexName
+	// decisions are those read so far, newest first. hasEnded is true if no older decision
+	// can be read.
 	decisions []attest.IndexDecision
 	hasEnded  bool
 }
@@ -53,6 +56,7 @@ func (h *indexHistory) readEarlier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Each early return below ends the history.
 	h.hasEnded = true
 	if request.IsZero() {
 		return nil
@@ -65,6 +69,7 @@ func (h *indexHistory) readEarlier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The evidence is for another decision than the predecessor.
 	if !wanted.IsZero() && bundle.Decision.Envelope.Digest() != wanted {
 		return nil
 	}

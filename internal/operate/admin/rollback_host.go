@@ -15,8 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// readHost sets x.facts.Host to the files that the remote serves and holds. It does nothing
-// without a remote, because a local directory is required to have the last signed index.
+// readHost sets x.facts.Host to the state of the remote, the bucket or Git branch that
+// serves the repository. An index can be signed but never uploaded, so only the remote
+// shows what clients have seen. readHost does nothing without a remote, because a local
+// directory is required to have the last signed index.
 func (x *indexRollback) readHost(ctx context.Context) error {
 	if x.Remote == "" {
 		return nil
@@ -45,7 +47,9 @@ func (x *indexRollback) readHost(ctx context.Context) error {
 		host.Evidence[s.SHA256] = osfile.Exists(filepath.Join(x.site.Dir, evidence))
 	}
 	x.facts.Host = host
-	// The record can lack such a file, for example if only the other index was signed with its release.
+	// Also read the releases and withdrawals of the remote's files. The server's history of
+	// this index can lack some, for example if only the other index was signed with their
+	// release.
 	return x.facts.readFiles(ctx, digestsOf(slices.Concat(host.Served, host.Carried)))
 }
 
@@ -60,7 +64,8 @@ func (r *rollback) namesOnlyUnservedVersions() bool {
 	return err == nil && !slices.ContainsFunc(plans, (*offer.Plan).ChangesIndex)
 }
 
-// knownFilesOf returns the files of the entries whose packages are in the history.
+// knownFilesOf returns the files of those entries whose package name occurs in the index's
+// history.
 func (f *rollbackFacts) knownFilesOf(entries []repoindex.Entry) []offer.File {
 	isKnown := map[string]bool{}
 	for _, s := range f.Spans {
@@ -75,7 +80,8 @@ func (f *rollbackFacts) knownFilesOf(entries []repoindex.Entry) []offer.File {
 	return files
 }
 
-// baseNamesBelow returns the names of all files in dir and its subdirectories.
+// baseNamesBelow returns the set of the base names of dir and of all files and directories
+// below it.
 func baseNamesBelow(dir string) (map[string]bool, error) {
 	names := map[string]bool{}
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {

@@ -35,7 +35,10 @@ func (r *rollback) warnOfInstalled() {
 }
 
 // findStuckChanges returns the changes whose machines may be stuck on a higher installed
-// version. It ignores source rpms, which nobody installs.
+// version. A change ([offer.Change]) is about one slot, which is a package as the machines
+// of one architecture see it. It gives the slot's offer, the file that these machines
+// choose, before and after the rollback. Source rpms are ignored, because nobody installs
+// them.
 func (x *indexRollback) findStuckChanges() []offer.Change {
 	return slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool {
 		return c.Architecture == rpmname.SourceArchitecture || len(x.findHigherFiles(c)) == 0
@@ -64,9 +67,10 @@ func (x *indexRollback) hintDowngrades() {
 	}
 }
 
-// findUsersArchitectures returns the architectures whose machines can run the bad release.
-// An architecture-independent keyring or data package does not count for the other machines
-// if the program itself was not built for them.
+// findUsersArchitectures returns the architectures whose users may need to downgrade. It
+// leaves out AnyArchitecture, which stands for all other machines, if the program was built
+// only for specific architectures, and the other machines could get just a keyring or data
+// package.
 func (x *indexRollback) findUsersArchitectures() []string {
 	var architectures []string
 	for _, c := range x.sortedOffers() {
@@ -75,7 +79,8 @@ func (x *indexRollback) findUsersArchitectures() []string {
 		}
 	}
 	isForAll := func(f offer.File) bool { return f.Architecture == x.format.AnyArchitecture }
-	// The file that stands for a release may be its keyring package, if no package has the project's name.
+	// plan.Releases has one file for each bad release. That can be its keyring package,
+	// which says nothing about where the program runs.
 	hasMoreThanKeyring := slices.ContainsFunc(x.plan.Bad, func(f offer.File) bool { return isForAll(f) && !isKeyring(f.Name) })
 	if len(architectures) == 1 || hasMoreThanKeyring && slices.ContainsFunc(x.plan.Releases, isForAll) {
 		return architectures
@@ -143,9 +148,9 @@ func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
 	return files
 }
 
-// mayBeInstalled reports whether machines may have installed f because of the release that
-// is rolled back. Without a remote it assumes so. On a remote, it is false for a file that
-// was signed but never served, or that an earlier rollback has taken out.
+// mayBeInstalled reports whether machines may have installed f. It assumes so unless the
+// repository is on a remote (a bucket or a Git branch). A remote must either serve f now,
+// or f must be a bad file whose evidence it still has, which shows that it has served f.
 func (x *indexRollback) mayBeInstalled(f offer.File) bool {
 	host := x.facts.Host
 	return host == nil || slices.Contains(host.Served, f) || host.Evidence[f.SHA256] && slices.Contains(x.plan.Bad, f)

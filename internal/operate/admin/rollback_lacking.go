@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// readLacking fetches the packages that an index needs in order to follow the other index
-// to a release that it has never listed; see [offer.Plan].Lacking.
+// readLacking fetches the packages that one index of a repository needs in order to go back
+// to the same release as the other index, if it has never listed that release. For example,
+// a release may have been published for apt but not for rpm. See [offer.Plan].Lacking.
 func (r *rollback) readLacking(ctx context.Context) error {
 	_ = r.updatePlans() // The final choice reports any refusal.
 	for _, x := range r.indexes {
@@ -26,13 +27,17 @@ func (r *rollback) readLacking(ctx context.Context) error {
 	return nil
 }
 
-// readUnlisted adds the packages of release to x.facts.Unlisted. It leaves out packages
-// whose name no index has ever listed, because the publisher evidently does not offer them.
+// readUnlisted adds the packages of release to x.facts.Unlisted, the candidates that the
+// index has never listed. It leaves out withdrawn files, files that another release built
+// first, and packages whose name no index has listed, because the publisher evidently does
+// not offer them.
 func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release) error {
 	names := map[attest.Digest]string{}
 	for _, status := range x.facts.attemptsAt(release) {
 		for _, a := range x.facts.packagesOf(status) {
 			fileName := outputname.Short(a.Name)
+			// Avoid the download if the file name already shows that the package is not
+			// offered.
 			if guessed := x.readFileName(fileName, release.Version).Name; guessed == "" || x.wasEverListed(guessed) {
 				names[a.SHA256] = fileName
 			}
@@ -54,6 +59,7 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 			byPath[p.Path] = p
 		}
 	}
+	// Of several variants of a package, keep the one that runs on the most machines.
 	chosen, _ := repository.ChooseVariants(slices.Sorted(maps.Keys(byPath)))
 	for _, path := range chosen {
 		x.facts.Unlisted = append(x.facts.Unlisted, indexrecord.FileOf(byPath[path].Entry))
@@ -61,7 +67,8 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 	return nil
 }
 
-// wasEverListed reports whether any index of the repository has ever listed a package with this name.
+// wasEverListed reports whether a package with this name is in the known history of an
+// index that takes part in the rollback.
 func (r *rollback) wasEverListed(name string) bool {
 	return slices.ContainsFunc(r.participants(), func(x *indexRollback) bool {
 		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == name })

@@ -12,9 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// checkNoReleaseIsLost refuses a rollback if the repository has a release that a restore of
-// the server has lost. The record lacks that release, so the release before it would
-// wrongly be taken for the bad release.
+// checkNoReleaseIsLost refuses a rollback if the repository lists files of the packages
+// concerned that the server has forgotten, because it was restored from an older backup.
+// The server's record, its history of the files that each index has listed, then lacks the
+// last release. The release before it would wrongly be taken for the bad release.
 func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
@@ -48,7 +49,8 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 }
 
 // findLost returns the files of the rollback's sources that the record lacks because only
-// an index that was lost in a restore has listed them.
+// an index that was lost in a restore has listed them. It omits the files that the user has
+// passed.
 func (x *indexRollback) findLost(ctx context.Context) ([]offer.File, error) {
 	var lost []offer.File
 	err := x.publisher.ReadLost(ctx, x.index, x.site.Dir, func(e repoindex.Entry) error {
@@ -63,8 +65,9 @@ func (x *indexRollback) findLost(ctx context.Context) ([]offer.File, error) {
 	return lost, err
 }
 
-// findDisplaced returns the paths of the files that the backup's index lists and the repository does not.
-// A file that is not on this machine gets a path in the working directory.
+// findDisplaced returns the paths of the files of the rollback's sources that the backup's
+// index lists and the repository does not. A file that is not on this machine gets a path
+// in the working directory.
 func (x *indexRollback) findDisplaced(ctx context.Context) ([]string, error) {
 	served, _, err := x.site.Listing(ctx, x.index)
 	if err != nil {
@@ -76,7 +79,9 @@ func (x *indexRollback) findDisplaced(ctx context.Context) ([]string, error) {
 		if !s.IsListed() || isServed {
 			continue
 		}
-		if err := x.readStoredCopies(s.FileName); err != nil { // this skips the placeholder files in the copy of a remote
+		// The copy of a remote repository has placeholders instead of packages. They are
+		// skipped here, and so get the fallback path.
+		if err := x.readStoredCopies(s.FileName); err != nil {
 			return nil, err
 		}
 		paths = append(paths, cmp.Or(x.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))

@@ -55,6 +55,7 @@ func (r *rollback) findOtherIndexes() []publisher.IndexTarget {
 // nameOfRepository returns the name that selects t together with the index that shares its repository, if there is one.
 func (r *rollback) nameOfRepository(t publisher.IndexTarget) publisher.IndexName {
 	suite := publisher.IndexName{Suite: t.Suite.Name}
+	// An error means that the suite alone is ambiguous, so the full name is needed.
 	if found, _ := r.publisher.FindIndexes(suite, ""); len(found) > 1 && slices.Contains(found, t) {
 		return suite
 	}
@@ -103,8 +104,9 @@ func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexT
 	return listed, nil
 }
 
-// readOtherIndex returns the spans of the index other that match q. With a server that
-// keeps no record, it returns all entries of the last signed index instead.
+// readOtherIndex returns the spans of the index other that match q. A span is a period
+// during which the index listed a file. If the server is too old to record spans, it
+// returns all entries of the last signed index instead.
 func (r *rollback) readOtherIndex(ctx context.Context, other publisher.IndexTarget, q bus.IndexRecordQuery) ([]offer.Span, error) {
 	if !r.indexes[0].facts.isOldServer {
 		return r.conn.IndexRecord(ctx, q)

@@ -13,9 +13,12 @@ import (
 
 const (
 	// publishingTime is how long a permission or an exemption must remain valid for a
-	// rollback to rely on it.
+	// rollback to rely on it. The signer lets an index go back to a lower version only with
+	// one of these statements by the admins. A permission ([attest.Rollback]) is for one
+	// index and for specific versions. An exemption lets any index list a file, even
+	// without a rebuild.
 	publishingTime = time.Hour
-	// renewalTime replaces publishingTime for an exemption if the index lacks
+	// renewalTime replaces publishingTime for an exemption if the index lacks the setting
 	// keep_exempted, and so cannot keep the files after the exemption ends.
 	renewalTime = 14 * 24 * time.Hour
 )
@@ -53,7 +56,8 @@ func containsAll[T comparable](list, items []T) bool {
 }
 
 // findUnexempted returns the files that need a permission because they have no exemption
-// that lasts long enough.
+// that lasts long enough. The candidates are plan.Permitted, the files that the index may
+// offer only with the admins' consent.
 func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error) {
 	files := x.plan.Permitted
 	needed := publishingTime
@@ -138,7 +142,7 @@ func (x *indexRollback) exemptionTime() time.Duration {
 }
 
 // canStandInFor reports whether a, an approval from an earlier run, can be used instead of
-// next. The user has seen only next, so a must not permit more.
+// next. The user has seen only next, so a must name the same files, and must not end later.
 func (a *Approval) canStandInFor(next *Approval) bool {
 	if a.Kind != next.Kind || a.Until > next.Until {
 		return false
@@ -152,9 +156,10 @@ func (a *Approval) canStandInFor(next *Approval) bool {
 	return isSameIndex && earlier.At <= wanted.At && permitsAll(earlier, wanted) && permitsAll(wanted, earlier)
 }
 
-// checkReturningAreAllowed returns an error if a returning file was never rebuilt and is
-// not exempt, unless the index has the rule report. A rollback permission does not replace
-// votes, so the admins must deliberately exempt such files.
+// checkReturningAreAllowed returns an error if a file that is to be listed again was never
+// rebuilt and is not exempt. A rollback permission does not replace votes, so the admins
+// must deliberately exempt such files. It skips an index whose rule, report, requires no
+// rebuilds, and an old server, for which the rollback signs exemptions anyway.
 func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
 	if x.index.Index.Rule == attest.IndexReport || x.facts.isOldServer {
 		return nil

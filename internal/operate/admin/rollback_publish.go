@@ -19,7 +19,10 @@ func publicationsOf(indexes []*indexRollback) []publisher.Publication {
 	return changes
 }
 
-// publication returns the change that the plan makes to the index. The returning files must have been fetched.
+// publication returns the change that the rollback's plan makes to the index: the bad files
+// leave, and older files return. The returning files must have been fetched. The change
+// lists as Awaited the files that the signer may refuse until it has seen the admins' new
+// statements.
 func (x *indexRollback) publication() publisher.Publication {
 	change := publisher.Publication{
 		Name:       x.index.Name(),
@@ -37,8 +40,9 @@ func (x *indexRollback) publication() publisher.Publication {
 	return change
 }
 
-// uploadReturning uploads the returning files to a remote. If there is nothing to upload
-// but an index will be signed, it checks for write access instead.
+// uploadReturning uploads the returning files if the repository is on a remote, a bucket or
+// a Git branch. If there is nothing to upload but an index will be signed, it checks for
+// write access instead.
 func (r *rollback) uploadReturning(ctx context.Context) error {
 	if !r.publishes() {
 		return nil

@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// hintPublishing prints what remains to be published, for a rollback without a repository
-// in which the admins have signed everything.
+// hintPublishing ends a rollback for which the user named no repository, after the admins
+// have signed everything. It prints what remains to be published, or the result if no index
+// has to change.
 func (r *rollback) hintPublishing() {
 	if !r.changesAnyIndex() {
 		r.reportResult()
@@ -22,6 +23,8 @@ func (r *rollback) hintPublishing() {
 	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`; %s", r.finishCommand(), remoteAdvice)
 }
 
+// hintOtherTool prints the changes to make by hand if a tool other than reprosign publish
+// manages the repository.
 func (x *indexRollback) hintOtherTool() {
 	if len(x.plan.Leaving) > 0 {
 		x.Hint("with another tool, remove %s", listFiles(x.plan.Leaving))
@@ -47,6 +50,7 @@ func (r *rollback) reportResult() {
 	r.warnOfInstalled()
 }
 
+// hasWithdrawn reports whether the statements that the user confirmed include a withdrawal.
 func (r *rollback) hasWithdrawn() bool { return r.confirmed != nil && r.confirmed.withdraws() }
 
 func (x *indexRollback) reportOffers() {
@@ -77,7 +81,7 @@ func (r *rollback) hintGoingFurther() {
 			newest := slices.MaxFunc(x.ofSource(source, offered), x.facts.CompareSources)
 			if release := x.facts.ReleaseOf(newest); !slices.Contains(hinted, release) {
 				hinted = append(hinted, release)
-				// The person's --reason is about another release.
+				// Leave out the user's --reason, which is about another release.
 				command := slices.Concat([]string{"rollback", argumentFor(newest)}, r.Index.Flags(), r.placeFlags(), keyFlags(r.Keys))
 				r.Hint("if %s is bad too, run `%s`", x.describeVersion(newest), r.Invocation.Here(command...))
 			}
