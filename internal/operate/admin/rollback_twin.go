@@ -20,8 +20,8 @@ func mergeIntoMain(spans []offer.Span, twin string) []offer.Span {
 	}
 	var merged []offer.Span
 	latest := map[attest.Digest]int{} // the position of each file's latest span in merged
-	byEntry := func(a, b offer.Span) int { return cmp.Compare(a.Entered, b.Entered) }
-	for _, s := range slices.SortedStableFunc(slices.Values(spans), byEntry) {
+	byEntered := func(a, b offer.Span) int { return cmp.Compare(a.Entered, b.Entered) }
+	for _, s := range slices.SortedStableFunc(slices.Values(spans), byEntered) {
 		if top, _, _ := strings.Cut(s.Component, "/"); top == twin {
 			s.Component = repository.MainComponent + strings.TrimPrefix(s.Component, twin)
 		}

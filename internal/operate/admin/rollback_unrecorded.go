@@ -74,8 +74,8 @@ func (x *indexRollback) findReleasesOfListedPackages(q offer.Request) []offer.Re
 // server's record. The index decisions in the log show which files have left the index, and
 // the files themselves provide the package names and versions.
 func (x *indexRollback) readUnrecorded(ctx context.Context) error {
-	open := x.findUnresolvedSlots()
-	if len(open) == 0 {
+	unresolved := x.findUnresolvedSlots()
+	if len(unresolved) == 0 {
 		return nil
 	}
 	files, err := x.findOlderFiles(ctx)
@@ -85,8 +85,8 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 	history := &indexHistory{conn: x.conn, name: x.facts.index}
 	// Walk back through the decisions, adding the files that left, until each slot has a
 	// predecessor or the decisions run out.
-	for ; len(open) > 0; open = x.findUnresolvedSlots() {
-		at, err := x.findLastDeparture(ctx, history, files, open)
+	for ; len(unresolved) > 0; unresolved = x.findUnresolvedSlots() {
+		at, err := x.findLastDeparture(ctx, history, files, unresolved)
 		if err != nil || at == notFound {
 			return err
 		}
@@ -95,7 +95,7 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 		for _, f := range files {
 			if !f.leavesIn(history.decisions[at]) {
 				others = append(others, f)
-			} else if err := x.addOlderSpan(ctx, history, f, at, open[0].Component); err != nil {
+			} else if err := x.addOlderSpan(ctx, history, f, at, unresolved[0].Component); err != nil {
 				return err
 			}
 		}

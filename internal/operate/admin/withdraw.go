@@ -59,9 +59,9 @@ func (q *Withdrawal) SetTarget(arg string) (err error) {
 // checkFile returns a usage error unless q may withdraw a file, which requires an admin and
 // excludes OnlyRelease. does is the phrase in the error that explains why the target is a
 // file.
-func (q *Withdrawal) checkFile(does string) error {
+func (q *Withdrawal) checkFile(phrase string) error {
 	if q.Role != attest.RoleAdmin || q.OnlyRelease {
-		return failure.Usagef("%s %s; withdrawing that requires --as admin, and excludes --only-release", q.Target.Given, does)
+		return failure.Usagef("%s %s; withdrawing that requires --as admin, and excludes --only-release", q.Target.Given, phrase)
 	}
 	return nil
 }
