@@ -11,6 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
+// showPlan prints what the rollback will do, before the user confirms it: how each index
+// changes, and which withdrawals and permissions in s the admins sign.
 func (r *rollback) showPlan(s *rollbackStatements) {
 	for _, x := range r.indexes {
 		if x.plan.ChangesIndex() {
@@ -82,8 +84,9 @@ func (r *rollback) changesAnyIndex() bool {
 	return slices.ContainsFunc(r.indexes, func(x *indexRollback) bool { return x.plan.ChangesIndex() })
 }
 
-// warnOfMismatches warns about dependencies that the plan may break. The record does not
-// contain the packages' dependencies, so the user must judge.
+// warnOfMismatches warns about dependencies that the plan may break, because machines do
+// not get all packages of one release. The server's history of the index does not contain
+// dependencies, so the user must judge.
 func (x *indexRollback) warnOfMismatches() {
 	for _, p := range x.plan.Mismatches {
 		x.Warn("%s was built with %s, but its machines get %s of that package",
@@ -94,7 +97,9 @@ func (x *indexRollback) warnOfMismatches() {
 	}
 }
 
-// showOffers prints what machines get now and afterwards. Architectures with the same change share a line.
+// showOffers prints the offer of each slot before and after the rollback. A slot is one
+// package as the machines of one architecture see it, and its offer is the file that they
+// choose. Architectures with the same change share a line.
 func (x *indexRollback) showOffers() {
 	type line struct{ name, component, change string }
 	var lines []line
@@ -149,7 +154,8 @@ func (x *indexRollback) showPermission(files []offer.File) {
 	}
 }
 
-// describeSlots names the package that some slots have in common, and their architectures.
+// describeSlots names the package that slots have in common. It adds their architectures if
+// the index can list several.
 func (x *indexRollback) describeSlots(slots ...offer.Slot) string {
 	name := slots[0].Package
 	if slices.ContainsFunc(x.plan.Offers, func(c offer.Change) bool { return c.Component != slots[0].Component }) {
@@ -224,7 +230,7 @@ func (x *indexRollback) describeVersions(source string, files []offer.File) stri
 	return strings.Join(versions, " and ")
 }
 
-// offeredBadFiles returns a file of each bad release, except for the releases that a remote does not serve.
+// offeredBadFiles returns a file of each bad release that machines may have installed.
 func (x *indexRollback) offeredBadFiles() []offer.File {
 	return slices.DeleteFunc(slices.Clone(x.plan.Releases), func(f offer.File) bool { return !x.mayBeInstalled(f) })
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// rollbackSigning has all that is needed to sign the statements of a rollback.
+// rollbackSigning has all that is needed to sign the statements of a rollback: the
+// withdrawals of the bad version, which one admin signs, and the approvals that let an
+// index go back to older versions, which may need several admins.
 type rollbackSigning struct {
 	*rollback
 
@@ -64,8 +66,8 @@ func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*
 }
 
 // confirmOnce prompts the user to confirm s on the first attempt that has something to
-// sign. Later attempts of the same command do not prompt again, and fail if s goes beyond
-// the confirmed statements.
+// sign. A rollback makes further attempts if another job changes the repository meanwhile.
+// They do not prompt again, and fail if s goes beyond the confirmed statements.
 func (r *rollback) confirmOnce(ctx context.Context, s *rollbackStatements) error {
 	switch {
 	case s.isEmpty():
@@ -147,6 +149,7 @@ func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedAp
 // from f's source, so that a later run finds the collected signatures. The rpm index has a
 // separate name, because one command can write approvals for both debs and rpms.
 func (x *indexRollback) approvalFile(f offer.File) string {
+	// This property identifies the rpm format.
 	if x.format.SignerReadsPackages {
 		return "rollback-" + x.nameOfSource(f) + "-rpm.json"
 	}

@@ -14,13 +14,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// rollbackStatements lists the withdrawals and permissions that the admins have yet to sign
-// for a rollback.
+// rollbackStatements lists what the admins have yet to sign for a rollback: the withdrawals
+// of the bad version, and the permissions for indexes to go back to lower versions.
 //
 // An ordinary withdrawal of a release would also stop every file that the release shares
 // with the previous or the next version, such as a license. So a rollback withdraws the
 // release without its files, and then each of its packages individually.
 type rollbackStatements struct {
+	// releases are the releases to withdraw without their files.
 	releases []*bus.ReleaseStatus
 	withdraw map[attest.Digest]string             // the files to withdraw, with their names
 	permit   map[publisher.IndexName][]offer.File // the files to permit, by index; no list is empty
@@ -68,7 +69,8 @@ func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackSta
 	if err != nil {
 		return err
 	}
-	// A publisher's withdrawal is not enough: it allows no lower version.
+	// Skip only the files that an admin has withdrawn. A publisher's withdrawal does not
+	// let the index go back to a lower version.
 	maps.DeleteFunc(bad, func(file attest.Digest, _ string) bool { return x.facts.Withdrawn[file] == offer.WithdrawnByAdmin })
 	maps.Copy(s.withdraw, bad)
 	permit, err := x.findUnpermitted(ctx)
@@ -78,7 +80,8 @@ func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackSta
 	return err
 }
 
-// badReleases returns the unlisted bad releases, and the releases of the bad files in all indexes.
+// badReleases returns the releases to withdraw: those of the bad files in all indexes, and
+// those that the user named although no index is known to have listed them.
 func (r *rollback) badReleases() []offer.Release {
 	releases := slices.Clone(r.unlisted)
 	for _, x := range r.participants() {
@@ -90,8 +93,8 @@ func (r *rollback) badReleases() []offer.Release {
 }
 
 // findBadFiles returns the names of the bad files by digest. These are the bad files that
-// the index has listed, and the files that filesOf selects from the attempts at the bad
-// releases. A selected file that an earlier version had too is not bad.
+// the index has listed, and the files that filesOf selects from all builds of the bad
+// releases. A selected file counts only if the bad release was the first to contain it.
 func (x *indexRollback) findBadFiles(ctx context.Context, filesOf func(*bus.ReleaseStatus) []bus.ArtifactStatus) (map[attest.Digest]string, error) {
 	bad := map[attest.Digest]string{}
 	for _, release := range x.facts.attemptsAt(x.badReleases()...) {

@@ -10,10 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// mergeIntoMain merges the spans of the component twin into the main component. twin is a
-// second component in which publish lists the same packages, or "" if there is none. Either
-// component can be the older one, but a rollback cannot give them different files.
-// Overlapping spans of a file become one span.
+// mergeIntoMain moves the spans of the apt component twin into the component main. A span
+// is a period during which an index listed a file in one component. twin is a second
+// component in which reprosign publish lists the same packages as in main, or "" if there
+// is none.
+//
+// A rollback cannot give the two components different files, and either may have the longer
+// history, so it treats them as one. Overlapping spans of a file become one span.
 func mergeIntoMain(spans []offer.Span, twin string) []offer.Span {
 	if twin == "" {
 		return spans
@@ -22,6 +25,7 @@ func mergeIntoMain(spans []offer.Span, twin string) []offer.Span {
 	latest := map[attest.Digest]int{} // the position of each file's latest span in merged
 	byEntered := func(a, b offer.Span) int { return cmp.Compare(a.Entered, b.Entered) }
 	for _, s := range slices.SortedStableFunc(slices.Values(spans), byEntered) {
+		// A component can have a suffix, as in "main/debian-installer".
 		if top, _, _ := strings.Cut(s.Component, "/"); top == twin {
 			s.Component = repository.MainComponent + strings.TrimPrefix(s.Component, twin)
 		}
@@ -31,6 +35,7 @@ func mergeIntoMain(spans []offer.Span, twin string) []offer.Span {
 		case !overlaps:
 			latest[s.SHA256] = len(merged)
 			merged = append(merged, s)
+		// Extend the earlier span to the end of s.
 		case s.End() > merged[i].End():
 			s.Entered = merged[i].Entered
 			merged[i] = s

@@ -16,20 +16,27 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// olderFile is a package file that the index may have listed before the server's record begins.
+// olderFile is a package file that the index may have listed before the record begins. The
+// record is the server's history of the index. It consists of spans ([offer.Span]), each a
+// period during which the index listed a file. A rollback that finds no earlier version in
+// the record searches these files.
 type olderFile struct {
 	fileName string
 	sha256   attest.Digest
-	since    attest.Time // when its release was opened; zero if it was never rebuilt
-	// name and architecture may be guessed from the file name, and are empty if that is
-	// unusual. They only serve to avoid downloads.
+	since    attest.Time // when its first release was opened; zero if that is unknown, or if the file was found locally
+	// name and architecture may be guessed from the file name, and are empty if the file
+	// name is unconventional. They only serve to avoid downloads.
 	name, architecture string
 }
 
+// isRemovedIn reports whether d names f as having left the index with no other version in
+// its place.
 func (f olderFile) isRemovedIn(d attest.IndexDecision) bool {
 	return slices.ContainsFunc(d.Removed, func(r attest.Removed) bool { return r.File == attest.KeyOf(f.sha256) })
 }
 
+// leavesIn reports whether d names f as having left the index, either replaced by another
+// version (barred) or removed.
 func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 	return slices.Contains(d.Barred, attest.KeyOf(f.sha256)) || f.isRemovedIn(d)
 }
@@ -104,12 +111,14 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 	return nil
 }
 
-// findUnresolvedSlots updates the plans, and returns the slots whose predecessor may be
-// older than the record and has not been found yet.
+// findUnresolvedSlots updates the plans, and returns the slots whose earlier version may be
+// older than the record and has not been found yet. A slot is one package as the machines
+// of one architecture see it.
 func (x *indexRollback) findUnresolvedSlots() []offer.Slot {
 	_ = x.updatePlans() // The final choice reports any refusal.
 	return slices.DeleteFunc(x.plan.Unrecorded, func(slot offer.Slot) bool {
 		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool {
+			// A negative Left marks a span that addOlderSpan has added.
 			return s.Left < 0 && s.Name == slot.Package && x.format.ServesAllOf(s.Architecture, slot.Architecture)
 		})
 	})
@@ -179,8 +188,12 @@ func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHis
 }
 
 // addOlderSpan adds a span for f, which left the index according to the decision at
-// position at. The span's Left is negative, which marks it as predating the record. Its
-// Keep shows whether f was pushed out (1) or removed ([indexrecord.KeepAll]).
+// position at. The span's Left is negative, which marks it as predating the record, and is
+// lower for older decisions.
+//
+// The span's Keep, the number of versions that the index kept, tells the planner why f
+// left. 1 means that a newer version pushed f out, and [indexrecord.KeepAll] that the
+// publisher removed it.
 func (x *indexRollback) addOlderSpan(ctx context.Context, history *indexHistory, f olderFile, at int, component string) error {
 	p, err := x.findCopy(ctx, f.fileName, f.sha256)
 	if err != nil {

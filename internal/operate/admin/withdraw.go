@@ -16,7 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// Withdrawal holds the arguments of [Client.Withdraw].
+// Withdrawal holds the arguments of [Client.Withdraw]. A withdrawal is a signed statement
+// by one admin, or by the publisher, that stops a release or a file from being signed or
+// listed in an index.
 type Withdrawal struct {
 	Target query.Target
 	Reason string // it is public
@@ -25,7 +27,7 @@ type Withdrawal struct {
 	Key  string      // file with the author's key
 	By   string      // the author's name; if it is empty, the key is looked up in the newest policy
 
-	OnlyRelease bool // the files may be signed in other releases
+	OnlyRelease bool // stop only the release; its files may be signed in other releases
 	OnlyFile    bool // the target is a file, and no release is withdrawn; for admins only
 }
 
@@ -33,9 +35,9 @@ type Withdrawal struct {
 type Withdrawn struct {
 	attest.Withdrawal
 
-	Stopped  []string // describes each stopped item; empty if the bytes are unknown
-	Approved string   // the file or tag, if the bytes are approved
-	Unopened bool     // the request had no release, so nothing of it was decided
+	Stopped  []string // describes each stopped item; empty if the coordinator does not know the file
+	Approved string   // title of the approved file or tag that is withdrawn, if any
+	Unopened bool     // the request was still queued, so nothing of it was decided
 	// Undecided is true if no attempt at the release has a decision in the log, so that
 	// none of its files was signed.
 	Undecided bool
@@ -57,8 +59,7 @@ func (q *Withdrawal) SetTarget(arg string) (err error) {
 }
 
 // checkFile returns a usage error unless q may withdraw a file, which requires an admin and
-// excludes OnlyRelease. does is the phrase in the error that explains why the target is a
-// file.
+// excludes OnlyRelease. phrase explains in the error why the target is a file.
 func (q *Withdrawal) checkFile(phrase string) error {
 	if q.Role != attest.RoleAdmin || q.OnlyRelease {
 		return failure.Usagef("%s %s; withdrawing that requires --as admin, and excludes --only-release", q.Target.Given, phrase)
@@ -66,8 +67,8 @@ func (q *Withdrawal) checkFile(phrase string) error {
 	return nil
 }
 
-// identify resolves q.Target at the coordinator. If the target is an item other than a
-// release, it sets q.OnlyFile, or fails for an index.
+// identify resolves q.Target at the coordinator. If the target names something other than a
+// release, such as an approved file, it sets q.OnlyFile. It fails for an index.
 func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, note func(string, ...any)) (err error) {
 	if q.Target, err = q.Target.Identify(ctx, conn, query.ToChange, note); err != nil {
 		return err
@@ -91,7 +92,8 @@ func errIndex(t query.Target, index bus.Item) error {
 
 // Withdraw withdraws the release that q.Target names, or a release that contains it as a
 // file. If no release contains the file, or if q.OnlyFile is set, it withdraws just the
-// file.
+// file, which only an admin may do. It refuses a bare digest that the coordinator does not
+// know unless q.OnlyFile is set, because that may be a mistyped release ID.
 func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) {
 	if q.OnlyFile && (q.OnlyRelease || q.Role != attest.RoleAdmin) {
 		return nil, failure.Usagef("--only-file requires --as admin, and excludes --only-release")
@@ -152,12 +154,14 @@ type withdrawalDraft struct {
 	target    query.Target
 	statement attest.Withdrawal
 
-	// These fields describe the target as it was before the withdrawal.
+	// These fields describe the target as it was before the withdrawal: the coordinator's
+	// items with its digest, the releases that contain it as a file (its holders), and
+	// whether it has ever had an exemption from rebuilds.
 	items    []bus.Item
 	holders  []bus.Holder
 	exempt   bool
 	others   []sharer // the other releases that the withdrawal of a release stops
-	unopened bool     // see [Withdrawn]
+	unopened bool     // the request was still queued
 }
 
 // withdraw determines what the target is, and withdraws it. A digest may identify a release
@@ -224,8 +228,8 @@ func (d *withdrawalDraft) withdrawHolder(ctx context.Context) error {
 }
 
 // chooseHolder returns the candidate that reprosign status shows for the file, or else the
-// newest. The withdrawal of any candidate covers the file, so a failed query is ignored
-// instead of delaying the withdrawal.
+// result of [newestOfFirstSource]. The withdrawal of any candidate covers the file, so a
+// failed query is ignored instead of delaying the withdrawal.
 func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Holder) bus.Holder {
 	newest := newestOfFirstSource(candidates)
 	if len(candidates) == 1 {
@@ -322,6 +326,7 @@ func describeFormerState(state string) string {
 }
 
 func (d *withdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest) error {
+	// id may be the digest of a request instead of a release.
 	if s, err := statusOf(ctx, d.conn, id); err == nil && s.Request == id {
 		return d.withdrawRequest(ctx, s)
 	}
@@ -338,6 +343,8 @@ func (d *withdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest)
 // opens a release for it. It then withdraws that release, so that the withdrawal goes into
 // the log.
 func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseStatus) error {
+	// A queued request has no release yet, so its status has the request's digest in
+	// Release.
 	if s.Release != s.Request {
 		return d.withdrawRelease(ctx, s.Release)
 	}

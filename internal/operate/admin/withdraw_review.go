@@ -17,8 +17,12 @@ import (
 const reviewTimeout = 20 * time.Second
 
 // reviewRelease shows the files and the other releases that the withdrawal of release
-// stops, and prompts for confirmation if there are other releases. A failed search causes
-// only a warning, because nothing may keep an admin from stopping a release.
+// stops, and prompts for confirmation if there are other releases. A withdrawal stops the
+// release's files everywhere, and thus other releases with the same files, unless it has
+// OnlyRelease set. A publisher's withdrawal stops only that publisher's releases.
+//
+// A failed search causes only a warning, because nothing may keep an admin from stopping a
+// release.
 func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Digest) error {
 	if d.statement.OnlyRelease {
 		return nil
@@ -43,8 +47,9 @@ func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Dige
 	return d.confirm(ctx, "Stop the other releases too?")
 }
 
-// findCovered returns the files that the withdrawal of a release covers, and the attempts at its request.
-// After an error it returns what it has found.
+// findCovered returns the files that the withdrawal of release covers, and the attempts,
+// which are all releases that were opened for the same request. After an error it returns
+// what it has found.
 func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest) (files affectedFiles, attempts []attest.Digest, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
@@ -69,7 +74,8 @@ func (d *withdrawalDraft) reviewFile(ctx context.Context, file affectedFile) err
 	return d.confirm(ctx, "Stop all these releases?")
 }
 
-// isUndecided computes [Withdrawn].Undecided. It returns false if a query fails.
+// isUndecided reports whether a release was withdrawn, and no attempt at its request has a
+// decision. It returns false if a query fails.
 func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
 	if d.statement.Release.IsZero() {
 		return false
@@ -89,7 +95,9 @@ func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
 	return true
 }
 
-// findRollbackArguments returns [Withdrawn].Rollback. The withdrawal is complete without it, so errors are ignored.
+// findRollbackArguments returns the arguments with which reprosign rollback takes the
+// withdrawn package out of an index, or nil if no such package is known. The withdrawal is
+// complete without them, so errors are ignored.
 func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
 	if d.statement.OnlyRelease {
 		return nil

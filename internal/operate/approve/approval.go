@@ -1,11 +1,11 @@
 // Package approve obtains signatures for files and Git tags that nobody rebuilds, on the
-// approval of enough people. It prints nothing. Errors carry an exit status and advice; see
-// [failure].
+// approval of enough people. It prints only through callbacks. Errors carry an exit status
+// and advice; see [failure].
 //
 // The first approver calls [Approver.Begin], which writes an approval. Each further
 // approver calls [Approver.Join] with their own copy of the file or tag. Neither needs a
-// network. Then anybody with access to the bus calls [Sign], which can be called again
-// after an interruption.
+// network. Then anybody who can connect to the coordinator calls [Sign], which can be
+// called again after an interruption.
 package approve
 
 import (
@@ -26,7 +26,8 @@ import (
 
 var errNoApproval = errors.New("is not an approval of a file or a tag")
 
-// Approval is an approval with the signatures that it has so far. They are not verified.
+// Approval is the approvers' statement that a file or tag may be signed, with the
+// signatures that it has so far. They are not verified.
 type Approval struct {
 	attest.SigningApproval
 
@@ -59,8 +60,9 @@ func Find(path string) *Approval {
 	return a
 }
 
-// mayBeJSON reports whether path is a regular file that begins with a brace. This check
-// avoids reading a large image into memory, or consuming a pipe.
+// mayBeJSON reports whether path is a regular file that begins with a brace, after optional
+// white space. This check avoids reading a large disk image into memory, or consuming a
+// pipe.
 func mayBeJSON(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
