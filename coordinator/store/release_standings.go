@@ -269,8 +269,8 @@ func queueStanding(b *pgx.Batch, p *rankedPackage) *pgx.QueuedQuery {
 // isInsecure reports whether the stored policy with the digest d is marked as insecure. It
 // caches the result.
 func (w *Writer) isInsecure(ctx context.Context, q querier, d attest.Digest) (bool, error) {
-	if marked, known := w.insecureByPolicy.Load(d); known {
-		return marked == true, nil
+	if cached, known := w.insecureByPolicy.Load(d); known {
+		return cached == true, nil
 	}
 	rows, err := q.Query(ctx, `SELECT envelope FROM policies WHERE digest = $1`, d[:])
 	if err != nil {

@@ -64,15 +64,15 @@ func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a atte
 	var state coordinator.State
 	// kept is true while copies are still retained. After that, a rebuilder with a
 	// persistent spool must not upload deleted files again.
-	var kept bool
+	var withinRetention bool
 	if err := tx.QueryRow(ctx, `
 		SELECT r.state, o.deadline + $2::interval > now() FROM releases r JOIN openings o ON o.id = r.id WHERE r.id = $1`,
-		o.Release[:], o.Keep).Scan(&state, &kept); err != nil {
+		o.Release[:], o.Keep).Scan(&state, &withinRetention); err != nil {
 		return a, err
 	}
 	// A rebuilder that is about to exit uploads the files of a Git release without waiting
 	// for a request.
-	unsolicited := o.Leaving && o.FromGit && kept
+	unsolicited := o.Leaving && o.FromGit && withinRetention
 	switch {
 	case state == coordinator.Logged || state == coordinator.Signed:
 		return agreedUpload(ctx, tx, o, unsolicited)
