@@ -14,7 +14,8 @@ import (
 )
 
 // rankedPackage is a package whose standing is being computed. The standing is the result
-// that the dashboard shows for the package's newest version.
+// that the dashboard shows for the package's newest version. It is derived from that
+// version's tries ([standing.Try]), one for each request to build it.
 type rankedPackage struct {
 	suite, source, architecture string
 
@@ -22,14 +23,14 @@ type rankedPackage struct {
 	changed  attest.Digest  // one of its releases that has changed
 	versions []string       // candidates for the newest version, in ascending order
 	counted  []standing.Try // the tries that count for the last of versions
-	rerated  bool           // its rating has changed, but not its releases or result
+	rerated  bool           // its rating (the column rated) has changed, but not its releases or result
 }
 
 func (p *rankedPackage) lastVersion() string { return p.versions[len(p.versions)-1] }
 
-// Rank updates the standings and the published versions of the packages of up to limit
-// changed releases, and returns how many releases it processed. Only one replica runs it at
-// a time; the others return 0.
+// Rank updates the standings of packages, and then their published versions, which are the
+// versions that users get. Each step processes up to limit changed releases, and is skipped
+// while another replica runs it. Rank returns the larger of the two steps' counts.
 func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
 	newest, err := w.rankNewest(ctx, limit)
 	if err != nil {
@@ -57,7 +58,8 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 		if err != nil {
 			return err
 		}
-		// If all releases of a version are withdrawn, the version before it is the newest.
+		// If no try of a version counts, because all are withdrawn, fall back to the
+		// version before it.
 		for left := slices.Clone(packages); len(left) > 0; {
 			tries, err := w.loadTries(ctx, tx, left)
 			if err != nil {
@@ -166,8 +168,9 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 	return tries, nil
 }
 
-// resultOf returns the result of the last attempt at a request. While another attempt is wanted,
-// the embargo hides whether builds differ.
+// resultOf returns the result of the last attempt at a request. wanted means that another
+// attempt will be opened. The result is then Waiting, because it is still secret whether
+// builds differ.
 func resultOf(state coordinator.State, wanted, differs bool) standing.Result {
 	switch {
 	case state == coordinator.Logged || state == coordinator.Signed:
@@ -180,8 +183,9 @@ func resultOf(state coordinator.State, wanted, differs bool) standing.Result {
 	return standing.Failed
 }
 
-// writeStandings stores the standings of packages. If any has changed, it records the rate,
-// and one change for readers in each affected suite.
+// writeStandings stores the standings of packages. If any has changed, it adds the
+// reproducibility rate to its history. It also records a change of one release in each
+// affected suite, which tells readers that their cached lists are stale.
 func writeStandings(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}

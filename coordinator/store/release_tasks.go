@@ -14,9 +14,10 @@ import (
 // the bus drops the duplicate.
 const publishMargin = 30 * time.Second
 
-// TasksLost schedules tasks for republication after the bus has lost its stream. It affects
-// the open releases whose tasks were published before the current stream was created,
-// streamAge ago.
+// TasksLost schedules tasks, the messages that ask rebuilders to build a release, for
+// republication after the message bus has lost its stream. The current stream was created
+// streamAge ago. TasksLost affects the open releases whose tasks were marked as published
+// before that time plus publishMargin.
 func (w *Writer) TasksLost(ctx context.Context, streamAge time.Duration) error {
 	return w.txWithRetries(ctx, "marking tasks as lost", pgx.TxOptions{}, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE releases SET announced_at = NULL WHERE id IN (

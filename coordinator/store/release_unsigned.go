@@ -18,9 +18,12 @@ const (
 	unsignedScanCheckpoints = 1_000
 )
 
-// ClaimUnsigned leases up to limit decisions that still have no evidence bundle after being
-// published for the duration after, starting with those that have been due longest. The
-// caller builds evidence without signatures for them; see [Writer.StoreUnsigned].
+// ClaimUnsigned leases up to limit decisions that had no evidence bundle after being in the
+// published log for the duration after, starting with those that have been due longest.
+//
+// A bundle is normally stored with the signatures. A decision that was not signed needs one
+// too, so that anybody can check it. The caller builds that bundle and passes it to
+// [Writer.StoreUnsigned].
 func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit int, lease time.Duration) ([]coordinator.Unsigned, error) {
 	for more := true; more; {
 		var err error
@@ -59,6 +62,8 @@ func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit i
 // is scanning.
 func (w *Writer) queueUnsigned(ctx context.Context, after time.Duration) (more bool, err error) {
 	const what = "scanning the log for decisions without evidence"
+	// from is the cursor, the next log index to scan. oldEnough is the size of the largest
+	// of the following checkpoints that is old enough, or 0.
 	var from, oldEnough int64
 	if err := w.pool.QueryRow(ctx, `
 		SELECT p.next, COALESCE((SELECT max(c.size) FILTER (WHERE c.stored_at <= clock_timestamp() - $1::interval)

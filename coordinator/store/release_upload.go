@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// onSchedule is the SQL condition that the upload of the copy c is progressing at about
-	// 2.5 MB per second or more. If it is not, another rebuilder is asked as well, so that
-	// a slow sender cannot delay a file for long.
+	// onSchedule is the SQL condition that the upload of the copy c is progressing at four
+	// pieces per second or more, with three seconds of slack. If it is not, another
+	// rebuilder is asked as well, so that a slow sender cannot delay a file for long.
 	onSchedule = `(c.state = 'partial' AND LEAST(c.used_at, c.begun_at + c.pieces * interval '250 milliseconds') > now() - interval '3 seconds')`
 
 	// failureRetention is how long a rebuilder is not asked again for a file that it lacked
@@ -28,7 +28,10 @@ const (
 	partialRetention = `interval '1 hour'`
 )
 
-// NextUpload implements [coordinator.DeliveryStore].
+// NextUpload implements [coordinator.DeliveryStore]. Rebuilders upload built files in
+// pieces, so that publishers can download them. One rebuilder's upload of one file is
+// called a copy. NextUpload returns the piece that o.Rebuilder should upload next, or nil
+// if none is needed.
 func (w *Writer) NextUpload(ctx context.Context, o coordinator.Offered) (next *bus.ArtifactPiece, err error) {
 	err = w.txAsync(ctx, "choosing an artifact of release "+o.Release.Short()+" to upload", func(tx pgx.Tx) error {
 		next = nil
@@ -62,8 +65,8 @@ func (w *Writer) NextUpload(ctx context.Context, o coordinator.Offered) (next *b
 // its own statement. It returns [pgx.ErrNoRows] if none is needed.
 func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
 	var state coordinator.State
-	// kept is true while copies are still retained. After that, a rebuilder with a
-	// persistent spool must not upload deleted files again.
+	// After the retention period, copies are deleted. A rebuilder that still has the files
+	// must not upload them again without a request.
 	var withinRetention bool
 	if err := tx.QueryRow(ctx, `
 		SELECT r.state, o.deadline + $2::interval > now() FROM releases r JOIN openings o ON o.id = r.id WHERE r.id = $1`,
@@ -82,10 +85,10 @@ func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a atte
 	return a, pgx.ErrNoRows
 }
 
-// agreedUpload returns an agreed file that the rebuilder has built and that is not stored
-// yet, preferring a file whose upload it has begun. Unless unsolicited is true, a publisher
-// must be waiting for the file, and a new upload starts only if no other upload of the file
-// is on schedule.
+// agreedUpload returns a file of a logged release that is not stored yet, if the rebuilder
+// voted for the agreed files and none of them is withdrawn. It prefers a file whose upload
+// the rebuilder has begun. Unless unsolicited is true, a publisher must be waiting for the
+// file, and a new upload starts only if no other upload of the file is on schedule.
 func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unsolicited bool) (a attest.Artifact, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT a.name, a.sha256, a.size FROM artifacts a
@@ -103,9 +106,10 @@ func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unsolic
 	return a, err
 }
 
-// embargoedUpload returns a file from the rebuilder's first vote that it has not uploaded
-// yet. It must not depend on other rebuilders' data: skipping a file would reveal that
-// another rebuilder has built the same bytes.
+// embargoedUpload chooses an upload while the release's digests are still secret. It
+// returns a file from the rebuilder's first vote that it has not uploaded yet. It must not
+// depend on other rebuilders' data: skipping a file would reveal that another rebuilder has
+// built the same bytes.
 func embargoedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
 	var set attest.Artifacts
 	var done []string

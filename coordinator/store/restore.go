@@ -12,7 +12,8 @@ import (
 )
 
 // reasonWithPause is an SQL expression for the status text of a row of the public view
-// releases. If a restore has paused the release, it appends how to resume.
+// releases. If the release is paused because the database was restored from a backup, it
+// appends how to resume.
 const reasonWithPause = `reason || CASE WHEN EXISTS (SELECT FROM paused_releases p WHERE p.release = releases.id)
 	THEN '; after the restore it waits until an admin runs reprosign restore --resume on the coordinator' ELSE '' END`
 
@@ -20,9 +21,10 @@ const reasonWithPause = `reason || CASE WHEN EXISTS (SELECT FROM paused_releases
 // fit into one bus message.
 const lostPageSize = 4
 
-// Pause prepares a restored database for the next log. It prevents unfinished requests from
-// getting another attempt, and refuses the undecided requests for indexes. serial is that
-// of the policy that begins the next log; once this policy is stored, Pause does nothing.
+// Pause prepares a restored database for the next log, which continues the old log under a
+// new key. It prevents unfinished requests from getting another attempt, and refuses the
+// undecided requests for indexes. serial is that of the policy that begins the next log;
+// once this policy is stored, Pause does nothing.
 func (w *Writer) Pause(ctx context.Context, serial uint64) error {
 	return w.tx(ctx, "pausing the releases of a restored backup", func(tx pgx.Tx) error {
 		if err := lockPolicies(ctx, tx); err != nil {
@@ -57,17 +59,18 @@ func (w *Writer) Paused(ctx context.Context) (n int, err error) {
 	return n, wrap("counting the paused releases", err)
 }
 
-// LoggedLost returns those of ids that identify a logged lost item.
+// LoggedLost returns those of ids that identify a lost item that [Writer.AddLost] has
+// stored. Lost items are the decided file names and the withdrawals that were missing from
+// a restored backup.
 func (w *Writer) LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `SELECT id FROM lost_items WHERE id = ANY($1)`, column(ids))
 	logged, err := collect(rows, err, scanDigest)
 	return logged, wrap("looking for what a restore has lost", err)
 }
 
-// AddLost stores lost items with the log entry of their statement. Lost items are the
-// decided file names and the withdrawals that were missing from a restored backup. AddLost
-// returns [coordinator.ErrSuperseded] if policy is not the newest policy's serial, because
-// a newer policy may no longer include the statement's author.
+// AddLost stores lost items with the log entry of their statement. It returns
+// [coordinator.ErrSuperseded] if policy is not the newest policy's serial, because a newer
+// policy may no longer include the statement's author.
 func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "storing what a restore has lost", func(tx pgx.Tx) error {
 		// Open takes this lock in shared mode. So a concurrent opening either sees these
@@ -123,11 +126,14 @@ func insertLostName(b *pgx.Batch, n attest.LostName, leaf int64) error {
 	return nil
 }
 
-// LostAbout returns one page of the lost items that relate to about and are not lifted,
-// ordered by ID and starting after the ID after. about may be an item's ID, a withdrawal's
-// digest or request, a file's SHA-256, or a [lostnames.VersionKey]. For the ID or request
-// of a lifted withdrawal, it returns the lost names of that withdrawal's files.
+// LostAbout returns one page of the lost items that relate to about and that the admins
+// have not lifted (canceled), ordered by ID and starting after the ID after. about may be
+// an item's ID, a withdrawal's digest or request, a file's SHA-256, or a
+// [lostnames.VersionKey]. For the ID or request of a lifted withdrawal, it returns the lost
+// names of that withdrawal's files.
 func (w *Writer) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error) {
+	// A row whose statement is NULL is a lost name, and files[1] is its SHA-256. The other
+	// rows are withdrawals.
 	rows, err := w.pool.Query(ctx, `
 		SELECT item FROM lost_items i
 		 WHERE id > $2::bytea AND NOT EXISTS (SELECT FROM lifted_lost_items l WHERE l.id = i.id)

@@ -14,7 +14,12 @@ var _ search.ItemIndex = (*Writer)(nil)
 
 // itemQuery holds the SQL fragments that select the items of one kind. An item is something
 // that admins can look up in order to withdraw or review it, such as a release, an approval
-// or an index. Every kind yields the same columns, in the order that [scanItem] reads them.
+// or an index.
+//
+// Every kind yields the same columns, in the order in which [scanItem] reads them:
+// position, id, file, title, suite, source, commit, state, time, log index, over,
+// publisher, index, statement, decision, certificates, vote digests and rebuilders. A
+// column that does not apply is empty or NULL.
 type itemQuery struct {
 	position   string // first column: a unique key for ordering and paging
 	rest       string // the other columns, and the FROM clause
@@ -41,11 +46,12 @@ const (
 )
 
 // itemQueries has the query for each kind of item. The boolean column after the log index
-// becomes bus.Item.Over, which is true if the item needs no withdrawal.
+// becomes [bus.Item.Over], which is true if admins need not act on the item any more.
 var itemQueries = map[bus.ItemKind]itemQuery{
-	// A decision is under embargo until logged_at. After that, the release is over only if
-	// an admin has withdrawn its files or it has a successor. Its state does not suffice:
-	// it may be partly signed, and a thief of the publisher's key could have withdrawn it.
+	// A decision is secret until logged_at, so the query ignores it before then. A decided
+	// release is over only if an admin has withdrawn all its files or it has a successor.
+	// Its state does not suffice: it may be partly signed, and a thief of the publisher's
+	// key could have withdrawn it.
 	bus.ItemRelease: {
 		position: `o.id`,
 		rest: `o.id, NULL::bytea, concat_ws(' ', q.source, q.version, q.architecture), q.suite, q.source, q.git_commit,
@@ -94,8 +100,9 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 		withDigest: `f.digest IN (SELECT digest FROM index_requests WHERE digest` + inRange + ` OR sha256` + inRange + `
 		                    UNION SELECT request FROM index_decisions WHERE digest` + inRange + `)`,
 	},
-	// An exemption is listed even after it has ended, because an index may keep a file that
-	// it listed before. An exemption by name is one item, without a file.
+	// An exemption lets an index list a file without a decision. It is listed even after it
+	// has ended, because an index may keep a file that it listed before. An exemption by
+	// package name is one item, without a file.
 	bus.ItemExemption: allowedFiles(`f.title`,
 		`(SELECT approval, sha256::bytea, leaf, stored_at, 'exempt file' AS title FROM index_exemptions
 		  UNION ALL SELECT DISTINCT approval, NULL::bytea, leaf, stored_at, 'exemption by name in suite ' || suite FROM exempt_names)`),
@@ -139,8 +146,8 @@ func allowedFiles(title, table string) itemQuery {
 	}
 }
 
-// ItemsWithDigest returns up to limit items of a kind whose id, request, decision or file
-// has a digest in the range from first to last.
+// ItemsWithDigest returns up to limit items of a kind that have a digest in the range from
+// first to last. Which digests count depends on the kind; see withDigest in [itemQueries].
 func (w *Writer) ItemsWithDigest(ctx context.Context, kind bus.ItemKind, first, last attest.Digest, limit int) ([]search.ItemRow, error) {
 	return w.items(ctx, kind, limit, itemQueries[kind].withDigest, first[:], last[:])
 }

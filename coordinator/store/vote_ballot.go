@@ -14,15 +14,17 @@ import (
 // the statements must be a vote, so that reports cannot crowd it out.
 const maxStatements = 16
 
-// ballot is the in-memory state of a locked release and its statements. [Writer.Ingest]
-// uses it to classify new statements.
+// ballot is the in-memory state of a locked release and its statements. A statement is
+// either a vote for a set of artifacts or a failure report. [Writer.Ingest] uses the ballot
+// to give each new statement its disposition, which says whether the statement is stored
+// and whether it counts.
 type ballot struct {
 	release    attest.Digest
 	rebuilders []string // the invited rebuilders
 	operatorOf []string // the operator of each of rebuilders
 	threshold  int
 	deadline   time.Time
-	open       bool       // the vote set is still open
+	open       bool       // new votes still count
 	dueAt      *time.Time // time of the next evaluation; nil if there is none
 
 	statements  []statement
@@ -39,8 +41,8 @@ type statement struct {
 	vote        bool // this is the operator's first counted vote
 }
 
-// add appends s to the ballot, and records its operator as equivocating if s contradicts an
-// earlier statement.
+// add appends s to the ballot. If s contradicts an earlier vote of its operator, add
+// records that the operator has equivocated.
 func (k *ballot) add(s statement) {
 	if _, contradicts := k.contradicted(s); contradicts && !slices.Contains(k.equivocated, s.operator) {
 		k.equivocated = append(k.equivocated, s.operator)

@@ -11,8 +11,9 @@ import (
 
 var _ coordinator.ComplaintStore = (*Writer)(nil)
 
-// Disputed returns the data needed to check a rebuilder's complaint about a release: the
-// opening, request and decision, and that rebuilder's statements. It returns
+// Disputed returns the data needed to check a complaint, in which a rebuilder shows that
+// the decision about a release left out its statement. The data is the release's opening,
+// request and decision, and that rebuilder's statements. Disputed returns
 // [coordinator.ErrNotFound] unless the decision is in the published log.
 func (w *Writer) Disputed(ctx context.Context, release attest.Digest, rebuilder string) (*coordinator.Disputed, error) {
 	what := "reading release " + release.Short() + " for a complaint"
@@ -89,6 +90,8 @@ func (r *Reader) NewestComplaints(ctx context.Context, limit int) ([]coordinator
 	return r.complaints(ctx, `ORDER BY log_index DESC LIMIT $1`, limit)
 }
 
+// complaints returns the complaints that which selects. which is the end of the SQL query,
+// after the FROM clause.
 func (r *Reader) complaints(ctx context.Context, which string, args ...any) ([]coordinator.ComplaintView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT release, rebuilder, COALESCE(operator, ''), vote, digest, receipt, statement, log_index, stored_at FROM complaints `+which, args...)
