@@ -29,11 +29,11 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 			SELECT FROM releases WHERE id IN (SELECT id FROM openings WHERE request = $1) ORDER BY id FOR NO KEY UPDATE`, request[:]); err != nil {
 			return err
 		}
-		more, err := hasEffect(ctx, tx, d, withdrawal, request)
+		effective, err := hasEffect(ctx, tx, d, withdrawal, request)
 		if err != nil {
 			return err
 		}
-		if !more {
+		if !effective {
 			return coordinator.ErrExists
 		}
 		// This update locks the request, and prevents any further attempt from being
@@ -94,7 +94,7 @@ const byAdmin = `convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->>
 // A stored withdrawal has no effect even if it was lifted, because anybody can replay it.
 // Lost withdrawals do not count as earlier ones, because repositories and older signers
 // need a signed statement.
-func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (more bool, err error) {
+func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (effective bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)
 		       AND ((SELECT state FROM releases WHERE id = $2) <> 'withdrawn'
@@ -104,8 +104,8 @@ func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdra
 		                WHERE o.request = $4 AND NOT EXISTS (
 		                      SELECT FROM covered_files c JOIN withdrawals w ON w.digest = c.withdrawal
 		                       WHERE c.sha256 = a.sha256 AND (c.role = 'admin' OR c.role = $5 AND c.author = $6))))`,
-		d[:], w.Release[:], w.OnlyRelease, request[:], string(w.Role), w.By).Scan(&more)
-	return more, err
+		d[:], w.Release[:], w.OnlyRelease, request[:], string(w.Role), w.By).Scan(&effective)
+	return effective, err
 }
 
 // WithdrawFile stores an admin's withdrawal of a file with its log entry. It returns
