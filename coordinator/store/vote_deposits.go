@@ -11,6 +11,10 @@ import (
 )
 
 const (
+	// A deposit is an encrypted copy of a rebuilder's statement. A rebuilder that has lost
+	// its state gets the deposit back, instead of making a second statement about the
+	// release.
+	//
 	// depositWindow is how long after its deadline a release accepts deposits, and
 	// depositRetention is how long after the deadline they are kept. The retention is
 	// longer, so that a deposit is deleted only when no other can replace it.
@@ -56,7 +60,8 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 }
 
 // reportedBy sets Answered in its result if a final statement of rebuilder about release is
-// stored. Otherwise it lists the causes of the faults that the rebuilder has reported.
+// stored. A statement is final unless it reports a fault of the infrastructure or of a
+// download. If there is none, the result lists the causes of these faults.
 func reportedBy(ctx context.Context, q querier, rebuilder string, release attest.Digest) (bus.Deposited, error) {
 	rows, err := q.Query(ctx, `SELECT payload FROM statements WHERE release = $1 AND rebuilder = $2`, release[:], rebuilder)
 	payloads, err := collect(rows, err, pgx.RowTo[[]byte])

@@ -10,8 +10,9 @@ import (
 )
 
 // UnloggedEquivocations returns up to limit proofs of equivocation that have no log entry
-// yet. It skips the proofs for a release under embargo, because their statements contain
-// the release's digests.
+// yet. Such a proof is two different votes of one operator on one release. The votes
+// contain the release's digests, so it skips releases whose digests are still secret (under
+// embargo).
 func (w *Writer) UnloggedEquivocations(ctx context.Context, limit int) ([]coordinator.Equivocation, error) {
 	const doing = "reading unlogged equivocations"
 	rows, err := w.pool.Query(ctx, `

@@ -11,15 +11,18 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Ingest stores statements, and returns the disposition of each. It uses one transaction with three steps:
+// Ingest processes rebuilders' statements, and returns the disposition of each: whether it
+// was counted, stored without counting, or refused. It uses one transaction with three
+// steps:
 //
 //  1. Lock the releases that the statements are about, in the order of their ids.
-//  2. Read the stored votes of these releases. This is a separate SQL statement, so its snapshot
-//     contains every vote that was committed before the locks were acquired.
+//  2. Read the stored votes of these releases. This is a separate SQL statement, so its
+//     snapshot contains every vote that was committed before the locks were acquired.
 //  3. Decide the disposition of each statement, and write all rows together.
 //
-// If the transaction read the votes before it had the locks, or in the same SQL statement, it could miss a
-// quorum: the transactions of the last two voters would not see each other's votes.
+// If the transaction read the votes before it had the locks, or in the same SQL statement,
+// it could miss a quorum: the transactions of the last two voters would not see each
+// other's votes.
 func (w *Writer) Ingest(ctx context.Context, batch []coordinator.Incoming) ([]coordinator.Disposition, error) {
 	if len(batch) == 0 {
 		return nil, nil
@@ -108,15 +111,19 @@ type ingestWrites struct {
 
 	statements [][]any // rows of statementColumns
 
+	// by set digest
 	lists map[attest.Digest]artifactList
 
+	// These parallel slices hold new equivocations: two different votes of one operator on
+	// one release. firsts and seconds are the digests of the two votes.
 	equivocationReleases, firsts, seconds        [][]byte
 	equivocationOperators, equivocationRebuilder []string
 
 	due map[attest.Digest]time.Time // when open releases are to be evaluated
 }
 
-// artifactList is an artifact list with the SHA-512 states of its artifacts.
+// artifactList is an artifact list with the intermediate SHA-512 state ([attest.State]) of
+// each artifact.
 type artifactList struct {
 	artifacts attest.Artifacts
 	states    []attest.State
@@ -201,16 +208,18 @@ func (w *ingestWrites) write(ctx context.Context, tx pgx.Tx) error {
 			INSERT INTO equivocations (release, operator, rebuilder, first, second)
 			SELECT * FROM unnest($1::bytea[], $2::text[], $3::text[], $4::bytea[], $5::bytea[])`,
 			w.equivocationReleases, w.equivocationOperators, w.equivocationRebuilder, w.firsts, w.seconds)
-		// An equivocation changes no release's state, so it needs its own notification. The coordinator must
-		// log it once the embargo has ended.
+		// Storing an equivocation changes no release's state, so it needs its own
+		// notification. The coordinator must log it once the release's digests are no
+		// longer secret.
 		exec(b, `SELECT pg_notify($1, $2)`, channel, string(coordinator.TopicEvents))
 	}
 	w.writeDue(b)
 	return send(ctx, tx, b)
 }
 
-// writeLists stores the artifact lists that are not stored yet. It inserts them in the order of their digests,
-// so that two writers with the same lists cannot deadlock.
+// writeLists adds a statement to b that stores the artifact lists that are not stored yet.
+// It inserts them in the order of their digests, so that two writers with the same lists
+// cannot deadlock.
 func (w *ingestWrites) writeLists(b *pgx.Batch) error {
 	if len(w.lists) == 0 {
 		return nil
@@ -238,8 +247,9 @@ func (w *ingestWrites) writeLists(b *pgx.Batch) error {
 	return nil
 }
 
-// writeDue moves the evaluations of releases to an earlier time. It need not announce late statements, because
-// a trigger does that.
+// writeDue adds statements to b that move the evaluations of open releases to an earlier
+// time. A late statement about a closed release needs nothing here, because a trigger
+// schedules the update of its explanation.
 func (w *ingestWrites) writeDue(b *pgx.Batch) {
 	if len(w.due) == 0 {
 		return
@@ -285,8 +295,8 @@ func envelopesOf(ctx context.Context, q querier, digests []attest.Digest) ([]*at
 	return out, nil
 }
 
-// scanStatement reads a row with digest, payload, keyid and signature. It returns the envelope exactly as the
-// rebuilder sent it, and stores the digest in d.
+// scanStatement reads a row with digest, payload, keyid and signature. It returns the
+// statement's envelope, and stores the digest in d.
 func scanStatement(row pgx.Row, d *attest.Digest) (*attest.Envelope, error) {
 	e := newStatement()
 	if err := row.Scan(digest{d}, &e.Payload, &e.Signatures[0].KeyID, &e.Signatures[0].Sig); err != nil {

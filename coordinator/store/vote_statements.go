@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Reject stores the signed rejections of statements. A message without such a rejection,
-// for which nobody awaits a reply, is stored as a dead letter. Reject is idempotent.
+// Reject stores the coordinator's signed rejections of rebuilders' statements. An element
+// without an Envelope has no signed rejection, for example because its sender is not a
+// rebuilder. It is recorded as a dead letter. Reject is idempotent.
 func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) error {
 	return w.tx(ctx, "storing rejections", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
@@ -35,9 +36,9 @@ func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) er
 	})
 }
 
-// Statements returns the dispositions of rebuilder's stored statements among digests, and
-// the signed rejections of the rejected ones. A statement that was first rejected and later
-// accepted appears in both results.
+// Statements returns the dispositions (such as counted or late) of rebuilder's stored
+// statements among digests, and the signed rejections of the rejected ones. A statement
+// that was first rejected and later accepted appears in both results.
 func (w *Writer) Statements(ctx context.Context, rebuilder string, digests []attest.Digest) (map[attest.Digest]coordinator.Disposition, []*attest.Envelope, error) {
 	stored := map[attest.Digest]coordinator.Disposition{}
 	var rejections []*attest.Envelope

@@ -13,9 +13,10 @@ import (
 
 var _ coordinator.WebhookStore = (*Writer)(nil)
 
-// KeepWebhook registers or renews a webhook receiver for suites. A trigger then queues a
-// notice for it at each change of state. KeepWebhook also deletes the undelivered notices
-// of all receivers that are too old, and returns their number as lost.
+// KeepWebhook registers or renews a webhook receiver for suites, or for all suites if there
+// are none. Triggers then queue notices for it, which are messages about events such as a
+// signed release. KeepWebhook also deletes every receiver's notices that are older than
+// [coordinator.WebhookPatience], and returns their number as lost.
 func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error) {
 	if suites == nil {
 		suites = []string{}
@@ -33,10 +34,10 @@ func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []stri
 	return lost, err
 }
 
-// ClaimNotices leases receiver for the duration lease, and returns up to limit of its due
-// notices and its number of consecutive failures. After a failure, it returns at most one
-// notice. If the receiver has notices but they are not due or it is leased, wait is the
-// time until the next try.
+// ClaimNotices leases receiver for the duration lease if it has due notices. It returns up
+// to limit of them, and the receiver's number of consecutive failures. After a failure, it
+// returns at most one notice. If the receiver has notices, but they are not due or it is
+// already leased, wait is the time until the next call can succeed.
 func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []coordinator.Notice, failures int, wait time.Duration, err error) {
 	err = w.txConfirmed(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) (bool, error) {
 		notices, wait = nil, 0
@@ -116,8 +117,8 @@ func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, lim
 }
 
 // Delivered records the outcome d of a delivery, and ends the receiver's lease after
-// d.Pause. It deletes the notices that the receiver has accepted, and reschedules those in
-// d.Aside.
+// d.Pause. It deletes the notices that the receiver has accepted (d.Taken), and schedules a
+// retry of those that failed (d.Aside).
 func (w *Writer) Delivered(ctx context.Context, receiver string, d coordinator.Delivery) error {
 	var aside []int64
 	var pauses []time.Duration

@@ -10,9 +10,12 @@ import (
 )
 
 // Withdraw stores the withdrawal of a release with its log entry, and stops that release
-// and every later attempt at its request. d is the withdrawal's digest. It returns
-// [coordinator.ErrExists], and logs nothing, if the withdrawal would have no new effect;
-// see [hasEffect].
+// and the later attempts at its request. A withdrawal is a statement of an admin or the
+// publisher. It can also cover the release's files, which forbids signing them in other
+// releases.
+//
+// d is the withdrawal's digest. Withdraw returns [coordinator.ErrExists], and logs nothing,
+// if the withdrawal would have no new effect; see [hasEffect].
 func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attest.Withdrawal, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {
@@ -68,8 +71,9 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 	})
 }
 
-// dropWorkOfWithdrawn adds statements to b that cancel the signing jobs of a request's
-// withdrawn releases, and free their names unless a decision has bound them.
+// dropWorkOfWithdrawn adds statements to b that cancel the open signing jobs of a request's
+// withdrawn releases. They also free the file names that these releases have reserved,
+// unless a decision has made the reservation permanent.
 func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
 	exec(b, `
 		UPDATE signing_jobs j SET state = 'cancelled', claimable_at = NULL, finished_at = now()
@@ -91,9 +95,10 @@ const byAdmin = `convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->>
 //   - The request has no withdrawal yet, or w is the first by an admin.
 //   - It covers a file that no withdrawal by an admin or by the same author covers yet.
 //
-// A stored withdrawal has no effect even if it was lifted, because anybody can replay it.
-// Lost withdrawals do not count as earlier ones, because repositories and older signers
-// need a signed statement.
+// A stored withdrawal has no effect even if the admins have lifted (canceled) it, because
+// anybody can replay it. A withdrawal that was lost in a restore, and is known only from a
+// report of the loss, does not count as an earlier one, because repositories and older
+// signers need the signed statement.
 func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (effective bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)

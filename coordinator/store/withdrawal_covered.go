@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// covered is a file that a withdrawal covers, with the details of that withdrawal.
+// covered is a file that a withdrawal covers, and that therefore must not be signed, with
+// the details of that withdrawal.
 type covered struct {
 	release              attest.Digest // the release that has the file
 	name, role, author   string
@@ -34,8 +35,9 @@ func scanCovered(row pgx.CollectableRow) (covered, error) {
 	return c, err
 }
 
-// coveredFiles returns, for each release in r, its first file that is covered by a
-// withdrawal of an admin or of the release's own publisher.
+// coveredFiles returns one file for each release in r that has files that a withdrawal
+// covers: the first by name. Only withdrawals of an admin or of the release's own publisher
+// count.
 func (r *reservation) coveredFiles(ctx context.Context, tx pgx.Tx) ([]covered, error) {
 	c := nameColumns(r.wanted)
 	// Usually no file is withdrawn, which a cheaper query can establish.
@@ -55,11 +57,13 @@ func (r *reservation) coveredFiles(ctx context.Context, tx pgx.Tx) ([]covered, e
 }
 
 // endBlocked moves releases in closed to the state conflict if, since their votes closed,
-// one of their files was withdrawn or decided under another spelling. The signer would
-// otherwise refuse them until their deadline. It returns the remaining releases.
+// one of their files was withdrawn, or other content was decided under another spelling of
+// its name. The signer would otherwise refuse them until their deadline. It returns the
+// remaining releases.
 func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) ([]coordinator.Undecided, error) {
 	r := &reservation{}
 	for _, u := range closed {
+		// The checks in blocked need neither the source nor the recipe.
 		r.add(u.Release, u.Suite, "", attest.Recipe{}, u.Artifacts)
 	}
 	problems, err := r.blocked(ctx, tx)
@@ -70,6 +74,7 @@ func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) 
 	var ended transitions
 	for _, u := range closed {
 		if p, blocked := problems[u.Release]; blocked {
+			// The problem is permanent, so its transition does not use the time.
 			ended = append(ended, move{release: u.Release, Transition: p.transition(0)})
 		} else {
 			left = append(left, u)
@@ -83,8 +88,9 @@ func (c covered) problem() problem {
 	return problem{name: c.name, permanent: true, withdrawn: true, why: c.String()}
 }
 
-// suspendJobs cancels the open signing jobs of release if it has a withdrawn file, because
-// the signer would refuse them. [Writer.Lift] reopens them.
+// suspendJobs cancels the open signing jobs of release if a withdrawal covers one of its
+// files, because the signer would refuse them. [Writer.Lift], which cancels withdrawals,
+// reopens the jobs.
 func suspendJobs(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE signing_jobs SET state = 'cancelled', claimable_at = NULL, finished_at = now()
@@ -92,10 +98,13 @@ func suspendJobs(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 	return err
 }
 
-// UnpublishedWithdrawal reports whether any of these is not covered by a published
-// checkpoint yet: an admin's withdrawal of files, a lift, a rollback, a revocation, or a
-// lost item. Publishers' withdrawals do not count, because one publisher could otherwise
-// block all signing with a steady stream of them.
+// UnpublishedWithdrawal reports whether signing must wait, because the published log may
+// lack an entry that the signer has to know: an admin's withdrawal of files, the lifting of
+// a withdrawal, a rollback, a revocation, or an item that was lost in a restore. It looks
+// for such entries from the oldest unpublished leaf on.
+//
+// Publishers' withdrawals do not count, because one publisher could otherwise block all
+// signing with a steady stream of them.
 func (w *Writer) UnpublishedWithdrawal(ctx context.Context) (waits bool, err error) {
 	err = w.pool.QueryRow(ctx, `
 		WITH unpublished AS (

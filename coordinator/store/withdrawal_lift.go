@@ -12,9 +12,10 @@ import (
 
 var _ coordinator.WithdrawalStore = (*Writer)(nil)
 
-// Lift stores the admins' approval a, which lifts withdrawals or lost items, and its log
-// entry. d is the approval's digest. Lift reopens the signing jobs of logged releases that
-// the withdrawals had suspended.
+// Lift stores the admins' approval a and its log entry. The approval lifts, that is,
+// cancels, withdrawals or lost items. A lost item records a withdrawal or a decided file
+// name that was missing from a restored backup. d is the approval's digest. Lift reopens
+// the signing jobs of logged releases that the withdrawals had suspended.
 //
 // It returns [coordinator.ErrTooLate] if policy is not the newest policy's serial, and
 // [coordinator.ErrNotFound] if a names an unknown withdrawal or item. If everything in a is
@@ -75,7 +76,8 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 			UPDATE signing_jobs j SET state = 'open', claimable_at = now(), finished_at = NULL
 			  FROM releases r
 			 WHERE r.id = j.release AND r.state = 'logged' AND j.state = 'cancelled' AND j.release = ANY($1)`, column(holders))
-		// The trigger on lifted_withdrawals does not find the files of lost withdrawals.
+		// Have the dashboard's results for these releases computed again. The trigger on
+		// lifted_withdrawals does that too, but misses the files of lost withdrawals.
 		exec(b, `INSERT INTO unranked SELECT unnest($1::bytea[])`, column(holders))
 		recordListChanges(b, holders)
 		if err := send(ctx, tx, b); err != nil {
@@ -100,18 +102,18 @@ func lockNewestPolicy(ctx context.Context, tx pgx.Tx, policy uint64) error {
 	return err
 }
 
-// lockPolicies takes the policy lock exclusively. It serializes the transactions that store
-// policies and other statements of admins, and excludes those that have called
+// lockPolicies takes the policy lock exclusively, until the transaction ends. Storing a
+// policy takes the same lock. It also excludes the transactions that have called
 // [holdPolicy].
 func lockPolicies(ctx context.Context, tx pgx.Tx) error {
 	_, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('policies', 0))`)
 	return err
 }
 
-// Withdrawable returns the logged releases that have the file with the digest about, and
-// the withdrawals in force that relate to about, which may be a file, a release or a
-// withdrawal. If about is the approval of a lift, it returns the withdrawals that this
-// approval has lifted.
+// Withdrawable returns up to [bus.MaxHolders] logged releases that have the file with the
+// digest about. It also returns up to [attest.MaxApproved] withdrawals in force that relate
+// to about, which may be a file, a release or a withdrawal. If about is the approval of a
+// lift, it returns the withdrawals that this approval was the first to lift.
 func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error) {
 	const what = "looking for withdrawals"
 	var out bus.Withdrawable

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
-// lockStoppedBy locks and returns the releases that lost withdrawals are about: the attempts at their
-// requests, and the releases that have one of their files.
+// lockStoppedBy locks and returns the releases that lost withdrawals are about: the
+// attempts at their requests, and the releases that have one of their files. A lost
+// withdrawal is the record of a withdrawal that was missing from a restored backup.
 func lockStoppedBy(ctx context.Context, tx pgx.Tx, withdrawals []attest.LostWithdrawal) ([]attest.Digest, error) {
 	var requests, files []attest.Digest
 	for _, w := range withdrawals {
@@ -27,8 +28,9 @@ func lockStoppedBy(ctx context.Context, tx pgx.Tx, withdrawals []attest.LostWith
 	return collect(rows, err, scanDigest)
 }
 
-// insertLostWithdrawal adds statements to b that store a lost withdrawal, cover its files
-// and withdraw its request. Signers would refuse these anyway.
+// insertLostWithdrawal adds statements to b that store a lost withdrawal, and withdraw its
+// request if it has one. Unless w.OnlyRelease is set, they also mark its files as
+// withdrawn. Signers would refuse that request and these files anyway.
 func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) error {
 	item, err := json.Marshal(attest.Lost{Withdrawals: []attest.LostWithdrawal{w}})
 	if err != nil {
@@ -59,8 +61,9 @@ func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) err
 	return nil
 }
 
-// stopIfWithdrawnBefore ends a new release at once if its request has a lost withdrawal. That happens
-// when a restore has lost the request too, and the publisher submits it once more.
+// stopIfWithdrawnBefore adds statements to b that end a new release at once, if its request
+// has a lost withdrawal that the admins have not lifted. That happens when a restore has
+// lost the request too, and the publisher submits it once more.
 func stopIfWithdrawnBefore(ctx context.Context, tx pgx.Tx, b *pgx.Batch, request attest.Digest) error {
 	rows, err := tx.Query(ctx, `
 		SELECT reason FROM lost_items i

@@ -10,10 +10,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// renewLift logs the approval of a lift although its withdrawals are all lifted already,
-// the earliest at the leaf firstLift. That is useful only if the admins may have changed
-// since. So it returns [coordinator.ErrExists] if no policy was stored after firstLift, or
-// if the approval is already logged.
+// renewLift logs the admins' approval to lift (cancel) withdrawals, although they are all
+// lifted already. firstLift is the log leaf of the earliest of those lifts. Another
+// approval is useful only if the admins may have changed since. So renewLift returns
+// [coordinator.ErrExists] if no policy was stored after firstLift, or if the approval is
+// already logged.
 func renewLift(ctx context.Context, tx pgx.Tx, approval attest.Digest, firstLift int64, entry coordinator.Entry) error {
 	var isNeedless bool
 	if err := tx.QueryRow(ctx, `
@@ -34,7 +35,8 @@ func renewLift(ctx context.Context, tx pgx.Tx, approval attest.Digest, firstLift
 	return notify(ctx, tx, coordinator.TopicOutbox)
 }
 
-// liftedBy returns the withdrawals that an approval was the first to lift, including lost withdrawals.
+// liftedBy returns the withdrawals that an approval was the first to lift. It includes
+// withdrawals that were lost in a restore, if their signed envelope has survived.
 func (w *Writer) liftedBy(ctx context.Context, approval attest.Digest) ([]*attest.Envelope, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT w.envelope FROM lifted_withdrawals l JOIN withdrawals w ON w.digest = l.withdrawal
