@@ -101,7 +101,7 @@ func write(out, programs, roots, version string, on platform, created time.Time)
 	if err != nil {
 		return err
 	}
-	layers, err := writeBlob(blobs, layerType, packed)
+	layer, err := writeBlob(blobs, layerType, packed)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func write(out, programs, roots, version string, on platform, created time.Time)
 	if err != nil {
 		return err
 	}
-	top, err := writeJSONBlob(blobs, manifestType, manifest{SchemaVersion: 2, MediaType: manifestType, Config: &config, Layers: []descriptor{layers}})
+	top, err := writeJSONBlob(blobs, manifestType, manifest{SchemaVersion: 2, MediaType: manifestType, Config: &config, Layers: []descriptor{layer}})
 	if err != nil {
 		return err
 	}

@@ -94,8 +94,8 @@ var ErrNotForAgent = errors.New("is an OpenSSH public key, but only admins, publ
 // agent currently has the key. Use it for a key that is about to sign.
 func LoadPrivateKey(path string) (crypto.Signer, error) {
 	key, err := OpenKey(path)
-	if held, inAgent := key.(*sshagent.Key); inAgent {
-		if err := held.Check(context.Background()); err != nil {
+	if agentKey, inAgent := key.(*sshagent.Key); inAgent {
+		if err := agentKey.Check(context.Background()); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
@@ -106,7 +106,7 @@ func LoadPrivateKey(path string) (crypto.Signer, error) {
 // file is an OpenSSH public key, it instead returns held, a handle for that key in the
 // agent at SSH_AUTH_SOCK, without contacting the agent. A public key file may have any
 // mode.
-func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
+func ReadKeyFile(path string) (secret []byte, agentKey *sshagent.Key, err error) {
 	data, err := readCleaned(path, sshagent.IsPublicKey)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil, &MissingKeyError{Path: path, cause: err}
@@ -117,11 +117,11 @@ func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
 	if !sshagent.IsPublicKey(data) {
 		return data, nil, nil
 	}
-	held, err = sshagent.Select(data, os.Getenv(sshagent.SocketVariable))
+	agentKey, err = sshagent.Select(data, os.Getenv(sshagent.SocketVariable))
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return nil, held, nil
+	return nil, agentKey, nil
 }
 
 // MissingKeyError reports that the file of a private key or a seed does not exist.
@@ -150,21 +150,21 @@ func AgentKey(path string) *sshagent.Key {
 	if err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	secret, held, _ := ReadKeyFile(path)
+	secret, agentKey, _ := ReadKeyFile(path)
 	clear(secret)
-	return held
+	return agentKey
 }
 
 // OpenKey returns the private key at path, without a name. The file has the format that
 // [LoadKey] describes, or is an OpenSSH public key, for which the result is a
 // [*sshagent.Key]; see [ReadKeyFile].
 func OpenKey(path string) (crypto.Signer, error) {
-	data, held, err := ReadKeyFile(path)
+	data, agentKey, err := ReadKeyFile(path)
 	if err != nil {
 		return nil, err
 	}
-	if held != nil {
-		return held, nil
+	if agentKey != nil {
+		return agentKey, nil
 	}
 	defer clear(data)
 	block, rest := pem.Decode(data)

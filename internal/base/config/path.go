@@ -75,9 +75,9 @@ func ResolvePaths(file string, settings any) {
 		data.SetString(DataPath(file, data.String()))
 	}
 	inputs := findTagged(all, "", "input")
-	isForOwnDirectory := slices.ContainsFunc(inputs, func(input reflect.Value) bool { return isOnlyBeside(file, input.String()) })
+	preferBeside := slices.ContainsFunc(inputs, func(input reflect.Value) bool { return isOnlyBeside(file, input.String()) })
 	for _, input := range inputs {
-		if isForOwnDirectory || !osfile.NameExists(input.String()) {
+		if preferBeside || !osfile.NameExists(input.String()) {
 			input.SetString(InputPath(file, input.String()))
 		}
 	}
