@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Values of the member "schema", one for each kind of notice.
+// Values of the JSON member "schema", one for each kind of notice. A notice is the message
+// that is posted to a webhook receiver.
 const (
 	releaseSchema  = "reprosign.notice.v1"
 	approvedSchema = "reprosign.approved-notice.v1"
@@ -31,9 +32,9 @@ type releaseBody struct {
 	Link         string            `json:"link,omitzero"`
 }
 
-// approvedBody is the JSON body of a notice about an approved file or tag. It has no member
-// "state", so that a receiver that ignores the schema does not mistake it for a signed
-// release.
+// approvedBody is the JSON body of a notice about a file or tag that people have approved
+// for signing without a rebuild. It has no member "state", so that a receiver that ignores
+// the schema does not mistake it for a signed release.
 type approvedBody struct {
 	Schema   string              `json:"schema"`
 	Approval attest.Digest       `json:"approval"`
@@ -49,9 +50,9 @@ type approvedBody struct {
 	Link     string              `json:"link,omitzero"`
 }
 
-// dissentBody is the JSON body of a notice about dissent. It has no member "state", so that
-// a receiver that ignores the schema does not mistake it for a change of the release's
-// state.
+// dissentBody is the JSON body of a notice about dissent: a vote for other files than the
+// agreed ones that did not stop the release. It has no member "state", so that a receiver
+// that ignores the schema does not mistake it for a change of the release's state.
 type dissentBody struct {
 	Schema       string        `json:"schema"`
 	Release      attest.Digest `json:"release"`

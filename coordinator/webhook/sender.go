@@ -31,7 +31,8 @@ const (
 	maxResponseBody = 4 << 10 // bytes that are read and discarded, so that the connection can be reused
 )
 
-// sender posts notices to one URL, signed according to the Standard Webhooks specification.
+// sender posts notices, the JSON messages about events, to one URL. It signs them according
+// to the Standard Webhooks specification.
 type sender struct {
 	http     *http.Client
 	url      string
@@ -54,7 +55,8 @@ func newSender(r Receiver, public *url.URL) (*sender, error) {
 	const idBytes = 8
 	id := sha256.Sum256([]byte(r.URL))
 	return &sender{
-		// No redirects: only the receiver that was configured can accept a notice.
+		// The client follows no redirects, so only the configured receiver can accept a
+		// notice.
 		http: httpclient.New(httpclient.Options{
 			Proxy: true, DialTimeout: connectTimeout, HandshakeTimeout: connectTimeout, Timeout: requestTimeout, IdleTimeout: idleTimeout,
 			MaxConns: maxInFlight, MaxHeader: maxHeader,

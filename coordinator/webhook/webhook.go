@@ -25,8 +25,9 @@ const (
 	// round of requests can take.
 	lease = 2 * requestTimeout
 
-	// pollInterval is how often the store is checked for notices without a notification, in
-	// case one was lost. It is also how often a receiver's registration is renewed.
+	// pollInterval is how often the store is checked for notices (the messages for
+	// receivers) even if the database has announced none, because an announcement can be
+	// lost. It is also how often a receiver's registration is renewed.
 	pollInterval = time.Minute
 
 	// Exponential backoff starts at firstPause. It applies to a receiver that accepts no
@@ -200,7 +201,8 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 }
 
 // summarize converts errs, the result of sending each of notices, into the outcome of a
-// round, and records it in the log and the metrics. failures is the number of consecutive
+// round, and records it in the log and the metrics. Taken lists the accepted notices, and
+// Aside the failed ones with their retry delays. failures is the number of consecutive
 // failed rounds before this one. A request that was canceled because ctx ended does not
 // count as an attempt.
 func (r *receiver) summarize(ctx context.Context, notices []coordinator.Notice, errs []error, failures int) coordinator.Delivery {

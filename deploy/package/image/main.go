@@ -32,7 +32,8 @@ const (
 	fileMode      = 0o644
 )
 
-// nobody is the user that runs the programs. It has no name, and owns nothing in the image.
+// nobody is the uid and gid that run the programs. That user has no name, and owns nothing
+// in the image.
 const nobody = "65532:65532"
 
 type platform struct {
@@ -48,19 +49,22 @@ type descriptor struct {
 	Annotations map[string]string `json:"annotations,omitzero"`
 }
 
+// manifest is an OCI image manifest or, with Manifests set, an OCI image index.
 type manifest struct {
 	SchemaVersion int          `json:"schemaVersion"`
 	MediaType     string       `json:"mediaType"`
 	Config        *descriptor  `json:"config,omitzero"`
 	Layers        []descriptor `json:"layers,omitzero"`
-	Manifests     []descriptor `json:"manifests,omitzero"` // of an index
+	Manifests     []descriptor `json:"manifests,omitzero"` // set only in an index
 }
 
+// rootFS lists an image's layers by the digests of their uncompressed archives.
 type rootFS struct {
 	Type    string   `json:"type"`
 	DiffIDs []string `json:"diff_ids"`
 }
 
+// settings are the defaults for containers that run the image.
 type settings struct {
 	User   string            `json:"User"`
 	Env    []string          `json:"Env"`
@@ -68,6 +72,7 @@ type settings struct {
 	Labels map[string]string `json:"Labels"`
 }
 
+// image is an OCI image configuration.
 type image struct {
 	platform
 

@@ -44,9 +44,8 @@ func AsRoot(command ...string) []string {
 	return append(unshare, command...)
 }
 
-// PrivilegedStep returns the probe command, which changes the user inside a sandbox. Run it
-// with [AsRoot]. Every build that root starts, and every build in a build environment,
-// begins with this step.
+// PrivilegedStep returns the probe command, which changes the user inside a sandbox, as a
+// build does when it drops root. Run it with [AsRoot].
 //
 // It is not enough to create namespaces, or to read a program's capabilities: AppArmor
 // leaves the capabilities in place, and denies them only when the program uses them.

@@ -15,8 +15,8 @@ import (
 
 // BlockFile is the name of a marker file in the configuration directory that prevents a
 // machine's services from starting. It is used when the services have moved to another
-// machine, or are only partly restored. A coordinator also looks for the file beside its
-// private database.
+// machine, or are only partly restored. A coordinator also looks for the file in its state
+// directory.
 const BlockFile = "blocked.txt"
 
 // Block writes a [BlockFile] into dir, so that [CheckBlocked] fails. reason is shown to the

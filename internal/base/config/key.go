@@ -22,8 +22,9 @@ import (
 // pemType is the PEM block of an unencrypted PKCS#8 key (RFC 5958).
 const pemType = "PRIVATE KEY"
 
-// GenerateKey makes a private key. Coordinators and signers need ECDSA P-256 for their
-// statements; all other keys are Ed25519.
+// GenerateKey returns a new private key for alg. Coordinators and signers need ECDSA P-256
+// for their statements. For [attest.Cosignature], a witness's algorithm, the key is
+// Ed25519.
 func GenerateKey(alg attest.Algorithm) (crypto.Signer, error) {
 	switch alg {
 	case attest.Ed25519, attest.Cosignature:
@@ -46,14 +47,15 @@ func PublicKey(alg attest.Algorithm, name string, private crypto.Signer) (attest
 	return attest.NewVerifierKey(name, private.Public())
 }
 
-// LoadKey reads a private key for statements or checkpoints, and gives it the name that
-// it signs with. The file is read with [ReadSecretFile]. It contains one PKCS#8 block in
+// LoadKey reads a private key, and gives it the name that it signs with. path is
+// interpreted and checked as by [ReadSecretFile]. The file contains one PKCS#8 block in
 // PEM, with an Ed25519 or ECDSA P-256 key.
 func LoadKey(path, name string) (attest.SigningKey, error) {
 	return loadKey(path, name, loadFileKey, attest.NewSigningKey)
 }
 
-// LoadWitnessKey is [LoadKey] for the key of a witness, which must be Ed25519.
+// LoadWitnessKey is like [LoadKey], but returns the key with which a witness cosigns the
+// log's checkpoints; see [attest.NewCosigningKey].
 func LoadWitnessKey(path, name string) (attest.SigningKey, error) {
 	return loadKey(path, name, loadFileKey, attest.NewCosigningKey)
 }
@@ -103,7 +105,7 @@ func LoadPrivateKey(path string) (crypto.Signer, error) {
 }
 
 // ReadKeyFile returns the content of a secret file as secret, like [ReadSecretFile]. If the
-// file is an OpenSSH public key, it instead returns held, a handle for that key in the
+// file is an OpenSSH public key, it instead returns agentKey, a handle for that key in the
 // agent at SSH_AUTH_SOCK, without contacting the agent. A public key file may have any
 // mode.
 func ReadKeyFile(path string) (secret []byte, agentKey *sshagent.Key, err error) {
@@ -142,8 +144,8 @@ func (*MissingKeyError) Advice() string {
 	return "if the key is in another file, name that file; if it is lost, take it from a backup, or have the admins replace it (docs/operate/lost-key.md)"
 }
 
-// AgentKey returns the key in ssh-agent that a regular file selects, and nil for any other file.
-// It does not read a pipe, which can be read only once.
+// AgentKey returns the key in ssh-agent that a regular file selects. It returns nil for any
+// other file, and after any error. It does not read a pipe, which can be read only once.
 func AgentKey(path string) *sshagent.Key {
 	file, _ := SecretFile(path)
 	info, err := os.Stat(file)
@@ -199,6 +201,7 @@ func notAKey(path string, data []byte, block *pem.Block) error {
 	const advice = "create a key with reprosign keygen"
 	is := ""
 	switch {
+	// The private key of a NATS user, called a seed, begins with SU.
 	case block == nil && bytes.HasPrefix(data, []byte("SU")):
 		is = "is the seed of an nkey, which is for the message bus"
 	case block == nil:

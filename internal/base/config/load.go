@@ -152,7 +152,8 @@ func loadEnvironment(environ []string, settings []setting) error {
 	return nil
 }
 
-// Flags defines a flag for each setting, except for secrets and lists of tables.
+// Flags defines a flag for each setting, except for secrets and for settings without a text
+// form, such as maps and lists of tables.
 func Flags[T any](flags *pflag.FlagSet, defaults T) error {
 	settings, err := settingsOf(&defaults)
 	if err != nil {
