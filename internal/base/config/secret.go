@@ -29,11 +29,11 @@ const (
 // ErrExposed reports that the mode of a secret file lets other users access it.
 var ErrExposed = errors.New("others can read it")
 
-// ReadSecretFile returns the content of a file with a key, a seed or a similar secret,
-// normalized by [secrettext.Clean]. path is one of these:
+// ReadSecretFile returns the content of a file with a key or a similar secret, normalized
+// by [secrettext.Clean]. path is one of these:
 //
-//   - a file that only its owner can access, or a pipe
-//   - "-" for standard input
+//   - a regular file or a pipe that only its owner can access
+//   - "-" for standard input, which must be such a file or pipe
 //   - "credential:ID" for a credential that systemd passed to this unit (LoadCredential= or
 //     LoadCredentialEncrypted=)
 //
@@ -103,6 +103,7 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 		clear(data)
 		return nil, fmt.Errorf("reading a secret: %s has mode %04o, %w: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, ErrExposed, path)
 	}
+	// A file with nothing but a line break counts as empty.
 	if len(secrettext.Whole(data)) == 0 {
 		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
 	}

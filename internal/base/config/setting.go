@@ -117,7 +117,7 @@ func (s setting) unmarshaler() (encoding.TextUnmarshaler, bool) {
 	return u, ok
 }
 
-// hasTextForm reports whether the value can be set from an environment variable or a flag.
+// hasTextForm reports whether [setting.set] can parse a value of the setting's type.
 func (s setting) hasTextForm() bool {
 	_, text := s.unmarshaler()
 	return text || s.isBool() || s.isList() || s.value.Kind() == reflect.String || s.value.CanInt()
@@ -175,10 +175,11 @@ func (s setting) text() string {
 	return fmt.Sprint(s.value.Interface())
 }
 
-// masked is printed in place of a secret that is set.
+// masked is printed in place of a secret string that is set.
 const masked = "(set, not shown)"
 
-// Effective returns the settings as TOML, with secrets masked.
+// Effective returns the settings as TOML. It masks secret strings, and zeroes secrets of
+// other types. It does not look for secrets inside maps and lists of tables.
 func Effective[T any](cfg T) (string, error) {
 	settings, err := settingsOf(&cfg) // cfg is a copy, so masking does not change the caller's settings
 	if err != nil {

@@ -4,7 +4,8 @@ package diskspace
 
 import "golang.org/x/sys/unix"
 
-// A disk is short of space if less than its reserve is free. The reserve is at most a quarter of the disk.
+// A disk is short of space if less than its reserve is free. The reserve is reserveBytes
+// and reserveInodes, but at most 1/reserveShare of the disk.
 const (
 	reserveBytes  = 1 << 30
 	reserveInodes = 50_000 // about two build environments
@@ -43,7 +44,7 @@ func (s Space) Doubled(limit uint64) Space {
 	return doubled
 }
 
-// Exceeds reports whether any disk has more space in s than in other.
+// Exceeds reports whether any disk in other has more space in s.
 func (s Space) Exceeds(other Space) bool {
 	for device, free := range other {
 		if s[device] > free {
@@ -74,6 +75,8 @@ type disk struct {
 	inodes, freeInodes uint64 // zero if the file system has no fixed number
 }
 
+// diskOf returns the disk that holds path. ok is false if it cannot be read or reports no
+// size.
 func diskOf(path string) (_ disk, ok bool) {
 	var file unix.Stat_t
 	if err := unix.Stat(path, &file); err != nil {

@@ -17,9 +17,12 @@ var (
 )
 
 // ReadLine returns the next line, including its line feed. After the last line, the error
-// is [io.EOF], or [ErrTorn] if bytes without a line feed follow. The error is [ErrTooLong]
-// if the line is longer than limit bytes; the check may be late by up to the size of r's
-// buffer. The line is valid until the next read.
+// is [io.EOF], or [ErrTorn] if bytes without a line feed follow. The line is valid until
+// the next read.
+//
+// To bound memory, ReadLine returns [ErrTooLong] if r's buffer fills up again after more
+// than limit bytes of one line. So a returned line can exceed limit by up to the buffer's
+// size.
 func ReadLine(r *bufio.Reader, limit int) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {

@@ -111,6 +111,7 @@ func lockExclusively(t tree, name string, f *os.File) error {
 	return nil
 }
 
+// flock locks f without waiting, and returns [ErrInUse] if a conflicting lock exists.
 func flock(f *os.File, how int) error {
 	err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {

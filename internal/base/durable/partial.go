@@ -56,8 +56,8 @@ func createPartial(dir *os.Root, name string, mode fs.FileMode) (*Locked, string
 	return nil, "", ErrInUse
 }
 
-// removeAbandoned removes the temporary file partial. It fails with [ErrInUse] if the
-// file's writer still holds its lock.
+// removeAbandoned removes the temporary file partial, if it is a regular file. It fails
+// with [ErrInUse] if the file's writer still holds its lock.
 func removeAbandoned(dir *os.Root, partial string) error {
 	info, err := dir.Lstat(partial)
 	if err != nil {

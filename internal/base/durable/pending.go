@@ -39,6 +39,7 @@ func (f File) Prepare() (*Pending, error) {
 	return p, nil
 }
 
+// openDirectory sets p.dir and p.name to the directory and the final name of the file.
 func (p *Pending) openDirectory() (err error) {
 	path := p.want.Path
 	open := os.OpenRoot
@@ -150,7 +151,7 @@ func (p *Pending) Close() {
 
 func (p *Pending) removePartial() {
 	if p.partial != "" {
-		_ = p.dir.Remove(p.partial) // if this fails, the next write removes the file
+		_ = p.dir.Remove(p.partial) // RemovePartial can remove a leftover later
 		p.partial = ""
 	}
 }
@@ -172,6 +173,7 @@ func setMode(f *os.File, mode fs.FileMode) error {
 	if info.Mode().Perm() == mode {
 		return nil
 	}
+	// Keep the setgid bit that a directory has inherited from its parent.
 	err = f.Chmod(mode | info.Mode()&fs.ModeSetgid)
 	if errors.Is(err, syscall.EPERM) || errors.Is(err, errors.ErrUnsupported) {
 		return nil // the file system has no modes, like FAT
@@ -193,7 +195,8 @@ func copyAccess(f *os.File, old fs.FileInfo) error {
 	// systemd kills some services for any chown call, so avoid unnecessary ones.
 	if have.Gid != want.Gid {
 		if err := f.Chown(-1, int(want.Gid)); err != nil {
-			// The file keeps this process's group, which must not get the rights of the old group.
+			// The file keeps this process's group, which must not get the rights of the old
+			// group. Give it only the rights of others.
 			mode = mode&^0o070 | others<<3
 		}
 	}

@@ -25,6 +25,7 @@ type File struct {
 	// Fill, if not nil, writes the content in place of Data. It may read back what it wrote.
 	Fill func(*os.File) error
 
+	// Mode is the permissions of the new file, before the umask.
 	Mode fs.FileMode
 	// IgnoreUmask sets exactly Mode, for files that processes of other users must read.
 	IgnoreUmask bool
@@ -37,7 +38,7 @@ type File struct {
 }
 
 // Write writes the file atomically, and returns when it is on the disk. If there are
-// concurrent writers, the last one wins.
+// concurrent writers, the last one wins, unless NoReplace is set.
 func (f File) Write() error { return ReplaceAll(f) }
 
 // Replace is [File.Write] without options. A symbolic link at path is replaced, not followed.
@@ -59,9 +60,10 @@ func Copy(path string, from io.Reader, mode fs.FileMode) error {
 	return File{Path: path, Fill: fill, Mode: mode}.Write()
 }
 
-// ReplaceAll is [File.Write] for files that belong together. It replaces no file before all new files
-// are on the disk, so that a full disk leaves the old files. It then renames the new files in order.
-// Only a crash at that moment can leave some old and some new files.
+// ReplaceAll is [File.Write] for files that belong together. It replaces no file before all
+// new files are on the disk, so that a full disk leaves the old files. It then renames the
+// new files in order. A crash or an error during that step can leave some old and some new
+// files.
 func ReplaceAll(files ...File) error {
 	var prepared []*Pending
 	for _, f := range files {

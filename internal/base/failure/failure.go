@@ -20,7 +20,7 @@ const (
 	Unavailable = 5   // a server cannot be reached
 	Unverified  = 6   // evidence or a log does not verify
 	Alarm       = 7   // a monitor has an alarm
-	Timeout     = 124 // still pending; as timeout(1)
+	Timeout     = 124 // the result is still pending; the status that timeout(1) uses
 	Interrupted = 130 // as a shell reports SIGINT
 )
 
@@ -49,9 +49,13 @@ func Newf(status int, format string, args ...any) error {
 // configuration.
 func Usagef(format string, args ...any) error { return Newf(Usage, format, args...) }
 
-// StatusOf returns the exit status for err: the outermost status that [New] has attached,
-// or else the status of a verification error or a bus error. For any other error it returns
-// [Failed], and for nil [OK].
+// StatusOf returns the exit status for err, by the first rule that applies:
+//
+//  1. [OK] for nil
+//  2. the outermost status that [New] has attached
+//  3. [Unverified] for [evidence.ErrNotVerified]
+//  4. the result of a wrapped error's ExitStatus method
+//  5. [Failed]
 func StatusOf(err error) int {
 	if err == nil {
 		return OK
@@ -68,7 +72,8 @@ func StatusOf(err error) int {
 	return Failed
 }
 
-// exitStatuser is an error that knows its exit status. The errors of the bus are an example.
+// exitStatuser is an error that knows its exit status, such as an error reply on the
+// message bus.
 type exitStatuser interface {
 	error
 	ExitStatus() int
@@ -117,7 +122,8 @@ func Advise(err error, format string, args ...any) error {
 	return &adviceError{err, fmt.Sprintf(format, args...)}
 }
 
-// Advice returns all advice that an error holds, the outermost first.
+// Advice returns the advice in err's chain, the outermost first. Of joined errors, it
+// follows only the first one that can have advice.
 func Advice(err error) []string {
 	var all []string
 	for {

@@ -64,8 +64,8 @@ func (c Client) Close() { c.http().CloseIdleConnections() }
 // called several times, and must discard everything from a body for which it returns an
 // error. Reading more than limit bytes fails with [ErrMismatch].
 //
-// If no URL works, Get retries those with a temporary fault after a pause: network errors,
-// stalls, and the statuses 408, 429 and 5xx.
+// If no URL works, Get pauses and retries those with a temporary fault: network errors,
+// stalls, and the statuses 408, 429 and 5xx. It tries each URL at most three times.
 //
 // If ctx ends, Get returns its cause. Otherwise the error wraps the last error of every
 // URL; see [All].

@@ -17,8 +17,9 @@ import (
 )
 
 // Example loads the example file at path over defaults, and returns the settings. It fails
-// the test unless the file contains every setting, including those in tables and lists of
-// tables, each with a comment directly above it.
+// the test unless the file contains every setting, each with a comment directly above it.
+// In a list of tables, only the first table must be complete, and the whole list may be
+// commented out.
 func Example[T any](t *testing.T, path string, defaults T) T {
 	t.Helper()
 	settings, err := config.Load(config.Source{File: path}, defaults)
