@@ -111,7 +111,7 @@ type ingestWrites struct {
 
 	statements [][]any // rows of statementColumns
 
-	// by set digest
+	// lists holds the artifact lists of the new votes, by the digest of the set.
 	lists map[attest.Digest]artifactList
 
 	// These parallel slices hold new equivocations: two different votes of one operator on
