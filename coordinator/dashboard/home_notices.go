@@ -73,9 +73,9 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 // recently, and differs or failed. It leaves out releases that a finding about a suspected
 // machine already names.
 func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, now attest.Time) ([]Notice, error) {
-	var named []attest.Digest
+	var suspected []attest.Digest
 	for _, f := range findings {
-		named = append(named, f.SuspectReleases()...)
+		suspected = append(suspected, f.SuspectReleases()...)
 	}
 	var recent []coordinator.Standing
 	var sources []string
@@ -85,7 +85,7 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 			return nil, err
 		}
 		for _, s := range found {
-			if s.Opened.Add(noticeWindow) > now && !slices.Contains(named, s.Release) {
+			if s.Opened.Add(noticeWindow) > now && !slices.Contains(suspected, s.Release) {
 				recent = append(recent, s)
 				sources = append(sources, s.Source)
 			}
@@ -111,16 +111,16 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 
 // unsignedNotice says why the newest version of a package was not signed, and which version users get instead.
 func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published []standing.PublishedVersion) Notice {
-	var own standing.PublishedVersion
+	var entry standing.PublishedVersion
 	for _, v := range published {
 		if v.Release == s.Release || v.Refused.Release == s.Release {
-			own = v
+			entry = v
 		}
 	}
-	isRefused := own.Refused.Release == s.Release
-	rating := own.Rating
+	isRefused := entry.Refused.Release == s.Release
+	rating := entry.Rating
 	if isRefused {
-		rating = own.Refused.Rating
+		rating = entry.Refused.Rating
 	}
 	what, why := "Not reproduced", "has builds that differ"
 	switch {
@@ -140,8 +140,8 @@ func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published [
 	} else {
 		n.Text = title + " was not signed. " + diagnosis
 	}
-	if own.Version != "" {
-		n.Text += " The published version is " + own.Version + "."
+	if entry.Version != "" {
+		n.Text += " The published version is " + entry.Version + "."
 	}
 	return n
 }
@@ -159,13 +159,13 @@ func attentionNotices(o *overview, c *concerns, findings []health.Finding, now a
 	}
 	notices = append(notices, c.dissent.notices(o.policy)...)
 	notices = append(notices, stuckNotices(c.stuck)...)
-	for _, made := range c.complaints {
-		if made.At.Add(noticeWindow) > now {
+	for _, complaint := range c.complaints {
+		if complaint.At.Add(noticeWindow) > now {
 			about := "a release"
-			if i := slices.IndexFunc(o.releases, func(r coordinator.Listed) bool { return r.Release == made.Release }); i >= 0 {
+			if i := slices.IndexFunc(o.releases, func(r coordinator.Listed) bool { return r.Release == complaint.Release }); i >= 0 {
 				about = o.releases[i].Source + " " + o.releases[i].Version
 			}
-			add("Complaint", "/releases/"+made.Release.String()+"#complaints", "%s has proved that the decision on %s leaves out one of its answers.", made.Operator, about)
+			add("Complaint", "/releases/"+complaint.Release.String()+"#complaints", "%s has proved that the decision on %s leaves out one of its answers.", complaint.Operator, about)
 		}
 	}
 	for _, r := range o.rebuilders {
@@ -219,18 +219,18 @@ func dissentNotices(o *overview, late lateDissent, now attest.Time) []Notice {
 		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticeWindow) <= now {
 			continue
 		}
-		var others []string
+		var dissenters []string
 		for _, v := range o.votes[r.Release] {
-			if v.View == policy.ViewDiffers && !slices.Contains(others, v.Operator) {
-				others = append(others, v.Operator)
+			if v.View == policy.ViewDiffers && !slices.Contains(dissenters, v.Operator) {
+				dissenters = append(dissenters, v.Operator)
 			}
 			// All rebuilders of the operator have this view, also one that built the agreed files or nothing.
-			if machine := "a machine of " + v.Operator; v.View == policy.ViewEquivocated && !slices.Contains(others, machine) {
-				others = append(others, machine)
+			if machine := "a machine of " + v.Operator; v.View == policy.ViewEquivocated && !slices.Contains(dissenters, machine) {
+				dissenters = append(dissenters, machine)
 			}
 		}
-		if len(others) > 0 && !late.mentions(r.Release) && len(notices) < mostNotices {
-			text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
+		if len(dissenters) > 0 && !late.mentions(r.Release) && len(notices) < mostNotices {
+			text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files.", r.Source, r.Version, r.Architecture, strings.Join(dissenters, ", "))
 			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
 		}
 	}

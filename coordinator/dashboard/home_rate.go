@@ -71,8 +71,8 @@ func describeRebuilders(o *overview, now attest.Time) string {
 		}
 		all++
 		// The oldest versions send no heartbeats, so only an answer shows that they run.
-		answers := !r.sendsHeartbeats() && now < r.LastAnswer.Add(silentAfter)
-		if answers || o.work[r.Name].Online(now) {
+		answeredRecently := !r.sendsHeartbeats() && now < r.LastAnswer.Add(silentAfter)
+		if answeredRecently || o.work[r.Name].Online(now) {
 			online++
 		}
 	}

@@ -51,9 +51,9 @@ type templates struct {
 var sharedTemplates = sync.OnceValues(loadTemplates)
 
 func loadTemplates() (*templates, error) {
-	l := &templates{pages: map[string]*template.Template{}, assets: map[string]response.File{}, paths: map[string]string{}}
-	l.marked = map[string]*template.Template{}
-	if err := l.loadAssets(); err != nil {
+	ts := &templates{pages: map[string]*template.Template{}, assets: map[string]response.File{}, paths: map[string]string{}}
+	ts.marked = map[string]*template.Template{}
+	if err := ts.loadAssets(); err != nil {
 		return nil, err
 	}
 	names, err := fs.Glob(content, "templates/*.html")
@@ -64,7 +64,7 @@ func loadTemplates() (*templates, error) {
 		if name == layout || name == parts || name == compared {
 			continue
 		}
-		page, err := template.New(path.Base(layout)).Funcs(l.functions()).ParseFS(content, layout, parts, compared, name)
+		page, err := template.New(path.Base(layout)).Funcs(ts.functions()).ParseFS(content, layout, parts, compared, name)
 		if err != nil {
 			return nil, err
 		}
@@ -73,10 +73,10 @@ func loadTemplates() (*templates, error) {
 			return nil, err
 		}
 		key := strings.TrimSuffix(path.Base(name), ".html")
-		l.pages[key] = page
-		l.marked[key] = marked.Funcs(template.FuncMap{"pageIsMarked": func() bool { return true }})
+		ts.pages[key] = page
+		ts.marked[key] = marked.Funcs(template.FuncMap{"pageIsMarked": func() bool { return true }})
 	}
-	return l, nil
+	return ts, nil
 }
 
 // loadAssets loads the embedded assets, and puts each file's digest into its name. Clients
@@ -92,10 +92,10 @@ func (ts *templates) loadAssets() error {
 		if err != nil {
 			return err
 		}
-		end := path.Ext(e.Name())
+		ext := path.Ext(e.Name())
 		sum := sha256.Sum256(data)
-		named := strings.TrimSuffix(e.Name(), end) + "-" + hex.EncodeToString(sum[:6]) + end
-		ts.assets[named] = response.File{Data: data, ContentType: types[end], Cache: response.CacheForever}
+		named := strings.TrimSuffix(e.Name(), ext) + "-" + hex.EncodeToString(sum[:6]) + ext
+		ts.assets[named] = response.File{Data: data, ContentType: types[ext], Cache: response.CacheForever}
 		ts.paths[e.Name()] = "/assets/" + named
 	}
 	return nil

@@ -23,14 +23,14 @@ type link string
 // the value is a [link].
 func (b *Board) page(name string) writeFunc {
 	return func(w http.ResponseWriter, r *http.Request, value any) error {
-		f, ok := value.(*cachedPage)
+		cached, ok := value.(*cachedPage)
 		if !ok {
-			f = &cachedPage{since: time.Now(), value: value}
+			cached = &cachedPage{since: time.Now(), value: value}
 		}
-		if _, elsewhere := f.value.(link); elsewhere {
-			return redirect(w, r, f.value)
+		if _, elsewhere := cached.value.(link); elsewhere {
+			return redirect(w, r, cached.value)
 		}
-		page, err := f.show(func(value any) (response.File, error) { return b.render(r.Context(), name, value, f.since) })
+		page, err := cached.show(func(value any) (response.File, error) { return b.render(r.Context(), name, value, cached.since) })
 		if err != nil {
 			return err
 		}
@@ -61,8 +61,8 @@ func (b *Board) render(ctx context.Context, name string, value any, read time.Ti
 	if _, home := value.(Home); !home { // the home page lists all findings itself
 		framed.Stopped = stoppedNotices(b.findings(ctx))
 	}
-	if open, ok := value.(livePage); ok {
-		framed.Topic = open.topic()
+	if live, ok := value.(livePage); ok {
+		framed.Topic = live.topic()
 		_, framed.Live = b.updates.newest()
 	}
 	b.markPage(ctx, &framed)

@@ -90,16 +90,16 @@ func (b *Board) description(*http.Request) (any, error) {
 	failure := object{"description": "an error", "content": object{response.TypeJSON: object{"schema": s.of(reflect.TypeFor[problemJSON]())}}}
 	paths := object{}
 	for _, o := range operations {
-		var in []object
+		var params []object
 		for _, part := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(o.path, -1) {
 			p := maps.Clone(pathParameters[part[1]])
 			p["name"] = part[1]
 			p["in"] = "path"
 			p["required"] = true
-			in = append(in, p)
+			params = append(params, p)
 		}
 		for _, name := range slices.Sorted(maps.Keys(o.parameters)) {
-			in = append(in, object{"name": name, "in": "query", "description": o.parameters[name], "schema": object{"type": "string"}})
+			params = append(params, object{"name": name, "in": "query", "description": o.parameters[name], "schema": object{"type": "string"}})
 		}
 		content := object{}
 		if o.body != nil {
@@ -108,8 +108,8 @@ func (b *Board) description(*http.Request) (any, error) {
 		get := object{"summary": o.summary, "responses": object{
 			"200": object{"description": o.summary, "content": object{cmp.Or(o.contentType, response.TypeJSON): content}}, "default": failure,
 		}}
-		if in != nil {
-			get["parameters"] = in
+		if params != nil {
+			get["parameters"] = params
 		}
 		paths[o.path] = object{"get": get}
 	}

@@ -120,12 +120,12 @@ func (q query) limit() (int, error) {
 // parseTime parses the named parameter as an RFC 3339 time or as a date (UTC). For a date
 // it returns the start of that day or, if end is true, of the next day. An absent parameter
 // gives 0.
-func (q query) parseTime(name string, end bool) (attest.Time, error) {
+func (q query) parseTime(name string, endOfDay bool) (attest.Time, error) {
 	if q[name] == "" {
 		return 0, nil
 	}
 	day, err := time.Parse(time.DateOnly, q[name])
-	if end {
+	if endOfDay {
 		day = day.AddDate(0, 0, 1)
 	}
 	if err != nil {
@@ -133,7 +133,7 @@ func (q query) parseTime(name string, end bool) (attest.Time, error) {
 		day, err = time.Parse(time.RFC3339, strings.ToUpper(strings.ReplaceAll(q[name], " ", "+")))
 	}
 	at := attest.At(day)
-	if _, outside := at.MarshalText(); err != nil || outside != nil || at.IsZero() {
+	if _, rangeErr := at.MarshalText(); err != nil || rangeErr != nil || at.IsZero() {
 		return 0, badRequest("The parameter %s must be a day such as 2027-03-01, or a time such as 2027-03-01T12:00:00Z.", name)
 	}
 	return at, nil

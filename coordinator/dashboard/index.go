@@ -98,8 +98,8 @@ func (x Indexes) isLastSigned(v coordinator.IndexView) bool {
 func lastSigned(indexes []coordinator.IndexView) []coordinator.IndexView {
 	var last []coordinator.IndexView
 	for _, v := range indexes {
-		isSame := func(later coordinator.IndexView) bool { return later.Suite == v.Suite && later.Index == v.Index }
-		if v.State == bus.IndexSigned && !slices.ContainsFunc(last, isSame) {
+		isSameIndex := func(later coordinator.IndexView) bool { return later.Suite == v.Suite && later.Index == v.Index }
+		if v.State == bus.IndexSigned && !slices.ContainsFunc(last, isSameIndex) {
 			last = append(last, v)
 		}
 	}
