@@ -43,7 +43,7 @@ type Config struct {
 type Board struct {
 	readers
 
-	findInstallPage func() string // returns the URL of the page on how to install the packages; may be nil
+	findInstallPage func() string // returns the URL of the installation instructions; may be nil
 
 	// which policies are marked as insecure
 	marks         *insecureMarks

@@ -16,14 +16,16 @@ import (
 )
 
 const (
-	// mostNotices limits the notices of one kind on the home page.
+	// mostNotices limits several of the lists from which the home page's notices are made.
 	mostNotices = 5
-	// noticeWindow is how long after an event its notice is shown.
+	// noticeWindow is how long the home page warns of a complaint, of dissent, or of a
+	// release that ended unsigned.
 	noticeWindow = 7 * 24 * time.Hour
 )
 
-// Notice points to something that needs attention.
+// Notice is a warning on a page about something that needs attention.
 type Notice struct {
+	// What is a short heading, such as "Stuck".
 	What string `json:"what"`
 	Text string `json:"text"`
 	Link string `json:"link"` // URL with the details
@@ -31,11 +33,11 @@ type Notice struct {
 	Advice string `json:"advice,omitzero"`
 }
 
-// concerns holds the data for the home page's notices that the overview lacks. It is cached
-// as long as the overview.
+// concerns holds the data that the home page's notices need besides the [overview]. It is
+// cached as long as the overview.
 type concerns struct {
 	stuck      coordinator.Stuck
-	due        []coordinator.Listed // open, by deadline
+	due        []coordinator.Listed // the open releases with the nearest deadlines
 	complaints []coordinator.ComplaintView
 	witnesses  []WitnessRecord
 	dissent    lateDissent
@@ -69,9 +71,9 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 	})
 }
 
-// unsignedNotices returns notices for the packages whose newest version was opened
-// recently, and differs or failed. It leaves out releases that a finding about a suspected
-// machine already names.
+// unsignedNotices returns notices for packages whose newest version was opened recently,
+// and has builds that differ or failed; at most mostNotices for each of the two results. It
+// leaves out releases that a health finding about a suspected machine already names.
 func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, now attest.Time) ([]Notice, error) {
 	var suspected []attest.Digest
 	for _, f := range findings {
@@ -109,7 +111,9 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 	return notices, nil
 }
 
-// unsignedNotice says why the newest version of a package was not signed, and which version users get instead.
+// unsignedNotice says why the release of s was not signed. If published lists the release
+// as refused, which means that it is later than the published version and ended unsigned,
+// the notice also names the published version, if there is one.
 func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published []standing.PublishedVersion) Notice {
 	var entry standing.PublishedVersion
 	for _, v := range published {
@@ -146,7 +150,8 @@ func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published [
 	return n
 }
 
-// attentionNotices returns the notices of the home page, the most urgent first.
+// attentionNotices returns the home page's notices, apart from those of unsignedNotices.
+// The health findings come first.
 func attentionNotices(o *overview, c *concerns, findings []health.Finding, now attest.Time) []Notice {
 	notices := []Notice{}
 	add := func(what, link, format string, args ...any) {
@@ -194,7 +199,9 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 	var notices []Notice
 	for _, r := range stuck.Releases {
 		why := r.Why
-		if r.Absent { // Short keeps only the first clause, and would cut off the rebuilders' names
+		// r.Why begins with the rebuilders' names. Put the cause first, because Short may
+		// keep only the first clause.
+		if r.Absent {
 			why = "too few rebuilders are running; " + why
 		}
 		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(why, r.Code))
@@ -210,9 +217,10 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 	return notices
 }
 
-// dissentNotices returns notices for recent releases that were decided although some
-// rebuilders built other files. It leaves out the releases in late, which have a notice
-// already. It is needed because older coordinators record only late votes as dissent.
+// dissentNotices returns up to mostNotices notices for recent releases in o that were
+// accepted although some rebuilders built other files. It leaves out the releases that late
+// mentions, which have a notice already. It is needed because older coordinators record
+// only late votes as dissent.
 func dissentNotices(o *overview, late lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {
@@ -224,7 +232,9 @@ func dissentNotices(o *overview, late lateDissent, now attest.Time) []Notice {
 			if v.View == policy.ViewDiffers && !slices.Contains(dissenters, v.Operator) {
 				dissenters = append(dissenters, v.Operator)
 			}
-			// All rebuilders of the operator have this view, also one that built the agreed files or nothing.
+			// An operator has equivocated if it cast two different votes. All its
+			// rebuilders then have this view, even one that built the agreed files or
+			// nothing, so the text does not name a rebuilder.
 			if machine := "a machine of " + v.Operator; v.View == policy.ViewEquivocated && !slices.Contains(dissenters, machine) {
 				dissenters = append(dissenters, machine)
 			}

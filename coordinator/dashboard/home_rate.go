@@ -9,14 +9,16 @@ import (
 )
 
 const (
-	// historySteps is the number of points in time at which the chart samples the rate.
+	// historySteps is the number of intervals into which the chart of the reproducibility
+	// rate divides its time span.
 	historySteps = 120
 	// lastStep is the width that the chart leaves for the rate since its last change.
 	lastStep = 40
 )
 
-// describePackages returns the first half of the headline: how many published packages of
-// all suites are reproducible, and how many the rate leaves out.
+// describePackages returns the first half of the home page's headline: how many published
+// packages of all suites are reproducible, and how many the rate leaves out because they
+// were withdrawn, not rebuilt, or built only once.
 func describePackages(suites []SuiteShare) string {
 	if len(suites) == 0 {
 		return "There are no packages yet"
@@ -37,7 +39,9 @@ func describePackages(suites []SuiteShare) string {
 			verb = "is"
 		}
 		rate := fmt.Sprintf("%d of %s %s reproducible", reproduced, plural(rated, "package", "packages"), verb)
-		if publisherDiffers > 0 { // The source of such a package may well be reproducible.
+		// The rebuilders agreed on such a package, and only the publisher's build differs,
+		// so its source may well be reproducible.
+		if publisherDiffers > 0 {
 			rate += " as published"
 		}
 		clauses = append(clauses, rate)
@@ -91,13 +95,14 @@ func describeRebuilders(o *overview, now attest.Time) string {
 	return fmt.Sprintf("all %d rebuilders are online", all)
 }
 
-// rateHistory is the reproducibility rate over time, oldest first. Its methods need one rate at least.
+// rateHistory is the reproducibility rate over time, oldest first. Last and When panic if
+// it is empty.
 type rateHistory []standing.Rate
 
 // Last returns the newest rate.
 func (h rateHistory) Last() standing.Rate { return h[len(h)-1] }
 
-// Drawn reports whether any package ever counted, so that there is something to draw.
+// Drawn reports whether any rate in h counts a package, so that there is something to draw.
 func (h rateHistory) Drawn() bool { return len(h) > 0 && h.path(true) != "" }
 
 // Line returns the SVG path of the rate, in a box that is 100 high.
@@ -106,7 +111,9 @@ func (h rateHistory) Line() string { return h.path(false) }
 // Area returns the SVG path of the area below the rate.
 func (h rateHistory) Area() string { return h.path(true) }
 
-// path draws each rate as a step that lasts until the next. It leaves a gap while no package counts.
+// path returns an SVG path that draws each rate as a step that lasts until the next. It
+// leaves a gap while no package counts. If filled is true, each step is a closed rectangle
+// down to the axis.
 func (h rateHistory) path(filled bool) string {
 	const bottom = 100
 	var path strings.Builder
@@ -127,7 +134,9 @@ func (h rateHistory) path(filled bool) string {
 	return path.String()
 }
 
-// x returns where the step of a rate begins. The axis fits the time from the first change to the last.
+// x returns the horizontal position at which the step of rate i begins, or the right edge
+// if i is len(h). The axis spans the time from the first rate to the last, and then leaves
+// lastStep for the last rate.
 func (h rateHistory) x(i int) int {
 	if i == len(h) {
 		return chartWidth

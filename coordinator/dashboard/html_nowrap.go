@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// wholeVersion escapes version and wraps it in a span that prevents line breaks, unless it
-// is wider than the page.
+// wholeVersion escapes version and wraps it in a span that the style sheet keeps on one
+// line, unless it is too wide for the page or its table cell.
 func wholeVersion(version string) template.HTML {
 	return template.HTML(`<span class="ver">` + template.HTMLEscapeString(version) + `</span>`) //nolint:gosec // it is escaped
 }
 
-// fileName returns name as HTML that allows line breaks only after underscores. That keeps
-// a package's version, which is between two underscores, on one line.
+// fileName returns name as HTML in which lines preferably break after underscores. That
+// keeps the version in a name such as hello_1.0-1_amd64.deb on one line.
 func fileName(name string) template.HTML {
 	var marked template.HTML
 	for part := range strings.SplitAfterSeq(name, "_") {
@@ -29,8 +29,8 @@ var (
 	date       = regexp.MustCompile(`^\d{4}-\d\d-\d\d\W?$`)
 )
 
-// prose returns text as HTML, with each version and file name protected from line breaks as
-// by [fileName].
+// prose returns text as HTML. It applies [fileName] to the words that match hyphenated and
+// are not dates, so that a version such as 1.0-1 does not break at its hyphen.
 func prose(text string) template.HTML {
 	var marked template.HTML
 	for word := range strings.SplitAfterSeq(text, " ") {

@@ -40,11 +40,15 @@ const (
 
 // templates holds the parsed pages, and the static assets that they load.
 type templates struct {
-	pages  map[string]*template.Template
-	marked map[string]*template.Template // the same pages for frame.Marked, which omit the mark beside each insecure verdict
-	assets map[string]response.File      // by file name with digest
-	paths  map[string]string
-	owner  settings.Owner
+	pages map[string]*template.Template
+	// marked has the same pages for use when frame.Marked is true. They omit the label
+	// "insecure" beside each verdict, because the page has one note instead.
+	marked map[string]*template.Template
+	assets map[string]response.File // by file name with digest
+	// paths maps an asset's plain file name to its URL.
+	paths map[string]string
+	// the project or company that every page names
+	owner settings.Owner
 }
 
 // sharedTemplates parses the embedded pages once for all boards of a process.
@@ -115,16 +119,17 @@ type frame struct {
 	Page any
 	// InstallPage is the URL of the instructions for users; it may be empty.
 	InstallPage string
-	// Exempt is the number of files that are currently exempt from the rules of indexes.
-	// EndSoon is how many of these exemptions end within two weeks.
+	// Exempt is the number of current exemptions of files. An exemption is the admins'
+	// temporary permission for an index to list a file that its rules would refuse. EndSoon
+	// is how many of them end within two weeks.
 	Exempt, EndSoon int
 	// ExemptNames is how many packages are exempt by name now.
 	ExemptNames int
-	Stopped     []Notice    // why nothing can be signed
+	Stopped     []Notice    // the problems that have stopped the installation's work
 	Topic       string      // the updates that change the page; see [livePage]
 	Live        bool        // the stream of updates is available
 	Read        attest.Time // when the page's data was read
-	Marked      bool        // the page shows one note that its policy is insecure
+	Marked      bool        // the policy is insecure, and the page says so in a single note
 	Policy      *policyNote // that note, for a page that does not describe a policy itself
 }
 
@@ -257,7 +262,8 @@ func lookOfView(v policy.View) look {
 	return look{"dots", string(v), "calm"}
 }
 
-// lookOfCell returns how a built file is shown. Only what differs or is missing stands out.
+// lookOfCell returns how a cell of the vote matrix is shown. A cell compares one file of
+// one rebuilder's build with the other builds.
 func lookOfCell(c Cell) look {
 	switch c.View {
 	case policy.ViewAgrees:

@@ -20,7 +20,7 @@ import (
 type link string
 
 // page returns a writeFunc that renders its value with the named template, or redirects if
-// the value is a [link].
+// the value is a [link]. If the value is a *cachedPage, an earlier rendering is reused.
 func (b *Board) page(name string) writeFunc {
 	return func(w http.ResponseWriter, r *http.Request, value any) error {
 		cached, ok := value.(*cachedPage)

@@ -20,7 +20,7 @@ import (
 )
 
 // operation describes a route for the OpenAPI document. body is a value of the response's
-// type, or nil if the response is not JSON. An empty contentType means JSON.
+// type, or nil if the response has no JSON schema. An empty contentType means JSON.
 type operation struct {
 	path, summary string
 	parameters    parameters
@@ -28,8 +28,8 @@ type operation struct {
 	contentType   string
 }
 
-// operations lists the dashboard's own routes below /api/, and its other routes that return
-// JSON.
+// operations lists the routes that the OpenAPI document describes. The routes that imitate
+// rebuilderd's API are not among them.
 var operations = []operation{
 	{path: "/api/v1/home", summary: "What needs attention, and how many published packages of each suite are reproduced", body: Home{}},
 	{path: "/api/v1/releases", summary: "Releases, newest first, and how many are in each state", parameters: listParameters, body: List{}},
@@ -133,8 +133,9 @@ var enums = map[reflect.Type]any{
 	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown, coordinator.ResultFailed, coordinator.ResultWaiting},
 }
 
-// of returns the JSON schema for t. For a struct it adds the schema to s, and returns a
-// reference.
+// of returns the JSON schema for t. For an ordinary struct it adds the schema to s, and
+// returns a reference. Kinds that the responses do not use, such as maps, are not
+// supported.
 func (s schemas) of(t reflect.Type) object {
 	switch t {
 	case reflect.TypeFor[jsontext.Value]():
@@ -174,7 +175,9 @@ func (s schemas) of(t reflect.Type) object {
 	}
 }
 
-// members adds the members of a struct. The struct's own members override the members of embedded structs.
+// members adds the JSON members of the struct t to properties, and to required if their tag
+// has no options such as omitzero. It visits the embedded structs first, so that t's own
+// members override theirs.
 func (s schemas) members(t reflect.Type, properties object, required map[string]bool) {
 	for _, embedded := range []bool{true, false} {
 		for f := range t.Fields() {

@@ -30,8 +30,8 @@ func (p *problem) Error() string { return p.Title + ": " + p.Text }
 
 var (
 	errNoPage = &problem{http.StatusNotFound, "No such page", "There is nothing at this address. Releases are listed at /releases."}
-	// errNotFound is also used for data that is not public yet, so that clients cannot tell
-	// the two cases apart.
+	// errNotFound is used both for data that does not exist and for data that is not public
+	// yet, so that clients cannot tell the two cases apart.
 	errNotFound = &problem{
 		http.StatusNotFound, "Not found",
 		"There is no such release, file or log entry, or it is not public yet: digests are public once a release is decided and in the log.",
@@ -44,8 +44,8 @@ var (
 		http.StatusServiceUnavailable, "Dashboard too old",
 		"This dashboard cannot read the newest policy, which has a newer format. No data is lost; its operators have to install the same version as the coordinators.",
 	}
-	// errClientGone appears only in the metrics, because no client is left to read it.
-	// Proxies use the status 499 in the same way.
+	// errClientGone is for the metrics, because no client is left to read it. Proxies use
+	// the status 499 in the same way.
 	errClientGone = &problem{499, "Request canceled", "The client closed the connection."}
 	errInternal   = &problem{http.StatusInternalServerError, "Internal error", "This page could not be created. The reason is in the log of the dashboard."}
 )

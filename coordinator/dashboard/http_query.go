@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// maxFilter bounds each parameter, in bytes. Names are shorter.
+	// maxFilter bounds the value of each query parameter, in bytes. Valid names of packages
+	// and suites are shorter.
 	maxFilter = 256
 	// maxLimit limits the items in one response.
 	maxLimit = 200
-	// maxNamed bounds the unknown parameters that an error names.
+	// maxNamed is how many unknown parameters an error message lists at most.
 	maxNamed = 5
 )
 
@@ -37,10 +38,10 @@ func (known parameters) and(more parameters) parameters {
 // white space.
 type query map[string]string
 
-// read validates and returns the query parameters of r. On a JSON route an unknown
+// read validates and returns the query parameters of r. On a route of kindJSON an unknown
 // parameter is an error, so that a program does not mistake an unfiltered response for a
-// filtered one. Pages ignore unknown parameters, because other sites often add some to
-// links.
+// filtered one. Other routes ignore unknown parameters, because other sites often add some
+// to links.
 func (known parameters) read(r *http.Request) (query, error) {
 	q := query{}
 	var unknown []string
@@ -83,7 +84,8 @@ func (q query) with(name, value string) query {
 	return changed
 }
 
-// lower returns a copy with these parameters in lower case, and whether that changed any.
+// lower returns a copy of q with the values of the named parameters in lower case, and
+// whether that changed any.
 func (q query) lower(names ...string) (lowered query, changed bool) {
 	lowered = maps.Clone(q)
 	for _, name := range names {
@@ -118,8 +120,8 @@ func (q query) limit() (int, error) {
 }
 
 // parseTime parses the named parameter as an RFC 3339 time or as a date (UTC). For a date
-// it returns the start of that day or, if end is true, of the next day. An absent parameter
-// gives 0.
+// it returns the start of that day or, if endOfDay is true, of the next day. An absent
+// parameter gives 0.
 func (q query) parseTime(name string, endOfDay bool) (attest.Time, error) {
 	if q[name] == "" {
 		return 0, nil
@@ -133,6 +135,7 @@ func (q query) parseTime(name string, endOfDay bool) (attest.Time, error) {
 		day, err = time.Parse(time.RFC3339, strings.ToUpper(strings.ReplaceAll(q[name], " ", "+")))
 	}
 	at := attest.At(day)
+	// MarshalText fails for a time outside the range that attest.Time supports.
 	if _, rangeErr := at.MarshalText(); err != nil || rangeErr != nil || at.IsZero() {
 		return 0, badRequest("The parameter %s must be a day such as 2027-03-01, or a time such as 2027-03-01T12:00:00Z.", name)
 	}

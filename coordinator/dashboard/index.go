@@ -21,17 +21,23 @@ const (
 	exemptionWarning = 14 * 24 * time.Hour
 )
 
-// Indexes holds the contents of the page about repository indexes.
+// Indexes holds the contents of the page about repository indexes. A package in an index is
+// covered if the log has a decision to sign its file. An exemption is the admins' temporary
+// permission to list a package that is not covered.
 type Indexes struct {
 	Schema     string                       `json:"schema"`
 	Indexes    []coordinator.IndexView      `json:"indexes"` // the newest ones, newest first
 	Exemptions []coordinator.Exemption      `json:"exemptions"`
 	Withdrawn  []coordinator.FileWithdrawal `json:"withdrawn,omitempty"` // the newest ones, newest first
-	// Attention says which of the last signed indexes expire soon, have expired, or list withdrawn packages.
+	// Attention holds the health findings about indexes, for example that one expires soon
+	// or lists withdrawn packages.
 	Attention []Notice `json:"attention,omitempty"`
 
 	NameExemptions []coordinator.NameExemption `json:"nameExemptions,omitempty"`
 
+	// ExemptButReproduced lists the exempt packages whose newest version is signed and
+	// reproduced. NoLongerReproduced lists the packages whose newest builds differ although
+	// another version was reproduced.
 	ExemptButReproduced coordinator.ChangedPackages `json:"exemptButReproduced,omitzero"`
 	NoLongerReproduced  coordinator.ChangedPackages `json:"noLongerReproduced,omitzero"`
 }
@@ -47,7 +53,8 @@ func endsSoon(e coordinator.Exemption) bool {
 // returns only Decisions.
 type repositoriesPage struct {
 	Decisions Indexes
-	Users     enrol.Instructions
+	// how users add the repositories
+	Users enrol.Instructions
 	// InstallPage is the URL of the installation page; it may be empty.
 	InstallPage string
 
@@ -60,8 +67,9 @@ func (p repositoriesPage) IsReproduced(v coordinator.IndexView) bool {
 	return p.policies.provesReproduced(v)
 }
 
-// Looks returns how the state of an index is shown. The last signed version of an index is green only
-// if nothing is wrong with it.
+// Looks returns the labels for the index version v: its state and, if v is the last signed
+// version, the faults that the health findings report. With a fault, the state is not shown
+// in green.
 func (p repositoriesPage) Looks(v coordinator.IndexView) []look {
 	state := lookOfIndex(v.State)
 	if !p.Decisions.isLastSigned(v) {
@@ -89,7 +97,7 @@ func (p repositoriesPage) Looks(v coordinator.IndexView) []look {
 	return append([]look{state}, faults...)
 }
 
-// isLastSigned reports whether clients get this version of its index.
+// isLastSigned reports whether v is the newest signed version of its index in x.
 func (x Indexes) isLastSigned(v coordinator.IndexView) bool {
 	return slices.ContainsFunc(lastSigned(x.Indexes), func(last coordinator.IndexView) bool { return last.Request == v.Request })
 }
@@ -111,6 +119,7 @@ func (repositoriesPage) NamesEndSoon(x coordinator.NameExemption) bool {
 	return endsSoon(coordinator.Exemption{Until: x.Until})
 }
 
+// repositories loads the HTML page about indexes.
 func (b *Board) repositories(r *http.Request) (any, error) {
 	decisions, err := b.readIndexes(r)
 	if err != nil {

@@ -15,10 +15,14 @@ const (
 	changesFresh = time.Minute
 )
 
-// packageChanges are the two lists that admins read before they renew an exemption.
+// packageChanges holds the two lists that admins read before they renew an exemption, their
+// permission for an index to list packages without the rebuilders' agreement. reproduced
+// has the exempt packages whose newest version is signed and reproduced. regressed has the
+// packages whose newest builds differ although another version was reproduced.
 type packageChanges struct{ reproduced, regressed coordinator.ChangedPackages }
 
-// changes returns both lists. They are cached, because reading them scans all packages.
+// changes returns both lists, which are empty if the board's reader cannot provide them.
+// They are cached, because reading them scans all packages.
 func (b *Board) changes(ctx context.Context) (*packageChanges, error) {
 	if b.changeReader == nil {
 		return &packageChanges{}, nil
