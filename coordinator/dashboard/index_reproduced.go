@@ -44,11 +44,11 @@ func (h policyHistory) provesReproduced(v coordinator.IndexView) bool {
 
 // coveringSuites returns the suites whose decisions cover packages of v, or nil if its policy is unknown.
 func (h policyHistory) coveringSuites(v coordinator.IndexView) []string {
-	own := h[v.Policy]
-	if own == nil {
+	indexPolicy := h[v.Policy]
+	if indexPolicy == nil {
 		return nil
 	}
-	suite, err := own.Suite(v.Suite)
+	suite, err := indexPolicy.Suite(v.Suite)
 	if err != nil {
 		return nil
 	}

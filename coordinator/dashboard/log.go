@@ -102,15 +102,15 @@ func (b *Board) logPage(r *http.Request) (any, error) {
 // witnessesOf returns the witnesses of w, each with the time at which it cosigned the
 // checkpoint signed, if it did.
 func witnessesOf(w policy.Witnesses, signed []byte) ([]LogWitness, error) {
-	seen, err := translog.WitnessesOf(w).Cosignatures(signed)
+	cosignatures, err := translog.WitnessesOf(w).Cosignatures(signed)
 	if err != nil {
 		return nil, err
 	}
 	out := make([]LogWitness, len(w.Keys))
 	for i, k := range w.Keys {
 		out[i] = LogWitness{Name: k.Key.Name(), Operator: k.Operator}
-		if at := slices.IndexFunc(seen, func(c translog.Cosignature) bool { return c.Witness == k.Key.Name() }); at >= 0 {
-			out[i].At = seen[at].At
+		if at := slices.IndexFunc(cosignatures, func(c translog.Cosignature) bool { return c.Witness == k.Key.Name() }); at >= 0 {
+			out[i].At = cosignatures[at].At
 		}
 	}
 	return out, nil

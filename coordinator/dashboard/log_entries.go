@@ -106,11 +106,11 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	if err != nil {
 		return LogLine{}, err
 	}
-	line, about, err := describeStatement(e)
-	if !about.IsZero() {
-		p, err := b.policies.byDigest(ctx, about)
+	line, policyDigest, err := describeStatement(e)
+	if !policyDigest.IsZero() {
+		p, err := b.policies.byDigest(ctx, policyDigest)
 		if errors.Is(err, coordinator.ErrNotFound) {
-			return LogLine{What: "A policy", Link: "/body/" + about.String()}, nil
+			return LogLine{What: "A policy", Link: "/body/" + policyDigest.String()}, nil
 		}
 		if err != nil {
 			return line, err
@@ -129,25 +129,25 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 
 // describeStatement describes the logged statement e. For the record of a policy, it
 // returns only that policy's digest as about, and the caller must describe it.
-func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, err error) {
+func describeStatement(e *attest.Envelope) (line LogLine, policyDigest attest.Digest, err error) {
 	release := func(d attest.Digest, format string, args ...any) LogLine {
 		return LogLine{What: fmt.Sprintf(format, args...), Link: "/releases/" + d.String(), release: d}
 	}
 	switch t := attest.PredicateType(e.Payload); t {
 	case attest.OpeningType:
 		o, err := attest.ParseOpening(e.Payload)
-		return release(e.Digest(), "%s opened attempt %d of a release", o.Coordinator, o.Attempt), about, err
+		return release(e.Digest(), "%s opened attempt %d of a release", o.Coordinator, o.Attempt), policyDigest, err
 	case attest.DecisionType:
 		d, err := attest.ParseDecision(e.Payload)
 		files := plural(len(d.Files()), "file", "files")
-		return release(d.Release, "%s decided that enough operators built the same %s", d.Signer, files), about, err
+		return release(d.Release, "%s decided that enough operators built the same %s", d.Signer, files), policyDigest, err
 	case attest.SignaturesMadeType:
 		s, err := attest.ParseSignaturesMade(e.Payload)
-		return release(s.Release, "%s signed %s", s.Signer, plural(len(s.Signatures), "file", "files")), about, err
+		return release(s.Release, "%s signed %s", s.Signer, plural(len(s.Signatures), "file", "files")), policyDigest, err
 	case attest.RecordType:
 		r, err := attest.ParseRecord(e.Payload)
 		if err != nil {
-			return line, about, err
+			return line, policyDigest, err
 		}
 		if r.Kind == attest.RecordPolicy {
 			return line, r.Bodies[0], nil
@@ -159,44 +159,44 @@ func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, e
 		if r.Kind == attest.RecordApproval {
 			line.approval = r.Bodies[0]
 		}
-		return line, about, nil
+		return line, policyDigest, nil
 	case attest.RevocationType:
 		return describeRevocation(e)
 	case attest.LossType:
 		l, err := attest.ParseLoss(e.Payload)
 		names := plural(len(l.Lost.Names), "name", "names")
 		withdrawals := plural(len(l.Lost.Withdrawals), "withdrawal", "withdrawals")
-		return LogLine{What: fmt.Sprintf("%s logged what a restore has lost: %s and %s", l.Coordinator, names, withdrawals)}, about, err
+		return LogLine{What: fmt.Sprintf("%s logged what a restore has lost: %s and %s", l.Coordinator, names, withdrawals)}, policyDigest, err
 	case attest.IndexDecisionType:
-		return LogLine{What: "The signer decided about a repository index", Link: "/indexes"}, about, nil
+		return LogLine{What: "The signer decided about a repository index", Link: "/indexes"}, policyDigest, nil
 	case attest.IndexSignedType:
-		return LogLine{What: "A repository index was signed", Link: "/indexes"}, about, nil
+		return LogLine{What: "A repository index was signed", Link: "/indexes"}, policyDigest, nil
 	case attest.ApprovedDecisionType:
 		d, err := attest.ParseApprovedDecision(e.Payload)
 		if err != nil {
-			return line, about, err
+			return line, policyDigest, err
 		}
 		what := fmt.Sprintf("%s decided to sign %s: %s", d.Signer, d.Approved().Subject(), d.Sentence())
-		return LogLine{What: what, Link: approvalURL(d.Approval.Digest())}, about, nil
+		return LogLine{What: what, Link: approvalURL(d.Approval.Digest())}, policyDigest, nil
 	case attest.ApprovedSignedType:
 		s, err := attest.ParseApprovedSigned(e.Payload)
 		what := fmt.Sprintf("%s signed the file or tag of entry %d: approved, not rebuilt", s.Signer, s.LogIndex)
-		return LogLine{What: what, Link: fmt.Sprintf("/log/%d", s.LogIndex)}, about, err
+		return LogLine{What: what, Link: fmt.Sprintf("/log/%d", s.LogIndex)}, policyDigest, err
 	default:
-		return LogLine{What: "A statement of type " + t}, about, nil
+		return LogLine{What: "A statement of type " + t}, policyDigest, nil
 	}
 }
 
-func describeRevocation(e *attest.Envelope) (line LogLine, about attest.Digest, err error) {
+func describeRevocation(e *attest.Envelope) (line LogLine, policyDigest attest.Digest, err error) {
 	r, err := attest.ParseRevocation(e.Payload)
 	if err != nil {
-		return line, about, err
+		return line, policyDigest, err
 	}
 	certificate, err := openpgp.ParseCertificate(r.Certificate)
 	if err != nil {
-		return line, about, err
+		return line, policyDigest, err
 	}
-	return LogLine{What: "Signing key " + certificate.Fingerprint() + " was revoked"}, about, nil
+	return LogLine{What: "Signing key " + certificate.Fingerprint() + " was revoked"}, policyDigest, nil
 }
 
 // wordsOfRecord has the default description of each kind of record.
@@ -231,16 +231,16 @@ func (b *Board) chartOfLog(ctx context.Context) (Chart, error) {
 	}
 	today := time.Now().UTC()
 	for i := days - 1; i >= 0; i-- {
-		c.Columns = append(c.Columns, ChartColumn{today.AddDate(0, 0, -i).Format(time.DateOnly), []int{int(sizeOf(last, i) - sizeOf(last, i+1))}})
+		c.Columns = append(c.Columns, ChartColumn{today.AddDate(0, 0, -i).Format(time.DateOnly), []int{int(logSizeAt(last, i) - logSizeAt(last, i+1))}})
 	}
 	return c, nil
 }
 
-// sizeOf returns the size of the log at the end of the day that was ago days before today,
+// logSizeAt returns the size of the log at the end of the day that was ago days before today,
 // or 0 if last does not reach back that far.
-func sizeOf(last []coordinator.CheckpointView, ago int) int64 {
-	if ago < len(last) {
-		return last[ago].Size
+func logSizeAt(last []coordinator.CheckpointView, daysAgo int) int64 {
+	if daysAgo < len(last) {
+		return last[daysAgo].Size
 	}
 	return 0
 }

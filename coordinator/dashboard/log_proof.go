@@ -40,10 +40,10 @@ const (
 
 // proofChoiceOf returns the choice in the parameter "proof", or usual if it is absent. For
 // compatibility, it does not reject unknown parameters.
-func proofChoiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
+func proofChoiceOf(r *http.Request, fallback proofChoice) (proofChoice, error) {
 	switch r.URL.Query().Get("proof") {
 	case "":
-		return usual, nil
+		return fallback, nil
 	case "true":
 		return proofAlways, nil
 	case "false":
@@ -54,8 +54,8 @@ func proofChoiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
 
 // evidenceFile returns the evidence stored as a download with the given name. It adds a
 // proof as the parameter "proof" says, which defaults to usual.
-func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, usual proofChoice) (response.File, error) {
-	choice, err := proofChoiceOf(r, usual)
+func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, fallback proofChoice) (response.File, error) {
+	choice, err := proofChoiceOf(r, fallback)
 	if err != nil {
 		return response.File{}, err
 	}

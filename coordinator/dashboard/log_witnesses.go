@@ -28,30 +28,30 @@ func (w WitnessRecord) Late() bool {
 	return w.Cosigned == 0 && w.Checkpoints >= enough
 }
 
-func (b *Board) witnessRecords(ctx context.Context, of policy.Witnesses) ([]WitnessRecord, error) {
-	if of.IsZero() {
+func (b *Board) witnessRecords(ctx context.Context, witnesses policy.Witnesses) ([]WitnessRecord, error) {
+	if witnesses.IsZero() {
 		return nil, nil
 	}
 	checkpoints, err := b.reader.Checkpoints(ctx, watchedCheckpoints)
 	if err != nil {
 		return nil, err
 	}
-	records := make([]WitnessRecord, len(of.Keys))
-	delays := make([][]policy.Seconds, len(of.Keys))
-	for i, k := range of.Keys {
+	records := make([]WitnessRecord, len(witnesses.Keys))
+	delays := make([][]policy.Seconds, len(witnesses.Keys))
+	for i, k := range witnesses.Keys {
 		records[i] = WitnessRecord{Name: k.Key.Name(), Operator: k.Operator, Checkpoints: len(checkpoints)}
 	}
 	for _, c := range checkpoints {
-		seen, err := translog.WitnessesOf(of).Cosignatures(c.Note)
+		cosignatures, err := translog.WitnessesOf(witnesses).Cosignatures(c.Note)
 		if err != nil {
 			return nil, err
 		}
-		if len(seen) == 0 {
+		if len(cosignatures) == 0 {
 			continue
 		}
-		first := slices.MinFunc(seen, func(a, b translog.Cosignature) int { return int(a.At - b.At) }).At
-		for _, s := range seen {
-			i := slices.IndexFunc(of.Keys, func(k policy.Witness) bool { return k.Key.Name() == s.Witness })
+		first := slices.MinFunc(cosignatures, func(a, b translog.Cosignature) int { return int(a.At - b.At) }).At
+		for _, s := range cosignatures {
+			i := slices.IndexFunc(witnesses.Keys, func(k policy.Witness) bool { return k.Key.Name() == s.Witness })
 			if i < 0 {
 				continue
 			}

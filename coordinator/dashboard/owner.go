@@ -16,12 +16,12 @@ func (b *Board) SetOwner(name, address string) error {
 	if err := owner.Check(); err != nil {
 		return err
 	}
-	looks, err := loadTemplates() // the shared templates also serve other boards
+	pageTemplates, err := loadTemplates() // the shared templates also serve other boards
 	if err != nil {
 		return fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
-	looks.owner = owner
-	b.templates = looks
+	pageTemplates.owner = owner
+	b.templates = pageTemplates
 	return nil
 }
 

@@ -82,17 +82,19 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var s badgeContent
+	var shown badgeContent
 	if len(found) > 0 {
-		s = slices.MaxFunc(found, func(a, b badgeContent) int {
+		shown = slices.MaxFunc(found, func(a, b badgeContent) int {
 			return cmp.Or(packaging.CompareVersions(a.version, b.version), a.badness()-b.badness())
 		})
-		if i := slices.IndexFunc(found, func(other badgeContent) bool { return other.state == coordinator.Stolen && other.version == s.version }); i >= 0 {
-			s = found[i]
+		if i := slices.IndexFunc(found, func(other badgeContent) bool {
+			return other.state == coordinator.Stolen && other.version == shown.version
+		}); i >= 0 {
+			shown = found[i]
 		}
-		s.insecure = slices.ContainsFunc(found, func(other badgeContent) bool { return other.insecure && other.version == s.version })
+		shown.insecure = slices.ContainsFunc(found, func(other badgeContent) bool { return other.insecure && other.version == shown.version })
 	}
-	return response.File{Data: s.draw(), ContentType: typeSVG, Cache: cacheBadge}, nil
+	return response.File{Data: shown.draw(), ContentType: typeSVG, Cache: cacheBadge}, nil
 }
 
 // badgesOfSource returns the results of the published versions of a source, or else of its newest versions.

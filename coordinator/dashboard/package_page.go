@@ -151,16 +151,16 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 // filesOf returns the newest files of the source name, if source is true. Otherwise name is
 // a binary package, and filesOf returns its most recently added files, and its newest file
 // in each suite and architecture, however old that is.
-func (b *Board) filesOf(ctx context.Context, name string, source bool) ([]coordinator.PackageView, error) {
-	if source {
+func (b *Board) filesOf(ctx context.Context, name string, isSource bool) ([]coordinator.PackageView, error) {
+	if isSource {
 		return b.reader.Packages(ctx, coordinator.PackageFilter{Source: name, Newest: true}, packageFiles)
 	}
-	last, err := b.reader.Packages(ctx, coordinator.PackageFilter{Name: name, Reverse: true}, packageFiles)
-	if err != nil || len(last) < packageFiles {
-		return last, err
+	recent, err := b.reader.Packages(ctx, coordinator.PackageFilter{Name: name, Reverse: true}, packageFiles)
+	if err != nil || len(recent) < packageFiles {
+		return recent, err
 	}
 	newest, err := b.reader.Packages(ctx, coordinator.PackageFilter{Name: name, Newest: true}, packageFiles)
-	return append(newest, slices.DeleteFunc(last, func(p coordinator.PackageView) bool { return p.Newest })...), err
+	return append(newest, slices.DeleteFunc(recent, func(p coordinator.PackageView) bool { return p.Newest })...), err
 }
 
 // newestBuilds returns the newest version in each suite and architecture: the last release of each
@@ -297,10 +297,10 @@ func (p PackagePage) Rows() []PackageRow {
 }
 
 // Tries returns the number of releases with the same suite, version and target as of.
-func (p PackagePage) Tries(of *PackageBuild) int {
+func (p PackagePage) Tries(build *PackageBuild) int {
 	n := 0
 	for _, r := range p.Releases {
-		if r.Suite == of.Suite && r.Version == of.Version && r.Architecture == of.Architecture && r.Part == of.Part {
+		if r.Suite == build.Suite && r.Version == build.Version && r.Architecture == build.Architecture && r.Part == build.Part {
 			n++
 		}
 	}
