@@ -23,9 +23,11 @@ func (p *policyCache) history(envelopes []*attest.Envelope) policyHistory {
 	return all
 }
 
-// provesReproduced reports whether two builds agree on every covered package of v. It applies the
-// verifier's rule: a package may have been decided under any policy up to the policy of v, so all
-// these policies must be known, and each must require a second build.
+// provesReproduced reports whether the policies prove that two builds agree on every
+// covered package of the index v, that is, on every package whose file has a logged
+// decision. It applies the verifier's rule: a package may have been decided under any
+// policy up to the policy of v, so all these policies must be known, and each must require
+// a second build in the covering suites.
 func (h policyHistory) provesReproduced(v coordinator.IndexView) bool {
 	suites := h.coveringSuites(v)
 	if suites == nil {
@@ -42,7 +44,8 @@ func (h policyHistory) provesReproduced(v coordinator.IndexView) bool {
 	return true
 }
 
-// coveringSuites returns the suites whose decisions cover packages of v, or nil if its policy is unknown.
+// coveringSuites returns the suites whose decisions can cover packages of v. It returns nil
+// if the policy of v is unknown, or lacks the suite or the index.
 func (h policyHistory) coveringSuites(v coordinator.IndexView) []string {
 	indexPolicy := h[v.Policy]
 	if indexPolicy == nil {

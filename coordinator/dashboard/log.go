@@ -28,13 +28,13 @@ type Log struct {
 	Size       int64              `json:"size"`
 	Root       tlog.Hash          `json:"root"`
 	Checkpoint string             `json:"checkpoint"` // the signed note
-	Policy     uint64             `json:"policy"`     // serial of the policy that names the key
+	Policy     uint64             `json:"policy"`     // serial of the newest policy
 	Insecure   bool               `json:"insecure"`
-	Level      *level.Level       `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
+	Level      *level.Level       `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
 	// Witnesses are the witnesses in the policy. Quorum is how many of them must cosign.
 	Witnesses   []LogWitness `json:"witnesses"`
 	Quorum      int          `json:"quorum"`
-	Unwitnessed bool         `json:"unwitnessed"` // fewer than two operators besides the log's own must cosign
+	Unwitnessed bool         `json:"unwitnessed"` // the log's operator and one other operator could reach Quorum
 	// Records shows how reliably each witness has cosigned the recent checkpoints.
 	Records []WitnessRecord `json:"witnessRecords,omitzero"`
 	Newest  []LogLine       `json:"newest"` // the newest entries below the parameter "before", newest first
@@ -124,9 +124,9 @@ type Entry struct {
 	Leaf   jsontext.Value `json:"leaf"`
 	// Statement is the digest of the statement. Its envelope is at /body/<digest>.
 	Statement attest.Digest `json:"statement"`
-	Bundle    string        `json:"bundle"` // URL of the entry bundle that holds it
+	Bundle    string        `json:"bundle"` // URL of the tile of entries that holds it
 	What      string        `json:"what"`   // a short description of the statement
-	Link      string        `json:"link"`   // URL of the statement's subject
+	Link      string        `json:"link"`   // URL of the statement's subject, or else of its envelope
 }
 
 // Entries returns Size as an int, for templates.
@@ -151,6 +151,7 @@ func (b *Board) entry(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Read the tile of entries with the width that makes this entry its last.
 	n, width := index>>translog.TileHeight, int(index%translog.TileWidth)+1
 	bundle, err := b.reader.Tile(r.Context(), tlog.Tile{H: translog.TileHeight, L: translog.EntriesLevel, N: n, W: width})
 	if err != nil {
@@ -271,8 +272,8 @@ func readDigest(text string) (attest.Digest, error) {
 	return attest.ParseDigest(strings.ReplaceAll(strings.TrimPrefix(text, "sha256:"), ":", ""))
 }
 
-// digestIn parses the path value name as a digest. The error for a malformed digest wraps
-// [coordinator.ErrNotFound].
+// digestIn parses the path wildcard with the given name as a digest. The error for a
+// malformed digest wraps [coordinator.ErrNotFound].
 func digestIn(r *http.Request, name string) (attest.Digest, error) {
 	d, err := readDigest(r.PathValue(name))
 	if err != nil {

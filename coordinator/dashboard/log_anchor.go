@@ -14,12 +14,13 @@ import (
 // endAnchor is the suffix that turns the name of a release into the file name of its anchor.
 const endAnchor = ".anchor.sigstore.json"
 
-// AnchorOf is the entry of a decision in another log; see package anchor.
+// AnchorOf describes an anchor: the entry of a release's decision in an external
+// transparency log. See package anchor.
 type AnchorOf struct {
-	Log    string      `json:"log"` // its origin
+	Log    string      `json:"log"` // the external log's origin
 	Index  int64       `json:"index"`
 	At     attest.Time `json:"at"`
-	Bundle string      `json:"bundle"` // URL
+	Bundle string      `json:"bundle"` // URL of the Sigstore bundle with the inclusion proof
 }
 
 // anchorOf returns the anchor of release's decision, or nil if it has none yet.

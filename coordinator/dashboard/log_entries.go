@@ -34,6 +34,8 @@ type LogLine struct {
 // newestEntries describes up to entriesOfPage entries below the index before, newest first.
 func (b *Board) newestEntries(ctx context.Context, before int64) ([]LogLine, error) {
 	lines := []LogLine{}
+	// Walk back through the tiles of entries. n is a tile's number, and first is the index
+	// of its first entry.
 	for end := before; end > 0 && len(lines) < entriesOfPage; {
 		n := (end - 1) >> translog.TileHeight
 		first := n << translog.TileHeight
@@ -127,8 +129,9 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	return line, err
 }
 
-// describeStatement describes the logged statement e. For the record of a policy, it
-// returns only that policy's digest as about, and the caller must describe it.
+// describeStatement describes the logged statement e. For the record of a policy it returns
+// only policyDigest, and the caller must describe that policy. For other statements
+// policyDigest is zero.
 func describeStatement(e *attest.Envelope) (line LogLine, policyDigest attest.Digest, err error) {
 	release := func(d attest.Digest, format string, args ...any) LogLine {
 		return LogLine{What: fmt.Sprintf(format, args...), Link: "/releases/" + d.String(), release: d}
@@ -187,6 +190,8 @@ func describeStatement(e *attest.Envelope) (line LogLine, policyDigest attest.Di
 	}
 }
 
+// describeRevocation is the part of describeStatement for the revocation of a signing key.
+// policyDigest is always zero.
 func describeRevocation(e *attest.Envelope) (line LogLine, policyDigest attest.Digest, err error) {
 	r, err := attest.ParseRevocation(e.Payload)
 	if err != nil {
@@ -207,8 +212,8 @@ var wordsOfRecord = map[attest.RecordKind]string{
 	attest.RecordApproval:     "The admins approved an exception",
 }
 
-// entriesBefore returns the parameter "before" of r, or size, the size of the log, if it is
-// absent.
+// entriesBefore returns the parameter "before" of r. If that is absent, it returns size,
+// the size of the log.
 func entriesBefore(r *http.Request, size int64) (int64, error) {
 	text := r.URL.Query().Get("before")
 	if text == "" {
@@ -236,8 +241,9 @@ func (b *Board) chartOfLog(ctx context.Context) (Chart, error) {
 	return c, nil
 }
 
-// logSizeAt returns the size of the log at the end of the day that was ago days before today,
-// or 0 if last does not reach back that far.
+// logSizeAt returns the size of the log at the end of the day that was daysAgo days before
+// today. last has the last checkpoint of each day, starting with today. The result is 0 if
+// last does not reach back that far.
 func logSizeAt(last []coordinator.CheckpointView, daysAgo int) int64 {
 	if daysAgo < len(last) {
 		return last[daysAgo].Size

@@ -12,8 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// EvidenceReader is a [Reader] that also reads proofs and the evidence of indexes. If the Reader of
-// a board does not implement it, the board serves neither.
+// EvidenceReader is a [Reader] that also reads proofs and the evidence of indexes. If the
+// Reader of a board does not implement it, the board serves neither.
+//
+// A proof here shows that a decision was logged before the next policy replaced its own. A
+// verifier with a newer policy may need it to accept the decision's evidence.
 type EvidenceReader interface {
 	Reader
 	coordinator.ProofReader
@@ -31,15 +34,15 @@ var evidenceParameters = parameters{
 type proofChoice int
 
 const (
-	// proofIfNeeded keeps as much evidence as possible readable for earlier versions of reprosign,
-	// which refuse a bundle with a proof.
+	// proofIfNeeded adds the proof only if a verifier with the newest policy needs it.
+	// Earlier versions of reprosign refuse evidence with a proof.
 	proofIfNeeded proofChoice = iota
 	proofAlways
 	proofNever
 )
 
-// proofChoiceOf returns the choice in the parameter "proof", or usual if it is absent. For
-// compatibility, it does not reject unknown parameters.
+// proofChoiceOf returns the choice in the parameter "proof", or fallback if it is absent.
+// For compatibility, it does not reject unknown parameters.
 func proofChoiceOf(r *http.Request, fallback proofChoice) (proofChoice, error) {
 	switch r.URL.Query().Get("proof") {
 	case "":
@@ -52,8 +55,8 @@ func proofChoiceOf(r *http.Request, fallback proofChoice) (proofChoice, error) {
 	return 0, badRequest("The parameter proof is true or false.")
 }
 
-// evidenceFile returns the evidence stored as a download with the given name. It adds a
-// proof as the parameter "proof" says, which defaults to usual.
+// evidenceFile turns the stored evidence into a download with the given name. It adds a
+// proof according to the parameter "proof", which defaults to fallback.
 func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, fallback proofChoice) (response.File, error) {
 	choice, err := proofChoiceOf(r, fallback)
 	if err != nil {
@@ -66,8 +69,9 @@ func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, fallba
 	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck, Name: name}.Compressed(r)
 }
 
-// withProof adds the proof of [coordinator.ProveInTime] to stored, if its policy has ended
-// and choice calls for it. Otherwise it returns stored unchanged.
+// withProof adds the proof of [coordinator.ProveInTime] to the stored evidence, if its
+// policy has ended, choice calls for it, and the proof is available. Otherwise it returns
+// stored unchanged.
 func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice) ([]byte, error) {
 	if choice == proofNever || b.proofs == nil {
 		return stored, nil
@@ -91,8 +95,8 @@ func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice
 }
 
 // toProve returns stored in parsed form if it should get a proof, and otherwise nil.
-// policies are newest first. It also returns nil for evidence or a policy in a format that
-// is too new, so that the evidence is still served as stored.
+// policies are newest first, and choice is not proofNever. A format that is too new to
+// parse is not an error, so that the evidence is still served as stored.
 func toProve(stored []byte, policies []*attest.Envelope, choice proofChoice) *evidencefile.File {
 	if len(policies) < 2 {
 		return nil

@@ -16,13 +16,14 @@ const watchedCheckpoints = 20
 type WitnessRecord struct {
 	Name        string         `json:"name"`
 	Operator    string         `json:"operator"`
-	Last        attest.Time    `json:"last,omitzero"` // its newest cosignature
+	Last        attest.Time    `json:"last,omitzero"` // time of its newest cosignature on these checkpoints
 	Cosigned    int            `json:"cosigned"`      // how many of Checkpoints it cosigned
 	Checkpoints int            `json:"checkpoints"`   // the number of checkpoints examined
-	Delay       policy.Seconds `json:"delaySeconds"`  // median, behind the fastest witness
+	Delay       policy.Seconds `json:"delaySeconds"`  // median time by which it cosigned later than the fastest witness
 }
 
-// Late reports whether the witness cosigned none of several checkpoints.
+// Late reports whether at least three checkpoints were examined, and the witness cosigned
+// none of them.
 func (w WitnessRecord) Late() bool {
 	const enough = 3
 	return w.Cosigned == 0 && w.Checkpoints >= enough
@@ -66,7 +67,7 @@ func (b *Board) witnessRecords(ctx context.Context, witnesses policy.Witnesses) 
 	return records, nil
 }
 
-// Delays shows by how much each witness was later than the fastest one.
+// Delays returns a chart of each witness's median delay behind the fastest witness.
 func (l Log) Delays() Chart {
 	c := Chart{Title: "Seconds behind the fastest witness", Named: true, Series: []ChartSeries{{"seconds", "near"}}}
 	for _, w := range l.Records {

@@ -16,7 +16,7 @@ func (b *Board) SetOwner(name, address string) error {
 	if err := owner.Check(); err != nil {
 		return err
 	}
-	pageTemplates, err := loadTemplates() // the shared templates also serve other boards
+	pageTemplates, err := loadTemplates() // load a copy, because other boards use the shared templates
 	if err != nil {
 		return fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
@@ -25,8 +25,9 @@ func (b *Board) SetOwner(name, address string) error {
 	return nil
 }
 
-// linkOwner names the owner in a Link header (RFC 8288). Responses such as the export have
-// no place for the owner in their body, because programs read every line as a package.
+// linkOwner names the owner in a Link header (RFC 8288), if the owner has a URL. Responses
+// such as the export have no place for the owner in their body, because programs read every
+// line as a package.
 func linkOwner(h http.Header, owner settings.Owner) {
 	if owner.URL == "" {
 		return

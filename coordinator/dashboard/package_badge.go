@@ -29,7 +29,7 @@ const (
 	tenLettersWidth = 64
 )
 
-// The colours of badges.
+// The colors of badges.
 const badgeGood, badgeNotice, badgeCalm = "#14643f", "#7a4a05", "#4c5654"
 
 var badgeParameters = parameters{
@@ -37,17 +37,23 @@ var badgeParameters = parameters{
 	"architecture": "the package for this architecture",
 }
 
-// badgeContent is what a badge says.
+// badgeContent holds what a badge, a small SVG image for other sites, says about one
+// version of a package.
 type badgeContent struct {
-	version  string
-	result   coordinator.Result
+	version string
+	// whether the rebuilders agreed
+	result coordinator.Result
+	// of the release
 	state    coordinator.State
 	insecure bool
+	// whether two builds confirm the agreed files
 	compared standing.Comparison
-	rating   standing.Rating // if it is known
+	rating   standing.Rating // how the version counts in the reproducibility rate; may be empty
 }
 
-// badness orders badges from the best to the worst.
+// badness returns a rank that is higher for a worse outcome: first by result, then by
+// comparison. A version that is withdrawn according to its rating, or not reproduced
+// according to its comparison, ranks highest.
 func (c badgeContent) badness() int {
 	results := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
 	comparisons := []standing.Comparison{"", standing.Reproduced, standing.PartlyCompared, standing.BuiltOnce}
@@ -57,10 +63,10 @@ func (c badgeContent) badness() int {
 	return slices.Index(results, c.result)*len(comparisons) + slices.Index(comparisons, c.compared)
 }
 
-// badge serves an SVG badge for embedding in other sites. It shows the result for the
-// published version of a source or binary package or, if none is published, for the newest
-// version. If that version is in several suites or architectures, it shows the worst
-// result.
+// badge serves an SVG badge for embedding in other sites. It looks up the published
+// versions of a source or binary package or, if none is published, its newest versions.
+// Among the suites and architectures it picks the highest version in Debian's order, and
+// shows that version's worst result.
 func (b *Board) badge(r *http.Request) (any, error) {
 	if r.PathValue("file") != "badge.svg" {
 		return nil, errNoPage
@@ -97,8 +103,8 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	return response.File{Data: shown.draw(), ContentType: typeSVG, Cache: cacheBadge}, nil
 }
 
-// badgesOfSource returns the results of the published versions of a source, or else of its newest versions.
-// If there are none, it looks for the names in lower case.
+// badgesOfSource returns the results of the published versions of a source, or else of its
+// newest versions. If it finds neither, it retries with the names in q in lower case.
 func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, error) {
 	filter := standing.PublishedFilter{Suite: q["suite"], Sources: []string{q["source"]}, Architecture: q["architecture"]}
 	published, err := b.published.PublishedVersions(ctx, filter, maxLimit)
@@ -123,6 +129,8 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	compared, err := b.rates.Reproductions(ctx, ids)
 	for _, s := range standings {
 		var rating standing.Rating
+		// A refused release is one of a later version than the published one that ended
+		// unsigned.
 		if i := slices.IndexFunc(published, func(v standing.PublishedVersion) bool { return v.Refused.Release == s.Release }); i >= 0 {
 			rating = published[i].Refused.Rating
 		}
@@ -162,8 +170,8 @@ func (b *Board) badgesOfPublished(ctx context.Context, published []standing.Publ
 	return found, err
 }
 
-// badgesOfFiles returns the results of some files of a binary package. A file that has no
-// result of its own gets the result of its source.
+// badgesOfFiles returns the results of the package files that match q. A file whose result
+// is unknown gets the result of its source.
 func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, error) {
 	files, _, err := b.findPackages(ctx, q, coordinator.PackagePosition{}, maxLimit)
 	if err != nil {

@@ -29,7 +29,7 @@ var packagesParameters = packageParameters.and(parameters{
 	"after": "continues a list; take the value from the field next of the previous response",
 })
 
-// Packages holds a list of packages, by name.
+// Packages holds one page of the list of packages, sorted by name.
 type Packages struct {
 	Schema   string    `json:"schema"`
 	Packages []Package `json:"packages"`
@@ -37,7 +37,8 @@ type Packages struct {
 	Next string `json:"next,omitzero"`
 }
 
-// Package is an installable file with the result of its rebuilds.
+// Package is a file of a release, usually an installable package, with the result of its
+// rebuilds.
 type Package struct {
 	Name         string             `json:"name"`
 	Version      string             `json:"version"` // with the epoch, if the release states one
@@ -52,12 +53,15 @@ type Package struct {
 	State        coordinator.State  `json:"state"` // of the release
 	Opened       attest.Time        `json:"opened"`
 	Newest       bool               `json:"newest"` // it is the newest version of this package in its suite and architecture
-	// Published is the result of the source's published version, if the file belongs to that version.
+	// Published is the reproducibility rating of the source's published version, if the
+	// file's release is one of those that determine this rating.
 	Published standing.Rating `json:"published,omitzero"`
-	// Counted is the result of the source's newest version, if the release counts for that.
+	// Counted is the result of the source's newest version, if the file's release is one of
+	// those that determine this result.
 	Counted  coordinator.Result `json:"counted,omitzero"`
 	Insecure bool               `json:"insecure"` // the release's policy is marked as insecure
-	// Comparison says whether two builds of the file agree, if its result is equal.
+	// Comparison says whether two builds of the file agree. It is empty until the decision
+	// on the release is public.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
 }
 
@@ -110,8 +114,8 @@ func (b *Board) packages(r *http.Request) (any, error) {
 }
 
 // findPackages returns up to limit packages that match q, starting after the position
-// after. If there are none, it retries with the names in lower case. It also returns the
-// query that it used last.
+// after. If there are none, it retries with the source, name and architecture in lower
+// case. It also returns the query that it used last.
 func (b *Board) findPackages(ctx context.Context, q query, after coordinator.PackagePosition, limit int) ([]coordinator.PackageView, query, error) {
 	newest, err := q.flag("newest")
 	if err != nil {

@@ -23,28 +23,29 @@ const (
 
 // PackagePage holds the contents of the page about a source or a binary package.
 type PackagePage struct {
-	Schema    string         `json:"schema"`
-	Name      string         `json:"name"`
-	Sources   []string       `json:"sources,omitzero"` // of the binary package, if it has another name
+	Schema string `json:"schema"`
+	Name   string `json:"name"`
+	// Sources is set on the page of a binary package, and Binaries on that of a source.
+	Sources   []string       `json:"sources,omitzero"`
 	Binaries  []string       `json:"binaries,omitzero"`
-	Latest    []Latest       `json:"latest"` // of each suite, architecture and part
+	Latest    []Latest       `json:"latest"` // the newest version's outcome in each suite, architecture and part
 	Releases  []PackageBuild `json:"releases"`
-	Truncated bool           `json:"truncated,omitzero"` // there are older ones
-	More      bool           `json:"-"`                  // there are more binary packages
-	// PublishedVersions are the source's versions in each suite and architecture.
+	Truncated bool           `json:"truncated,omitzero"` // Releases leaves out further releases
+	More      bool           `json:"-"`                  // Binaries may be incomplete
+	// PublishedVersions are the source's published versions in each suite and architecture.
 	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
 }
 
-// Latest says whether the newest version of a package was rebuilt.
+// Latest is the outcome of a release of a package's newest version.
 type Latest struct {
 	PackageBuild
 
 	Head      string        `json:"head"`     // the state in a few words
 	Sentence  string        `json:"sentence"` // the reason for it, as on the page of the release
-	By        []string      `json:"by"`       // rebuilders that got the same files
+	By        []string      `json:"by"`       // rebuilders that built the agreed files
 	Final     bool          `json:"final"`
 	Git       *evidence.Git `json:"git,omitzero"`
-	Differs   bool          `json:"-"` // whether there is a page that compares the builds
+	Differs   bool          `json:"-"` // a build differs or failed, and the page about that is public
 	Operators []string      `json:"-"` // of the rebuilders in By
 }
 
@@ -57,7 +58,7 @@ type PackageBuild struct {
 	Architecture string            `json:"architecture"`
 	State        coordinator.State `json:"state"`
 	Opened       attest.Time       `json:"opened"`
-	Part         string            `json:"part,omitzero"` // any or all, if it builds only these packages of a Debian source
+	Part         string            `json:"part,omitzero"` // "any" or "all" if it builds only the architecture-dependent or -independent packages of a Debian source
 	Insecure     bool              `json:"insecure"`      // its policy is marked as insecure
 	// Comparison says whether two builds agree. On the page of a binary package it is about that file.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
@@ -148,9 +149,10 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	return p, nil
 }
 
-// filesOf returns the newest files of the source name, if source is true. Otherwise name is
-// a binary package, and filesOf returns its most recently added files, and its newest file
-// in each suite and architecture, however old that is.
+// filesOf returns the newest files of the source name, if isSource is true. Otherwise name
+// is a binary package, and filesOf returns its most recently added files, and its newest
+// file in each suite and architecture, however old that is. Each query is limited to
+// packageFiles.
 func (b *Board) filesOf(ctx context.Context, name string, isSource bool) ([]coordinator.PackageView, error) {
 	if isSource {
 		return b.reader.Packages(ctx, coordinator.PackageFilter{Source: name, Newest: true}, packageFiles)
@@ -163,8 +165,9 @@ func (b *Board) filesOf(ctx context.Context, name string, isSource bool) ([]coor
 	return append(newest, slices.DeleteFunc(recent, func(p coordinator.PackageView) bool { return p.Newest })...), err
 }
 
-// newestBuilds returns the newest version in each suite and architecture: the last release of each
-// of its parts. The releases must be sorted by version.
+// newestBuilds returns, for the highest version in each suite and architecture, the last
+// release of each of its parts. p.Releases must be sorted by descending version, and then
+// newest first.
 func (p PackagePage) newestBuilds() []PackageBuild {
 	var newest []PackageBuild
 	for _, build := range p.Releases {
@@ -178,9 +181,11 @@ func (p PackagePage) newestBuilds() []PackageBuild {
 	return newest
 }
 
-// countedBuilds returns the releases that count for the newest version of a source, highest
-// version first. It also includes a newer version that was withdrawn, because visitors must
-// learn of that. For a binary package it returns the newest builds.
+// countedBuilds returns the releases that determine the standings of a source, highest
+// version first. A standing is the result of the newest version in one suite and
+// architecture, and ignores withdrawn releases. If the highest version was withdrawn,
+// countedBuilds includes it too, because visitors must learn of that. Where there is no
+// standing, as for a binary package, it uses newestBuilds.
 func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBuild, error) {
 	standings, err := b.standings.Standings(ctx, coordinator.Filter{Source: p.Name}, packageReleases)
 	if err != nil {
@@ -189,6 +194,8 @@ func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBui
 	builds := p.newestBuilds()
 	var ids []attest.Digest
 	for _, s := range standings {
+		// The standing replaces the builds of its suite and architecture, except for a
+		// withdrawn build of another version.
 		builds = slices.DeleteFunc(builds, func(n PackageBuild) bool {
 			return n.Suite == s.Suite && n.Architecture == s.Architecture && (n.State != coordinator.Withdrawn || n.Version == s.Version)
 		})
@@ -259,7 +266,7 @@ func (b *Board) addLatest(ctx context.Context, p *PackagePage) error {
 	return nil
 }
 
-// Targets returns the targets of the releases, sorted.
+// Targets returns the distinct values of [PackageBuild.Target] in p.Releases, sorted.
 func (p PackagePage) Targets() []string {
 	var all []string
 	for _, r := range p.Releases {
@@ -272,11 +279,11 @@ func (p PackagePage) Targets() []string {
 // PackageRow is a version of a package in a suite, with a release for each target.
 type PackageRow struct {
 	Version, Suite string
-	Cells          []*PackageBuild // nil where there is none
+	Cells          []*PackageBuild // parallel to [PackagePage.Targets]; nil for a target without a release
 }
 
-// Rows returns the versions, newest first. Of several tries it shows the one that counts, or else
-// the last.
+// Rows returns a row for each version and suite, highest version first. If a cell has
+// several releases, it shows the one in p.Latest, or else the one that was opened last.
 func (p PackagePage) Rows() []PackageRow {
 	var rows []PackageRow
 	targets := p.Targets()
@@ -296,7 +303,8 @@ func (p PackagePage) Rows() []PackageRow {
 	return rows
 }
 
-// Tries returns the number of releases with the same suite, version and target as of.
+// Tries returns the number of releases in p with the same suite, version and target as
+// build.
 func (p PackagePage) Tries(build *PackageBuild) int {
 	n := 0
 	for _, r := range p.Releases {
@@ -307,7 +315,8 @@ func (p PackagePage) Tries(build *PackageBuild) int {
 	return n
 }
 
-// Strip returns the newest 60 cells of [PackagePage.Rows], oldest first.
+// Strip returns the first 60 releases in the cells of [PackagePage.Rows], in reverse order,
+// so that the highest version comes last.
 func (p PackagePage) Strip() []PackageBuild {
 	var strip []PackageBuild
 	for _, row := range p.Rows() {
