@@ -16,9 +16,9 @@ const chunkSize = 1 << 20
 // that it scans to the end is read only once. report is called with the number of bytes
 // hashed so far.
 func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspect inspection, report func(done int64)) (attest.Artifact, attest.State, error) {
-	fromPass, toHash := io.Pipe()
-	p := &hashingReaderAt{ctx: ctx, file: r, size: size, hash: toHash, report: report, chunk: make([]byte, 0, chunkSize)}
-	read := make(chan error, 1)
+	pipeReader, pipeWriter := io.Pipe()
+	p := &hashingReaderAt{ctx: ctx, file: r, size: size, hash: pipeWriter, report: report, chunk: make([]byte, 0, chunkSize)}
+	readResult := make(chan error, 1)
 	go func() {
 		var err error
 		if inspect != nil {
@@ -27,12 +27,12 @@ func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspe
 		for err == nil && p.end() < size {
 			err = p.advance()
 		}
-		toHash.CloseWithError(err)
-		read <- err
+		pipeWriter.CloseWithError(err)
+		readResult <- err
 	}()
-	a, state, err := attest.HashArtifact(fromPass, name, string(attest.ApprovedFile))
-	_ = fromPass.CloseWithError(err) // it always returns nil
-	if readErr := <-read; readErr != nil {
+	a, state, err := attest.HashArtifact(pipeReader, name, string(attest.ApprovedFile))
+	_ = pipeReader.CloseWithError(err) // it always returns nil
+	if readErr := <-readResult; readErr != nil {
 		err = readErr // the hash's error only repeats it
 	}
 	return a, state, err

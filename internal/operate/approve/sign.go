@@ -160,15 +160,15 @@ func (q *request) signTag(ctx context.Context) (*Signed, error) {
 	return &Signed{e.report, []string{out.evidence}}, nil
 }
 
-// verified is evidence that this program has verified.
-type verified struct {
+// verifiedEvidence is evidence that this program has verified.
+type verifiedEvidence struct {
 	data      []byte
 	signature []byte
 	report    *evidence.ApprovedReport
 }
 
 // obtain delivers the approval, waits for the signature, and verifies its evidence.
-func (q *request) obtain(ctx context.Context, state attest.State) (e verified, err error) {
+func (q *request) obtain(ctx context.Context, state attest.State) (e verifiedEvidence, err error) {
 	q.SetTimeout(q.Timeout)
 	err = q.Conn.SubmitApproved(ctx, bus.ApprovedSubmission{Approval: q.approval.Envelope, State: state})
 	if publisher.IsRefusal(err) {
@@ -207,7 +207,7 @@ func (q *request) obtain(ctx context.Context, state attest.State) (e verified, e
 
 // evidenceForUsers returns the evidence to write. If the signature was made under an
 // earlier policy, it adds the proof that the newest trust file may require.
-func (q *request) evidenceForUsers(ctx context.Context, e verified) ([]byte, error) {
+func (q *request) evidenceForUsers(ctx context.Context, e verifiedEvidence) ([]byte, error) {
 	if e.report.Policy.Digest == q.Policy.Digest {
 		return e.data, nil
 	}

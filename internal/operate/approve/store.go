@@ -27,8 +27,8 @@ func (p Approver) checkOut(approved string) error {
 	if err != nil {
 		return failure.New(failure.Usage, err)
 	}
-	switch other, _ := os.Stat(approved); {
-	case os.SameFile(existing, other):
+	switch approvedInfo, _ := os.Stat(approved); {
+	case os.SameFile(existing, approvedInfo):
 		return failure.Usagef("--out names %s, the file that is approved", approved)
 	case !existing.Mode().IsRegular():
 		return failure.Usagef("--out names %s, which is not a regular file", p.Out)
@@ -67,13 +67,13 @@ func (p Approver) store(ctx context.Context, a *Approval, from string, keys []at
 	}
 	defer unlock()
 	if inPlace { // somebody else may have signed in the meantime
-		switch now, err := Read(path); {
+		switch current, err := Read(path); {
 		case err != nil:
 			return err
-		case now.SigningApproval != a.SigningApproval:
+		case current.SigningApproval != a.SigningApproval:
 			return failure.Advise(fmt.Errorf("%s was replaced by another approval while the command ran; nothing was signed", from), "run the command again")
 		default:
-			a.Envelope = now.Envelope
+			a.Envelope = current.Envelope
 		}
 	} else if err := p.checkOut(""); err != nil {
 		return err

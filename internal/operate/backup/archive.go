@@ -144,7 +144,7 @@ func splitName(name string) (area, path string, err error) {
 	if len(name) > maxName || !fs.ValidPath(path) || path == "." || strings.ContainsRune(path, 0) ||
 		!slices.Contains([]string{databaseArea, settingsArea, hsmArea, deviceArea, signerArea, spoolArea, witnessArea, monitorArea, unitsArea}, area) ||
 		area == unitsArea && !setup.IsUnitFile(path) ||
-		area == settingsArea && omittedSetting(path) {
+		area == settingsArea && isOmittedSetting(path) {
 		return "", "", fmt.Errorf("file name %.200q is not allowed in a backup", name)
 	}
 	return area, path, nil

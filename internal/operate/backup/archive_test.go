@@ -90,7 +90,7 @@ func FuzzReadArchive(f *testing.F) {
 			return err
 		}
 		m, err := readArchive(bytes.NewReader(data), read, func(e entry) error {
-			if !filepath.IsLocal(e.path) || e.area == settingsArea && omittedSetting(filepath.Clean(e.path)) {
+			if !filepath.IsLocal(e.path) || e.area == settingsArea && isOmittedSetting(filepath.Clean(e.path)) {
 				t.Fatalf("file %q in %s", e.path, e.area)
 			}
 			return read(e.content)

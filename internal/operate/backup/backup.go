@@ -238,21 +238,21 @@ type area struct {
 
 // areas returns the directories to back up, in the order that the package comment explains.
 func (b *writer) areas() []area {
-	moves := b.MoveTo != ""
+	isMove := b.MoveTo != ""
 	// Only a private database is certain to be restored together with the files, and thus
 	// to match their age.
-	whole := b.in.PrivateDatabase()
+	hasPrivateDatabase := b.in.PrivateDatabase()
 	list := []area{
-		{settingsArea, b.in.Public(""), omittedSetting},
+		{settingsArea, b.in.Public(""), isOmittedSetting},
 		{hsmArea, b.in.Data.HSM, func(string) bool { return false }},
 		{signerArea, b.in.Data.Signer, func(name string) bool {
-			return strings.HasSuffix(name, endedSuffix) || whole && !moves && slices.Contains(ledgerFiles, name)
+			return strings.HasSuffix(name, endedSuffix) || hasPrivateDatabase && !isMove && slices.Contains(ledgerFiles, name)
 		}},
 		{spoolArea, b.in.Data.Spool, func(name string) bool {
-			return !whole && !moves || slices.Contains([]string{"lock", "spare", "out", "evidence", "log"}, path.Base(name))
+			return !hasPrivateDatabase && !isMove || slices.Contains([]string{"lock", "spare", "out", "evidence", "log"}, path.Base(name))
 		}},
-		{witnessArea, b.in.Data.Witness, func(string) bool { return !moves }},
-		{monitorArea, b.in.Data.Monitor, func(string) bool { return !moves }},
+		{witnessArea, b.in.Data.Witness, func(string) bool { return !isMove }},
+		{monitorArea, b.in.Data.Monitor, func(string) bool { return !isMove }},
 		{deviceArea, string(b.in.Data.HSMBackups), func(name string) bool {
 			return name != "." && !slices.Contains(b.device.Files(), filepath.Join(string(b.in.Data.HSMBackups), name))
 		}},
@@ -263,9 +263,9 @@ func (b *writer) areas() []area {
 	return list
 }
 
-// omittedSetting reports whether name, a path below the settings directory, is excluded
+// isOmittedSetting reports whether name, a path below the settings directory, is excluded
 // from backups.
-func omittedSetting(name string) bool {
+func isOmittedSetting(name string) bool {
 	return path.Base(name) == config.BlockFile ||
 		slices.ContainsFunc([]string{"state/", workDir + "/"}, func(dir string) bool { return strings.HasPrefix(name+"/", dir) })
 }
