@@ -18,14 +18,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Approver creates and countersigns approvals with one person's keys.
+// Approver creates and countersigns approvals with one person's keys. An approval permits
+// signing a file or a Git tag that nobody rebuilds, once enough people have signed it.
 type Approver struct {
 	Keys []string // files with keys, which may be in ssh-agent
 	Dir  string   // where the repository of a tag is looked for
 
 	// Policy determines who may approve. Only [Approver.Begin] requires it. Newest is true
-	// if Policy is known to be the newest policy. Otherwise a missing approval rule causes
-	// only a warning, and the signer decides.
+	// if Policy is known to be the newest policy. Otherwise it is only a warning if Policy
+	// does not provide for such an approval, and the signer decides.
 	Policy *policy.Version
 	Newest bool
 
@@ -51,7 +52,7 @@ type Request struct {
 
 // Copy is a later approver's own information, against which the approval is checked.
 type Copy struct {
-	File          string // required unless it is about a tag
+	File          string // the approver's copy of the file; empty for a tag
 	Suite, Commit string // if not empty, the approval must be about these
 }
 
@@ -59,6 +60,7 @@ type Copy struct {
 type Result struct {
 	*Approval
 
+	// File is the path to which the approval was written.
 	File  string
 	Tally *policyedit.Tally // nil if it is not known who may approve
 }
@@ -155,8 +157,8 @@ func (p Approver) Join(ctx context.Context, path string, own Copy) (*Result, err
 	})
 }
 
-// checkTerms returns an error if a has expired, has another suite than own, or is for a
-// file although own has a commit.
+// checkTerms returns an error if a has expired, is for another suite than own names, or is
+// for a file although own names a commit.
 func (a *Approval) checkTerms(own Copy) error {
 	switch {
 	case own.Commit != "" && a.Kind != attest.ApprovedTag:

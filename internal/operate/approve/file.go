@@ -36,12 +36,14 @@ func openFile(path string) (*file, error) {
 	return &file{f, path, info}, nil
 }
 
-// inspection is a check of a file's content, such as the functions of package lookalike.
+// inspection is a check of a file's content. Those in package lookalike refuse a file whose
+// signature a client could mistake for that of an index or a Git object.
 type inspection func(ctx context.Context, r io.ReaderAt, size int64) error
 
-// hash returns the digests of the file and its SHA-512 state. If inspect is not nil, it
-// runs during the same pass over the file. hash fails if the file has changed since it was
-// opened.
+// hash returns the digests of the file, and its SHA-512 state: the unfinished hash from
+// which the signer computes a signature without having the file. If inspect is not nil, it
+// runs during the same pass over the file. hash fails if the file's size or modification
+// time has changed since it was opened.
 func (f *file) hash(ctx context.Context, name string, inspect inspection, progress publisher.Progress) (attest.Artifact, attest.State, error) {
 	defer progress.Idle()
 	size := f.opened.Size()
@@ -61,7 +63,7 @@ func (f *file) hash(ctx context.Context, name string, inspect inspection, progre
 }
 
 // checkUnchanged takes the results of a Stat call. It returns an error if the call failed,
-// or if the file was replaced or modified since it was opened.
+// or if the file's identity, size or modification time has changed since it was opened.
 func (f *file) checkUnchanged(now fs.FileInfo, err error) error {
 	if err != nil {
 		return err

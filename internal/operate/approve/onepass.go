@@ -12,13 +12,15 @@ import (
 const chunkSize = 1 << 20
 
 // hashOnce hashes the size bytes of r and, if inspect is not nil, lets inspect read them.
-// The bytes that inspect reads sequentially are hashed at the same time, so even an image
-// that it scans to the end is read only once. report is called with the number of bytes
-// hashed so far.
+// The bytes that inspect reads sequentially are hashed at the same time, so even a disk
+// image that it scans to the end is read only once. report is called with the number of
+// bytes hashed so far.
 func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspect inspection, report func(done int64)) (attest.Artifact, attest.State, error) {
 	pipeReader, pipeWriter := io.Pipe()
 	p := &hashingReaderAt{ctx: ctx, file: r, size: size, hash: pipeWriter, report: report, chunk: make([]byte, 0, chunkSize)}
 	readResult := make(chan error, 1)
+	// This goroutine feeds the file into the pipe: first as far as inspect reads it, and
+	// then the rest.
 	go func() {
 		var err error
 		if inspect != nil {
@@ -31,7 +33,8 @@ func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspe
 		readResult <- err
 	}()
 	a, state, err := attest.HashArtifact(pipeReader, name, string(attest.ApprovedFile))
-	_ = pipeReader.CloseWithError(err) // it always returns nil
+	// Unblock the goroutine if hashing stopped early. CloseWithError always returns nil.
+	_ = pipeReader.CloseWithError(err)
 	if readErr := <-readResult; readErr != nil {
 		err = readErr // the hash's error only repeats it
 	}
@@ -48,7 +51,7 @@ type hashingReaderAt struct {
 	report func(done int64)
 
 	chunk []byte // the last bytes that were hashed
-	start int64  // of chunk in the file
+	start int64  // offset of chunk in the file
 }
 
 func (p *hashingReaderAt) end() int64 { return p.start + int64(len(p.chunk)) }
@@ -78,12 +81,14 @@ func (p *hashingReaderAt) ReadAt(b []byte, at int64) (done int, err error) {
 		switch rest, next := b[done:], at+int64(done); {
 		case next >= p.size:
 			err = io.EOF
+		// These bytes were hashed earlier and are no longer in memory.
 		case next < p.start:
 			n, err = p.file.ReadAt(rest[:min(int64(len(rest)), p.start-next)], next)
 		case next < p.end():
 			n = copy(rest, p.chunk[next-p.start:])
 		case next == p.end():
 			err = p.advance()
+		// The reader has skipped ahead. These bytes are hashed later.
 		default:
 			n, err = p.file.ReadAt(rest, next)
 		}

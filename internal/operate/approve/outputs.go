@@ -14,8 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// outputs are the files that [Sign] writes. Sign replaces the files of an earlier approval, since
-// an image may have the same name every month.
+// outputs are the paths of the files that [Sign] writes. Sign replaces a signature and
+// evidence that were made by an earlier approval, since a disk image may have the same name
+// every month. It does not replace those of a file that rebuilders have reproduced, unless
+// force is set.
 type outputs struct {
 	signature string // empty for a tag
 	evidence  string
@@ -64,7 +66,7 @@ func isByApproval(armored []byte) bool {
 	return err == nil && slices.ContainsFunc(s.Notations, func(n openpgp.Notation) bool { return n.Name == evidence.NotationApproval })
 }
 
-// write replaces the output files. It writes the signature last, so that the signature
+// write replaces the output files. It writes the signature last, so that a new signature
 // never exists without its evidence.
 func (o outputs) write(ctx context.Context, evidence, signature []byte) error {
 	unlock, err := userfile.Lock(ctx, o.evidence)

@@ -34,14 +34,16 @@ type Signing struct {
 
 // Signed is a signature that was verified and written.
 type Signed struct {
-	// Report is about an earlier approval if the certificate had signed the same bytes already.
+	// Report is the result of verifying the evidence. It is about an earlier approval if
+	// the certificate had signed the same bytes already.
 	Report  *evidence.ApprovedReport
-	Written []string // files
+	Written []string // paths of the files written
 }
 
-// Sign submits the approval a, waits for the signature, and verifies and writes the
-// evidence. For a file, it writes the signature beside the file. For a tag, it creates the
-// signed tag. c needs its trust file and the newest policy, but no key.
+// Sign submits the approval a, with which enough people permit signing a file or tag that
+// nobody rebuilds. It waits for the signature, and verifies and writes the evidence. For a
+// file, it writes the signature beside the file. For a tag, it creates the signed tag. c
+// needs its trusted policies and the newest policy, but no key.
 func Sign(ctx context.Context, c *publisher.Client, a *Approval, s Signing) (*Signed, error) {
 	if err := a.checkCopy(s.File); err != nil {
 		return nil, err
@@ -65,19 +67,23 @@ type request struct {
 	id       attest.Digest
 }
 
-// precheck applies the signer's checks to a new approval, so that a refusal comes before a
-// large file is read. It skips an approval that the coordinator already knows, because that
-// may already be signed, and its signature then stays available under any later policy.
+// precheck checks a new approval against the policy, so that a refusal comes before a large
+// file is read. It skips an approval that the coordinator already knows, because that may
+// already be signed, and its signature then stays available under any later policy.
 func (q *request) precheck(ctx context.Context) error {
+	// The wait of 0 returns the status at once.
 	_, err := q.Conn.ApprovedStatus(ctx, q.id, 0)
 	switch kind := bus.KindOf(err); {
 	case kind == bus.KindInvalid:
 		return failure.Advise(err, "the coordinator is older than this program; upgrade the signer, then the coordinator")
+	// The approval is known if err is nil, and the result is then nil too.
 	case kind != bus.KindNotFound:
 		return publisher.AdviseRetry(err)
 	}
 	_, err = q.Policy.Approve(q.approval.Envelope, attest.At(time.Now()))
-	if err == nil || errors.Is(err, policy.ErrApprovalEarly) || errors.Is(err, policy.ErrNotInForce) { // only the signer's clock counts
+	// If the approval or the policy is not valid yet, this machine's clock may be behind.
+	// Only the signer's clock counts.
+	if err == nil || errors.Is(err, policy.ErrApprovalEarly) || errors.Is(err, policy.ErrNotInForce) {
 		return nil
 	}
 	return q.approval.refusal(err)
@@ -167,7 +173,9 @@ type verifiedEvidence struct {
 	report    *evidence.ApprovedReport
 }
 
-// obtain delivers the approval, waits for the signature, and verifies its evidence.
+// obtain delivers the approval, waits for the signature, and verifies its evidence. state
+// is the file's unfinished SHA-512 hash, from which the signer computes the signature
+// without having the file. It is nil for a tag.
 func (q *request) obtain(ctx context.Context, state attest.State) (e verifiedEvidence, err error) {
 	q.SetTimeout(q.Timeout)
 	err = q.Conn.SubmitApproved(ctx, bus.ApprovedSubmission{Approval: q.approval.Envelope, State: state})
@@ -183,7 +191,7 @@ func (q *request) obtain(ctx context.Context, state attest.State) (e verifiedEvi
 	if err != nil {
 		return e, publisher.AdviseRetry(err)
 	}
-	if e.data == nil { // it was withdrawn a moment ago
+	if e.data == nil { // for example, it was withdrawn a moment ago
 		return e, failure.Advise(errors.New("the coordinator reported a signature, but has no evidence"), "run the command again")
 	}
 	e.data, err = q.WithProof(ctx, e.data, func(data []byte) error {
@@ -218,13 +226,15 @@ func (q *request) evidenceForUsers(ctx context.Context, e verifiedEvidence) ([]b
 	return newest.AddProof(ctx, "the "+q.approval.Subject(), e.data)
 }
 
-// await waits until the approval is signed or refused.
+// await waits until the approval is signed or refused, or until q.Deadline. It returns nil
+// only if it is signed.
 func (q *request) await(ctx context.Context) error {
 	within, cancel := context.WithDeadline(ctx, q.Deadline)
 	defer cancel()
 	status, err := q.Conn.AwaitApproved(within, q.id)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		status, err = q.Conn.ApprovedStatus(ctx, q.id, 0) // for the reason
+		// The deadline has passed. Fetch the reason for the delay.
+		status, err = q.Conn.ApprovedStatus(ctx, q.id, 0)
 	}
 	switch {
 	case ctx.Err() != nil:

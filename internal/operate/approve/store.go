@@ -21,6 +21,7 @@ import (
 func (p Approver) checkOut(approved string) error {
 	existing, err := os.Stat(p.Out)
 	if errors.Is(err, os.ErrNotExist) {
+		// The file is new, so only its directory must exist. The result is nil if it does.
 		_, err = os.Stat(filepath.Dir(p.Out))
 		return failure.New(failure.Usage, err)
 	}

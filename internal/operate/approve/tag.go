@@ -15,12 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// Tag describes the Git tag to create.
+// Tag describes the Git tag to create. The approvers approve the tag's whole text, and the
+// signer then signs it without any rebuild. Such a tag is called signed by approval.
 type Tag struct {
 	Name    string
 	Commit  string // a revision, such as HEAD
 	Message string // by default the name
-	Source  string // the project; by default the one that a release from Git would have
+	Source  string // the project's name; by default the one that reprosign submit would use
 }
 
 // setTag turns a into an approval of the tag t in repository.
@@ -64,7 +65,8 @@ func sourceOf(ctx context.Context, repository *gitsource.Local) (string, error) 
 }
 
 // sameAsExisting returns the text of the existing tag if that was signed by approval and
-// differs from text only in its tagger and time. Otherwise it returns text.
+// differs from text only in its tagger and time. Otherwise it returns text. This lets the
+// approvers approve an existing tag again.
 func sameAsExisting(ctx context.Context, repository *gitsource.Local, text string) string {
 	tag, _ := attest.ParseTag(text)                // the caller reports an invalid text
 	object, _ := repository.ReadTag(ctx, tag.Name) // checkTag reports an unreadable tag
@@ -95,7 +97,8 @@ func (a *Approval) checkTag(ctx context.Context, repository *gitsource.Local) (c
 	return commit, subject, err
 }
 
-// existingTag returns the approved tag if the repository has it already, and nil if its name is free.
+// existingTag returns the approved tag if the repository has it already, and nil if its
+// name is free. It returns an error if another tag has the name.
 func (a *Approval) existingTag(ctx context.Context, repository *gitsource.Local) ([]byte, error) {
 	object, err := repository.ReadTag(ctx, a.Name)
 	switch {
@@ -107,6 +110,7 @@ func (a *Approval) existingTag(ctx context.Context, repository *gitsource.Local)
 		return nil, err
 	}
 	text, signature := gitsource.SplitTag(object)
+	// The first line of a tag is "object" and the ID of its commit.
 	target, _, _ := strings.Cut(string(text), "\n")
 	switch {
 	case !strings.HasPrefix(a.Text, target+"\n"):

@@ -20,7 +20,8 @@ const unknownApprover = "approver"
 
 // team returns the people who may approve a, or nil if that is unknown. If the policy does
 // not permit a, that is an error only if the policy is known to be the newest, and
-// otherwise a warning.
+// otherwise a warning. The type [policy.Admins] serves here for any group of approvers with
+// a threshold.
 func (p Approver) team(a *Approval) (*policy.Admins, error) {
 	if p.Policy == nil {
 		return nil, nil
@@ -46,8 +47,8 @@ func (a *Approval) tally(team *policy.Admins) *policyedit.Tally {
 	return new(policyedit.Count(*team, a.Envelope))
 }
 
-// loadKeys reads the approver's private keys. It fails for a key that may not approve a, or
-// that has already signed it.
+// loadKeys reads the approver's private keys. It fails for a key that is repeated, that has
+// already signed a, or that is not in team, unless team is nil.
 func (p Approver) loadKeys(a *Approval, team *policy.Admins) ([]attest.SigningKey, error) {
 	var keys []attest.SigningKey
 	for _, file := range p.Keys {
@@ -69,7 +70,7 @@ func (p Approver) loadKeys(a *Approval, team *policy.Admins) ([]attest.SigningKe
 	return keys, nil
 }
 
-// nameKey gives a key the name that it has in the policy.
+// nameKey gives a key the name that it has in team, or unknownApprover if team is nil.
 func (p Approver) nameKey(file string, private crypto.Signer, a *Approval, team *policy.Admins) (attest.SigningKey, error) {
 	if team == nil {
 		key, err := attest.NewSigningKey(unknownApprover, private)

@@ -13,8 +13,8 @@ import (
 // in advice, because no machine records the real name.
 const identityName = "identity.txt"
 
-// lastFile returns the shell-quoted path of the last backup of p, or a placeholder if none
-// is recorded.
+// lastFile returns the shell-quoted path of the last backup of the installation at p, or a
+// placeholder if that cannot be determined.
 func lastFile(p setup.Place) string {
 	last, err := Last(p)
 	if err != nil {
@@ -23,16 +23,18 @@ func lastFile(p setup.Place) string {
 	return words.Shell(last.File)
 }
 
-// ExtractCommand returns a shell command that puts one file back from the last backup of a place. The
-// file must be below the directory of the settings. The installation can keep running.
+// ExtractCommand returns a shell command that restores file from the last backup of the
+// installation at p. file must be below the settings directory. The installation can keep
+// running.
 func ExtractCommand(p setup.Place, file string) string {
 	dir := p.Public("")
 	member := settingsArea + "/" + strings.TrimPrefix(file, dir+string(filepath.Separator))
 	return fmt.Sprintf("age -d -i %s %s | tar -xf - -C %s --strip-components=1 %s", identityName, lastFile(p), words.Shell(dir), words.Shell(member))
 }
 
-// DamagedDatabaseAdvice returns the recovery steps for a damaged private database in the
-// coordinator's state directory state.
+// DamagedDatabaseAdvice returns the recovery steps for a damaged private database, which is
+// a PostgreSQL that the coordinator runs itself. state is the coordinator's state
+// directory.
 func DamagedDatabaseAdvice(p setup.Place, state string) string {
 	dirFlag := ""
 	if !p.System() {

@@ -38,7 +38,9 @@ const (
 	privateDir fs.FileMode = 0o700
 )
 
-// promisesName is the signer's file of promises.
+// promisesName is the signer's file of promises. A promise records which decision a
+// signature belongs to, so that the signer does not sign the same bytes for another
+// decision.
 const promisesName = "promises.jsonl"
 
 // Options configure [Write].
@@ -51,10 +53,12 @@ type Options struct {
 	Keep int
 	// Recipients are age public keys, and RecipientFiles contain one on each line.
 	Recipients, RecipientFiles []string
-	// MoveTo is the ticket that [Prepare] returned at the destination of a move. If it is
-	// set, the installation must be stopped, and is blocked from starting again.
+	// MoveTo is set to move the installation to another place. It is the ticket, a one-time
+	// age public key, that [Prepare] returned there. The installation must then be stopped,
+	// and is blocked from starting again.
 	MoveTo string
-	// Warn reports anything that is missing from the backup. It is required.
+	// Warn reports problems that do not stop the backup, such as a file that cannot be
+	// included. It is required.
 	Warn func(format string, args ...any)
 }
 
@@ -111,6 +115,7 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 type writer struct {
 	Options
 
+	// in is the installation to back up.
 	in           setup.Existing
 	target       target
 	database     database
@@ -168,8 +173,11 @@ func (b *writer) blockForMove(ctx context.Context) error {
 	return b.in.Block(movedReason(b.MoveTo, b.in.Place))
 }
 
-// encrypt writes the archive and its signature to file, encrypted to recipients. The
-// package comment explains the order of the steps.
+// encrypt writes the archive and its signature to file, encrypted to recipients.
+//
+// The installation keeps running, so the order matters; see the package comment. The
+// database comes first, so that the files have all keys that it refers to. The promises in
+// turn refer to the database, so only those from before the dump are included.
 func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.Recipient) error {
 	encrypted, err := age.Encrypt(file, recipients...)
 	if err != nil {
@@ -233,21 +241,27 @@ func (b *writer) addDatabase(ctx context.Context, archive archiveWriter) (err er
 // area is a directory of the installation, and its name in the archive.
 type area struct {
 	name, dir string
-	omit      func(path string) bool
+	// omit reports whether to leave out a file or directory. path is relative to dir, which
+	// itself is ".".
+	omit func(path string) bool
 }
 
 // areas returns the directories to back up, in the order that the package comment explains.
 func (b *writer) areas() []area {
 	isMove := b.MoveTo != ""
-	// Only a private database is certain to be restored together with the files, and thus
-	// to match their age.
+	// Only a private database, which the coordinator runs itself, is certain to be restored
+	// together with the files, and thus to match their age.
 	hasPrivateDatabase := b.in.PrivateDatabase()
 	list := []area{
 		{settingsArea, b.in.Public(""), isOmittedSetting},
 		{hsmArea, b.in.Data.HSM, func(string) bool { return false }},
+		// Leave out the copies of ended logs. Except in a move, also leave out the signer's
+		// copy of the current log, if it could be ahead of the restored database.
 		{signerArea, b.in.Data.Signer, func(name string) bool {
 			return strings.HasSuffix(name, endedSuffix) || hasPrivateDatabase && !isMove && slices.Contains(ledgerFiles, name)
 		}},
+		// The rebuilder's tasks are safe to restore only with a private database, or in a
+		// move. Its outputs, logs and other working files are not needed.
 		{spoolArea, b.in.Data.Spool, func(name string) bool {
 			return !hasPrivateDatabase && !isMove || slices.Contains([]string{"lock", "spare", "out", "evidence", "log"}, path.Base(name))
 		}},
@@ -270,9 +284,10 @@ func isOmittedSetting(name string) bool {
 		slices.ContainsFunc([]string{"state/", workDir + "/"}, func(dir string) bool { return strings.HasPrefix(name+"/", dir) })
 }
 
-// addArea adds the regular files below a.dir to the archive. It follows no symlinks,
-// because root reads here files that the services' users wrote. It ignores files that
-// vanish meanwhile, and a missing directory, whose service runs on another machine.
+// addArea adds the regular files below a.dir to the archive, except for temporary files and
+// those that a.omit excludes. It follows no symlinks, because root reads here files that
+// the services' users wrote. It ignores files that vanish meanwhile, and a missing
+// directory, whose service runs on another machine.
 func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) error {
 	root, err := box.OpenState(a.dir)
 	if err != nil {
