@@ -41,7 +41,7 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found, before *policy.Policy
+	var found, previous *policy.Policy
 	page := PolicyPage{Schema: "reprosign.policy.v1"}
 	for _, e := range envelopes { // newest first
 		p, err := b.policies.parse(e)
@@ -54,8 +54,8 @@ func (b *Board) policy(r *http.Request) (any, error) {
 			found, page.Digest = p, e.Digest()
 		case found == nil:
 			page.following = p.Serial
-		case before == nil:
-			before = p
+		case previous == nil:
+			previous = p
 			page.previous = p.Serial
 		}
 	}
@@ -68,9 +68,9 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	page.Insecure = found.Insecure
 	page.Level = ifInsecure(found, level.Of(found))
 	page.Sentences = found.Sentences()
-	if before != nil {
-		page.Changes = policydiff.Compare(before, found)
-		page.Gone, page.Added, page.Keys = changedSentences(before, found)
+	if previous != nil {
+		page.Changes = policydiff.Compare(previous, found)
+		page.Gone, page.Added, page.Keys = changedSentences(previous, found)
 	}
 	return page, nil
 }

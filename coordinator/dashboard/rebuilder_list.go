@@ -33,9 +33,9 @@ type agentRow struct {
 	Of string // its rebuilder; empty on that rebuilder's own page
 }
 
-func appendAgents(rows []agentRow, agents []Agent, of string) []agentRow {
+func appendAgents(rows []agentRow, agents []Agent, rebuilder string) []agentRow {
 	for _, a := range agents {
-		rows = append(rows, agentRow{a, of})
+		rows = append(rows, agentRow{a, rebuilder})
 	}
 	return rows
 }
@@ -211,20 +211,20 @@ func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.D
 // addCharts sets the charts of the last 30 days: the number of answers, and how long they
 // took.
 func (p *Rebuilder) addCharts(byDay map[string][]Answer, now time.Time) {
-	views := []policy.View{policy.ViewAgrees, policy.ViewDiffers, policy.ViewBuildFailed, policy.ViewInfraError, coordinator.Reported}
+	seriesViews := []policy.View{policy.ViewAgrees, policy.ViewDiffers, policy.ViewBuildFailed, policy.ViewInfraError, coordinator.Reported}
 	p.Chart, p.Times = Chart{Title: "Answers by day"}, Chart{Title: "Minutes from the opening of a release to the answer, by day"}
 	for i, tone := range []string{"good", "notice", "calm", "dim", "near"} {
-		p.Chart.Series = append(p.Chart.Series, ChartSeries{lookOfView(views[i]).Word, tone})
+		p.Chart.Series = append(p.Chart.Series, ChartSeries{lookOfView(seriesViews[i]).Word, tone})
 	}
 	p.Times.Series = []ChartSeries{{"median", "near"}, {"added by the 95th percentile", "calm"}}
 	const days = 30
 	for i := range days {
 		day := now.UTC().AddDate(0, 0, i+1-days).Format(time.DateOnly)
-		values := make([]int, len(views))
+		values := make([]int, len(seriesViews))
 		var took []policy.Seconds
 		for _, a := range byDay[day] {
 			took = append(took, a.Took)
-			if at := slices.Index(views, a.View); at >= 0 {
+			if at := slices.Index(seriesViews, a.View); at >= 0 {
 				values[at]++
 			} else {
 				values[1]++ // count an equivocation as differing

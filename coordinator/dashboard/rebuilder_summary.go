@@ -110,7 +110,7 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	}
 	took := map[string][]policy.Seconds{}
 	for _, r := range o.releases { // newest first
-		answered := slices.ContainsFunc(o.votes[r.Release], func(v coordinator.VoteView) bool { return !v.At.IsZero() })
+		anyAnswered := slices.ContainsFunc(o.votes[r.Release], func(v coordinator.VoteView) bool { return !v.At.IsZero() })
 		for _, v := range o.votes[r.Release] {
 			s := byName[v.Rebuilder]
 			if s == nil {
@@ -121,12 +121,12 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 				if r.State == coordinator.Building || r.State == coordinator.Held {
 					s.Waiting, s.WaitingSince = s.Waiting+1, r.Opened
 				}
-				if answered && s.Status == StatusAnswers && s.LastAnswer < r.Opened && now > r.Opened.Add(silentAfter) {
+				if anyAnswered && s.Status == StatusAnswers && s.LastAnswer < r.Opened && now > r.Opened.Add(silentAfter) {
 					s.Status = StatusSilent
 				}
 				continue
 			}
-			s.count(v)
+			s.countAnswer(v)
 			took[v.Rebuilder] = append(took[v.Rebuilder], policy.Seconds(v.At-min(v.At, r.Opened)))
 		}
 	}
@@ -163,7 +163,7 @@ func (s *RebuilderSummary) sendsHeartbeats() bool {
 	return !s.Seen.IsZero() && s.LastAnswer <= s.Seen.Add(coordinator.MissingAfter)
 }
 
-func (s *RebuilderSummary) count(v coordinator.VoteView) {
+func (s *RebuilderSummary) countAnswer(v coordinator.VoteView) {
 	s.Answers++
 	s.LastAnswer = max(s.LastAnswer, v.At)
 	switch v.View {
