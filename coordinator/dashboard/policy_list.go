@@ -17,7 +17,7 @@ import (
 // Policies holds all policies with their admins' signatures.
 type Policies struct {
 	Schema   string           `json:"schema"`
-	Policies []jsontext.Value `json:"policies"` // envelopes, oldest first
+	Policies []jsontext.Value `json:"policies"` // signed envelopes, oldest first
 }
 
 func (b *Board) allPolicies(r *http.Request) (any, error) {
@@ -67,7 +67,7 @@ func (p *policyCache) byDigest(ctx context.Context, digest attest.Digest) (*poli
 	return nil, fmt.Errorf("policy %s: %w", digest.Short(), coordinator.ErrNotFound)
 }
 
-// newest returns the policy with the highest serial.
+// newest returns the policy with the highest serial, or errNoPolicyYet if there is none.
 func (p *policyCache) newest(ctx context.Context) (*policy.Policy, error) {
 	envelopes, err := p.read(ctx)
 	if err != nil {
@@ -80,8 +80,8 @@ func (p *policyCache) newest(ctx context.Context) (*policy.Policy, error) {
 }
 
 // parse parses the stored policy e, and caches the result. Coordinators store only policies
-// that they can parse, so a failure means that this program is older than they are, and the
-// error wraps errOutdated.
+// that they can parse, so parse takes a failure to mean that this program is older than
+// they are. The error wraps errOutdated.
 func (p *policyCache) parse(e *attest.Envelope) (*policy.Policy, error) {
 	digest := e.Digest()
 	p.mu.Lock()

@@ -12,23 +12,26 @@ import (
 
 // PolicyPage holds the contents of the page about a policy.
 type PolicyPage struct {
-	Schema    string        `json:"schema"`
-	Serial    uint64        `json:"serial"`
-	Newest    uint64        `json:"newest"` // serial of the newest policy
-	Digest    attest.Digest `json:"digest"`
-	Issued    attest.Time   `json:"issued"`
-	Expires   attest.Time   `json:"expires"`
-	Insecure  bool          `json:"insecure"`
-	Level     *level.Level  `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
-	Sentences []string      `json:"sentences"`
+	Schema   string        `json:"schema"`
+	Serial   uint64        `json:"serial"`
+	Newest   uint64        `json:"newest"` // serial of the newest policy
+	Digest   attest.Digest `json:"digest"`
+	Issued   attest.Time   `json:"issued"`
+	Expires  attest.Time   `json:"expires"`
+	Insecure bool          `json:"insecure"`
+	Level    *level.Level  `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
+	// the policy's rules in plain English
+	Sentences []string `json:"sentences"`
 	// Changes lists the differences from the previous policy, if that is stored.
 	Changes []policydiff.Change `json:"changes,omitzero"`
-	// Gone, Added and Keys list only some of the changes. They remain for compatibility.
+	// Gone, Added and Keys are an older, incomplete form of Changes. They remain for
+	// compatibility.
 	Gone  []string `json:"gone,omitzero"`
 	Added []string `json:"added,omitzero"`
 	Keys  []string `json:"keys,omitzero"` // whose keys were replaced
 
-	// These are the serials of the neighbouring policies, or 0. Serials may be skipped, as after a restore.
+	// These are the serials of the neighboring policies, or 0. Serials may be skipped, as
+	// after a restore from a backup.
 	previous, following uint64
 }
 
@@ -90,5 +93,5 @@ func (p PolicyPage) Previous() uint64 { return p.previous }
 func (p PolicyPage) Following() uint64 { return p.following }
 
 // Nested reports whether sentence is indented, which means that it continues the
-// description of a suite.
+// description of a suite or an archive.
 func (PolicyPage) Nested(sentence string) bool { return sentence[:1] == " " }

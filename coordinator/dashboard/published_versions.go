@@ -15,7 +15,8 @@ const (
 	versionsOfSuite = 50
 )
 
-// publishedShare counts the packages of a suite by the rating of their published version.
+// publishedShare counts the packages of a suite by the [standing.Rating] of their published
+// version. The reproducibility rate is the share of Reproduced in the first four counts.
 type publishedShare struct {
 	Reproduced       int `json:"reproduced"`
 	NotReproduced    int `json:"notReproduced"`
@@ -27,7 +28,8 @@ type publishedShare struct {
 	NotRebuilt int `json:"notRebuilt"`
 	Withdrawn  int `json:"withdrawn"`
 
-	Refused  int  `json:"refused"` // packages of which a later version ended unsigned
+	Refused int `json:"refused"` // packages of which a later version ended unsigned
+	// one of the counted packages has an insecure policy
 	Insecure bool `json:"insecure"`
 }
 
@@ -68,7 +70,7 @@ type ratingCount struct {
 	N      int
 }
 
-// Counts returns the counts that are not 0.
+// Counts returns the number of packages for each rating that has any.
 func (s *publishedShare) Counts() []ratingCount {
 	var counts []ratingCount
 	for _, r := range standing.Ratings {
@@ -109,11 +111,13 @@ func withPublished(shares []SuiteShare, counts []standing.Count) []SuiteShare {
 type publishedPart struct {
 	*publishedShare
 
-	Suite    string
-	Waiting  int // packages whose newest version is being built
+	Suite   string
+	Waiting int // packages whose newest version has no result yet
+	// nil if the suite has too many packages to list
 	Versions []standing.PublishedVersion
-	// Uncovered are the last signed indexes of the suite that list packages which were not rebuilt.
-	// The share does not know such a package if its source was never submitted.
+	// Uncovered are the last signed indexes of the suite that list packages without a
+	// decision to sign them. The page mentions them because publishedShare does not count
+	// such a package if its source was never submitted.
 	Uncovered []coordinator.IndexView
 }
 

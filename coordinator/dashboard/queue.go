@@ -31,7 +31,9 @@ var queueParameters = parameters{
 	"after":   "continues a list; take the value from the field next of the previous response",
 }
 
-// queuePage lists requests that have no release yet. Its members have the same names as in [List].
+// queuePage lists requests that have no release: those that wait in the queue to be opened
+// or, if Ended is true, those that ended there. Its JSON members have the same names as in
+// [List], the list of releases.
 type queuePage struct {
 	Schema   string          `json:"schema"`
 	Releases []queuedRequest `json:"releases"`
@@ -40,6 +42,7 @@ type queuePage struct {
 	Ended    bool            `json:"-"`
 }
 
+// queuedRequest is a row of a queuePage.
 type queuedRequest struct {
 	Release      attest.Digest `json:"release"` // the request's digest, because there is no release ID yet
 	Request      attest.Digest `json:"request"`
@@ -49,12 +52,13 @@ type queuedRequest struct {
 	Architecture string        `json:"architecture"`
 	Publisher    string        `json:"publisher"`
 	State        string        `json:"state"`
-	Final        bool          `json:"final"`
-	Reason       string        `json:"reason"`
-	Submitted    attest.Time   `json:"opened"`
-	Position     int           `json:"position,omitzero"` // among the requests for its architecture
-	Length       int           `json:"length,omitzero"`
-	InLine       bool          `json:"-"` // it simply waits its turn, so the page shows Position without Reason
+	// the request no longer waits
+	Final     bool        `json:"final"`
+	Reason    string      `json:"reason"`
+	Submitted attest.Time `json:"opened"`
+	Position  int         `json:"position,omitzero"` // from 1, among the Length queued requests for its architecture
+	Length    int         `json:"length,omitzero"`
+	InLine    bool        `json:"-"` // it simply waits its turn, so the page shows Position without Reason
 }
 
 // queue lists the requests in the queue, or those that ended without a release. If a
@@ -104,8 +108,9 @@ func queuedRequestOf(r backlog.Request) queuedRequest {
 	}
 }
 
-// pageOfRequest returns a redirect for a request's digest, which submit prints as the ID of
-// a queued request. It leads to the request's place in the queue, or to its newest release.
+// pageOfRequest returns a redirect for a request's digest, which the command submit prints
+// as the ID of a queued request. It leads to the request's row in the queue, or else to its
+// newest release.
 func (b *Board) pageOfRequest(ctx context.Context, request attest.Digest) (any, error) {
 	found, err := b.backlog.Queued(ctx, backlog.Filter{Digest: request}, 1)
 	if err != nil {

@@ -26,7 +26,7 @@ type Reader interface {
 	// Policies returns the signed policies, newest first.
 	Policies(ctx context.Context) ([]*attest.Envelope, error)
 	// Sets returns the artifact sets that rebuilders built for a release, by set digest. It
-	// returns none before the release is decided.
+	// returns none during the release's embargo, the time in which its digests are secret.
 	Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error)
 	// Certificate returns a binary OpenPGP certificate by the fingerprint of its signing
 	// key, or a DER-encoded X.509 certificate by the certificate's fingerprint.
@@ -54,7 +54,8 @@ type IndexReader interface {
 	// Indexes lists at most limit repository indexes whose decision is in the published
 	// log, newest first.
 	Indexes(ctx context.Context, limit int) ([]coordinator.IndexView, error)
-	// Exemptions lists the files that are currently exempt from the rules of indexes.
+	// Exemptions lists the current exemptions of files: the admins' temporary permissions
+	// for indexes to list a file that their rules would refuse.
 	Exemptions(ctx context.Context) ([]coordinator.Exemption, error)
 }
 
@@ -64,15 +65,16 @@ type IndexReader interface {
 type ListReader interface {
 	IndexReader
 
-	// Packages lists at most limit files that match f, sorted by package name and ID. It
-	// includes only releases whose embargo is over.
+	// Packages lists at most limit files that match f, sorted by package name and ID, or in
+	// reverse if f.Reverse is set. It includes only releases whose embargo is over.
 	Packages(ctx context.Context, f coordinator.PackageFilter, limit int) ([]coordinator.PackageView, error)
 	// NamesLike returns at most limit package names that begin with start, ignoring case.
 	NamesLike(ctx context.Context, start string, limit int) ([]string, error)
 	// DifferingFile finds a file by its SHA-256 among the files that were built or
 	// published, but not agreed on.
 	DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error)
-	// Published returns the files that the request of a release claims, if they are public.
+	// Published returns the files of a release's claim (the digests of the publisher's own
+	// build), if they are public.
 	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
 	// Days counts the releases that were opened on or after the day since, by day, suite
 	// and state.
@@ -80,16 +82,18 @@ type ListReader interface {
 	// VotesOf returns, for each of releases, the votes of all invited rebuilders, or of
 	// those named in only.
 	VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]coordinator.VoteView, error)
-	// Statements returns the opening of a release and the signed statements about it.
+	// Statements returns the opening of a release, and the rebuilders' signed statements
+	// about it that are public.
 	Statements(ctx context.Context, release attest.Digest) (opening *attest.Envelope, statements []*attest.Envelope, err error)
-	// Work returns the current activity of each rebuilder's agents, by rebuilder name.
+	// Work returns the current activity of each rebuilder's agents (its processes), by
+	// rebuilder name.
 	Work(ctx context.Context) (map[string]coordinator.WorkView, error)
 	// UpdatesAfter returns at most limit updates whose number is greater than sequence,
 	// oldest first.
 	UpdatesAfter(ctx context.Context, sequence int64, limit int) ([]coordinator.Update, error)
 	// LastUpdate returns the number of the newest update.
 	LastUpdate(ctx context.Context) (int64, error)
-	// Rebuilds returns the newest file of every distribution package, sorted by name and
+	// Rebuilds returns the newest file of every Debian and Arch package, sorted by name and
 	// ID.
 	Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error)
 	// PackagesChanged returns when the result of Rebuilds last changed. No two changes may
@@ -97,27 +101,30 @@ type ListReader interface {
 	PackagesChanged(ctx context.Context) (time.Time, error)
 	// Link returns the attestation of the package with this id, in rebuilderd's format.
 	Link(ctx context.Context, id int32) ([]byte, error)
-	// OpenReleases returns the releases that are being built, oldest first.
+	// OpenReleases returns the releases in the state building or held, in the order of
+	// their openings in the log.
 	OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, error)
 	// Listing is like Releases, but returns the cheaper short form of each release.
 	Listing(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Listed, error)
 	// Parts returns "any" or "all" for each given release that builds only the "any" or only the "all"
 	// packages of a Debian source.
 	Parts(ctx context.Context, releases []attest.Digest) (map[attest.Digest]string, error)
-	// NextDeadlines lists the releases that are open, in the order of their deadlines.
+	// NextDeadlines lists at most limit releases in the state building or held, nearest
+	// deadline first.
 	NextDeadlines(ctx context.Context, limit int) ([]coordinator.Listed, error)
 	// NewestComplaints returns complaints about any release, newest first.
 	NewestComplaints(ctx context.Context, limit int) ([]coordinator.ComplaintView, error)
 	// Checkpoints returns the newest limit checkpoints of the log, newest first.
 	Checkpoints(ctx context.Context, limit int) ([]coordinator.CheckpointView, error)
 	// LastOfDays returns, for each of the last days (UTC), the checkpoint that was newest
-	// at the end of that day. The result starts with today.
+	// at the end of that day. The result starts with today, and omits the days before the
+	// first checkpoint.
 	LastOfDays(ctx context.Context, days int) ([]coordinator.CheckpointView, error)
-	// EndedLast returns the releases of a suite that were signed or ended last, without their
-	// votes and artifacts.
+	// EndedLast returns at most limit releases of a suite that were signed or ended last,
+	// in the order and form of ReleasesOf.
 	EndedLast(ctx context.Context, suite string, limit int) ([]*coordinator.View, error)
-	// ReleasesOf returns several releases by their ids, newest first, without their votes and
-	// artifacts.
+	// ReleasesOf returns the releases with the given ids, the last opened first, without
+	// their votes and artifacts.
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*coordinator.View, error)
 }
 

@@ -15,7 +15,7 @@ import (
 const (
 	// rebuilderReleases is how many releases the page of a rebuilder looks at.
 	rebuilderReleases = 100
-	// rebuilderAnswers is how many of its answers that page lists.
+	// rebuilderAnswers limits the lists Apart and Newest of that page.
 	rebuilderAnswers = 30
 )
 
@@ -26,7 +26,7 @@ type Rebuilders struct {
 	Rebuilders []RebuilderSummary `json:"rebuilders"`
 }
 
-// agentRow is a row in the table of agents.
+// agentRow is a row in the table of agents, the processes of rebuilders.
 type agentRow struct {
 	Agent
 
@@ -56,12 +56,14 @@ type Rebuilder struct {
 
 	Key      attest.VerifierKey `json:"key,omitzero"`
 	Releases int                `json:"releases"` // how many releases the statistics below cover
-	Others   []Agreement        `json:"agreement"`
-	Open     []Answer           `json:"open"`  // releases that wait for it
-	Apart    []Answer           `json:"apart"` // its newest builds that failed or differ
-	Newest   []Answer           `json:"newest"`
-	Chart    Chart              `json:"chart"` // its answers by day
-	Times    Chart              `json:"times"` // how long they took
+	// how often it agrees with each other rebuilder
+	Others []Agreement `json:"agreement"`
+	Open   []Answer    `json:"open"`  // releases that wait for it
+	Apart  []Answer    `json:"apart"` // its newest builds that failed or differ
+	// its results for the newest releases, including pending ones
+	Newest []Answer `json:"newest"`
+	Chart  Chart    `json:"chart"` // its answers by day
+	Times  Chart    `json:"times"` // how long they took
 }
 
 // AgentRows returns the agents of the rebuilder.
@@ -69,7 +71,8 @@ func (s RebuilderSummary) AgentRows() []agentRow { //nolint:revive // only templ
 	return appendAgents(nil, s.Agents, "")
 }
 
-// Agreement is how often two rebuilders got the same files from the same release.
+// Agreement counts the releases for which both the page's rebuilder and Rebuilder built
+// files (Compared), and those for which the files were the same (Equal).
 type Agreement struct {
 	Rebuilder string `json:"rebuilder"`
 	Operator  string `json:"operator"`
@@ -90,7 +93,7 @@ type Answer struct {
 	Took         policy.Seconds `json:"tookSeconds,omitzero"`
 	Now          Doing          `json:"now,omitzero"`   // its activity, while the release waits for it
 	Cause        attest.Cause   `json:"cause,omitzero"` // of a fault of its machine or a failed download
-	Compared     bool           `json:"-"`              // whether there is a page that compares the builds
+	Compared     bool           `json:"-"`              // its statement is public, so the page that compares the builds is too
 
 	ended bool // the release is no longer being built
 	alone bool // no other rebuilder built the same files
@@ -151,7 +154,7 @@ func (b *Board) rebuilder(r *http.Request) (any, error) {
 }
 
 // addAnswers fills in the lists, the agreement and the charts of p from its votes on
-// releases, which must be sorted newest first.
+// releases, which must be sorted newest first. work holds the rebuilders' current activity.
 func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.Digest][]coordinator.VoteView, work map[string]coordinator.WorkView, now time.Time) {
 	others := map[string]*Agreement{}
 	byDay := map[string][]Answer{}

@@ -13,7 +13,7 @@ import (
 
 // silentAfter is how long a rebuilder may leave a release unanswered before it is shown as
 // silent. This applies only if another rebuilder has answered that release, and this one
-// has answered nothing since its opening.
+// has answered no newer release. Heartbeats can overrule the result; see addAgents.
 const silentAfter = time.Hour
 
 // RebuilderSummary holds a rebuilder's status, and statistics about its answers to the
@@ -24,18 +24,20 @@ type RebuilderSummary struct {
 	Architectures []string        `json:"architectures,omitzero"`
 	Status        RebuilderStatus `json:"status"`
 	LastAnswer    attest.Time     `json:"lastAnswer,omitzero"`
-	Waiting       int             `json:"waiting"`                // open releases that it has not answered
-	WaitingSince  attest.Time     `json:"waitingSince,omitzero"`  // when the oldest of them was opened
-	Building      int             `json:"building"`               // releases that it is building now
-	Seen          attest.Time     `json:"seen,omitzero"`          // time of the latest heartbeat of any agent
-	Agents        []Agent         `json:"agents"`                 // that were seen within the last day, and the last one
-	Answers       int             `json:"answers"`                // how many of the newest releases it has answered
-	Agrees        int             `json:"agrees"`                 // this and the next two are known only after the embargo
-	Differs       int             `json:"differs"`                //
-	Failed        int             `json:"failed"`                 // the source did not build
-	Trouble       int             `json:"trouble"`                // faults of its machine or network
-	Median        policy.Seconds  `json:"medianSeconds,omitzero"` // from the opening to the answer
-	Slow          policy.Seconds  `json:"slowSeconds,omitzero"`   // the 95th percentile of that time
+	Waiting       int             `json:"waiting"`               // open releases that it has not answered
+	WaitingSince  attest.Time     `json:"waitingSince,omitzero"` // when the oldest of them was opened
+	Building      int             `json:"building"`              // releases that it is building now
+	Seen          attest.Time     `json:"seen,omitzero"`         // time of the latest heartbeat of any agent
+	Agents        []Agent         `json:"agents"`                // its processes that were seen recently, or else the last one
+	Answers       int             `json:"answers"`               // how many of the newest releases it has answered
+	// Agrees, Differs, Failed and Trouble divide the answers by their result. A result that
+	// the embargo still keeps secret is not counted.
+	Agrees  int            `json:"agrees"`
+	Differs int            `json:"differs"`                //
+	Failed  int            `json:"failed"`                 // the source did not build
+	Trouble int            `json:"trouble"`                // faults of its machine or network
+	Median  policy.Seconds `json:"medianSeconds,omitzero"` // from the opening to the answer
+	Slow    policy.Seconds `json:"slowSeconds,omitzero"`   // the 95th percentile of that time
 }
 
 // Agent is the last heartbeat of one of a rebuilder's processes. None of it is signed.
@@ -46,7 +48,8 @@ type Agent struct {
 	Next     attest.Time             `json:"next,omitzero"` // the next run of a scheduled agent
 	Building int                     `json:"building"`      // number of releases
 	// Older agents do not report the following fields.
-	Version   string `json:"version,omitzero"`
+	Version string `json:"version,omitzero"`
+	// how many builds it can run at once
 	Slots     int    `json:"slots,omitzero"`
 	FreeBytes *int64 `json:"freeBytes,omitzero"` // on the fullest of its disks
 }
@@ -55,6 +58,8 @@ func agentsOf(w coordinator.WorkView, now attest.Time) []Agent {
 	agents := make([]Agent, len(w.Agents))
 	for i, a := range w.Agents {
 		agents[i] = Agent{Name: a.Name, Status: a.Status(now), Seen: a.Seen, Next: a.Next, Building: a.Building, Version: a.Version, Slots: a.Slots}
+		// An agent that reports no slots is too old to report its free space, or has the
+		// wrong key.
 		if a.Slots > 0 {
 			agents[i].FreeBytes = &a.FreeBytes
 		}
@@ -95,8 +100,8 @@ type RebuilderStatus string
 
 // The statuses of a rebuilder.
 const (
-	StatusAnswers RebuilderStatus = "answers" // it has nothing to do, or has answered lately
-	StatusSilent  RebuilderStatus = "silent"  // no agent is online, or a release has waited for it for an hour, while others answered
+	StatusAnswers RebuilderStatus = "answers" // it is in the newest policy, and is not silent
+	StatusSilent  RebuilderStatus = "silent"  // no agent is online, or it leaves a release unanswered; see silentAfter
 	StatusLeft    RebuilderStatus = "left"    // it is not in the newest policy
 )
 
@@ -157,8 +162,9 @@ func (s *RebuilderSummary) addAgents(w coordinator.WorkView, now attest.Time) {
 	}
 }
 
-// sendsHeartbeats reports whether the agent that answered last sends heartbeats. The oldest
-// versions do not.
+// sendsHeartbeats reports whether the rebuilder has sent a heartbeat, and its last answer
+// did not come long after the last heartbeat. If it did, the answer is from one of the
+// oldest versions of the agent, which send none.
 func (s *RebuilderSummary) sendsHeartbeats() bool {
 	return !s.Seen.IsZero() && s.LastAnswer <= s.Seen.Add(coordinator.MissingAfter)
 }
@@ -199,7 +205,8 @@ func (s RebuilderSummary) title() string {
 	return "Rebuilder " + s.Name + " of " + s.Operator
 }
 
-// Sentence says what a rebuilder does at the moment. Its subject, the rebuilder, is left out.
+// Sentence says what a rebuilder does at the moment, without naming it, for example "has
+// nothing to build".
 func (s RebuilderSummary) Sentence() string {
 	switch {
 	case s.Status == StatusLeft:

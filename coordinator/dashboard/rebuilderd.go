@@ -19,12 +19,14 @@ import (
 // rebuild that list is long.
 const queueFresh = 5 * time.Second
 
-// withRebuilderd serves the paths of rebuilderd's API, and passes all other requests to
-// next. These paths have their own mux, because some of their patterns would conflict with
-// the dashboard's.
+// withRebuilderd serves the paths of the API of rebuilderd, Arch Linux's rebuild server, so
+// that its clients work with the dashboard. It passes all other requests to next. These
+// paths have their own mux, because some of their patterns would conflict with the
+// dashboard's.
 func (b *Board) withRebuilderd(next http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	b.rebuilderd.Routes(func(pattern string, h rebuilderd.Handler) { b.serve(mux, pattern, asJSON, h) })
+	// rebuilderd's clients read the queue with POST, which Board.serve would refuse.
 	mux.HandleFunc("POST "+rebuilderd.V0+"queue/list", func(w http.ResponseWriter, r *http.Request) {
 		queue, err := b.rebuilderd.QueueV0(w, r)
 		if err == nil {
@@ -69,6 +71,8 @@ func (s rebuilderdSource) Reproductions(ctx context.Context, releases []attest.D
 	return s.board.rates.Reproductions(ctx, releases)
 }
 
+// Rebuilders returns when each rebuilder of the newest policy last answered or sent a
+// heartbeat, by name.
 func (s rebuilderdSource) Rebuilders(ctx context.Context) (map[string]attest.Time, error) {
 	o, err := s.board.overview(ctx)
 	if errors.Is(err, coordinator.ErrNotFound) {
@@ -111,6 +115,8 @@ func (s rebuilderdSource) Comparison(ctx context.Context, release attest.Digest,
 	return s.board.explanations.Comparison(ctx, release, number)
 }
 
+// Log returns a plain-text summary of the release. It stands in for the single build log
+// that rebuilderd's clients expect.
 func (s rebuilderdSource) Log(ctx context.Context, release attest.Digest, insecure bool) ([]byte, error) {
 	v, err := s.View(ctx, release)
 	if err != nil {
