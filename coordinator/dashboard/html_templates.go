@@ -191,7 +191,7 @@ func (ts *templates) functions() template.FuncMap {
 
 		"comparison":  lookOfComparison,
 		"rating":      lookOfRating,
-		"unconfirmed": unconfirmed,
+		"unconfirmed": isUnconfirmed,
 		"tone":        toneOf,
 		"outcome":     wordsOf,
 

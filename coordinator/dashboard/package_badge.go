@@ -209,7 +209,7 @@ func (c badgeContent) words() (text, color string) {
 		return lookOfRating(c.rating).Word + ": " + c.version, badgeCalm
 	case c.result == coordinator.ResultDiffers, c.compared == standing.NotReproduced:
 		return "not reproduced", badgeCalm
-	case c.result == coordinator.ResultEqual && unconfirmed(c.state, c.compared):
+	case c.result == coordinator.ResultEqual && isUnconfirmed(c.state, c.compared):
 		return lookOfComparison(c.compared).Word + ": " + c.version, badgeCalm
 	case c.result == coordinator.ResultEqual && c.insecure:
 		return "reproducible: " + lookOfState(c.state).Word + " " + c.version, badgeNotice

@@ -192,12 +192,12 @@ func (b *Board) release(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, err := b.summaries(r.Context(), []*coordinator.View{v})
+	summaries, err := b.summaries(r.Context(), []*coordinator.View{v})
 	if err != nil {
 		return nil, err
 	}
 	out := Release{
-		Schema: "reprosign.release.v1", Summary: own[0], Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
+		Schema: "reprosign.release.v1", Summary: summaries[0], Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
 		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
 		Diagnosis: v.Diagnosis,
 		Level:     ifInsecure(rules, level.OfSuite(rules, v.Suite, !rules.Witnessed())),
@@ -223,7 +223,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 	out.Builds = groupBuilds(out.Votes)
 	// For an open release, show what the missing rebuilders are doing.
 	if v.State == coordinator.Building || v.State == coordinator.Held {
-		out.Missing = missing(out.Votes)
+		out.Missing = pendingRebuilders(out.Votes)
 		work, err := b.reader.Work(r.Context())
 		if err != nil {
 			return nil, err

@@ -148,8 +148,8 @@ func absenceOf(r Release, work map[string]coordinator.WorkView, now attest.Time)
 	return coordinator.Absence(operators.Names(r.Absent), byOperator, now)
 }
 
-// missing names the rebuilders that have not answered.
-func missing(votes []Vote) []string {
+// pendingRebuilders names the rebuilders that have not answered.
+func pendingRebuilders(votes []Vote) []string {
 	var names []string
 	for _, v := range votes {
 		if v.View == policy.ViewPending {

@@ -35,16 +35,16 @@ func lookOfComparison(c standing.Comparison) look {
 	}
 }
 
-// unconfirmed reports whether a logged or signed release needs a warning because not all
+// isUnconfirmed reports whether a logged or signed release needs a warning because not all
 // its files were reproduced. It is false in other states, where a withdrawal or a stolen
 // key matters more.
-func unconfirmed(state coordinator.State, c standing.Comparison) bool {
+func isUnconfirmed(state coordinator.State, c standing.Comparison) bool {
 	return c != "" && c != standing.Reproduced && (state == coordinator.Logged || state == coordinator.Signed)
 }
 
 // toneOf returns the colour of a release. It is green only if the release was reproduced.
 func toneOf(state coordinator.State, c standing.Comparison) string {
-	if unconfirmed(state, c) {
+	if isUnconfirmed(state, c) {
 		return lookOfComparison(c).Tone
 	}
 	return lookOfState(state).Tone
@@ -52,7 +52,7 @@ func toneOf(state coordinator.State, c standing.Comparison) string {
 
 // wordsOf returns the state of a release in words, with its comparison if that is a warning.
 func wordsOf(state coordinator.State, c standing.Comparison) string {
-	if unconfirmed(state, c) {
+	if isUnconfirmed(state, c) {
 		return lookOfState(state).Word + "; " + lookOfComparison(c).Word
 	}
 	return lookOfState(state).Word

@@ -32,9 +32,9 @@ const typeArmored = "application/pgp-signature"
 func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 	out := Artifact{Artifact: a.Artifact, Signatures: []Signature{}}
 	for _, s := range a.Signatures {
-		at := fmt.Sprintf("/releases/%v/signatures/%s/%s", release, s.Certificate, url.PathEscape(outputname.Short(a.Name)))
+		base := fmt.Sprintf("/releases/%v/signatures/%s/%s", release, s.Certificate, url.PathEscape(outputname.Short(a.Name)))
 		out.Signatures = append(out.Signatures, Signature{
-			Certificate: s.Certificate, Kind: s.Kind, Release: s.Release, Made: s.At, Binary: at + endBinary, Armored: at + endArmored,
+			Certificate: s.Certificate, Kind: s.Kind, Release: s.Release, Made: s.At, Binary: base + endBinary, Armored: base + endArmored,
 		})
 	}
 	return out
@@ -148,7 +148,7 @@ func (b *Board) evidence(r *http.Request) (any, error) {
 
 // bundle serves the evidence of release id. file is the SHA-256 of the file that the client wants to
 // verify, or zero.
-func (b *Board) bundle(r *http.Request, id, file attest.Digest, usual proofChoice) (response.File, error) {
+func (b *Board) bundle(r *http.Request, id, file attest.Digest, fallback proofChoice) (response.File, error) {
 	stored, err := b.reader.Evidence(r.Context(), id)
 	if err != nil {
 		return response.File{}, err
@@ -161,7 +161,7 @@ func (b *Board) bundle(r *http.Request, id, file attest.Digest, usual proofChoic
 	if err != nil {
 		return response.File{}, err
 	}
-	return b.evidenceFile(r, data, evidenceName(v), usual)
+	return b.evidenceFile(r, data, evidenceName(v), fallback)
 }
 
 var bundleParameters = parameters{
@@ -274,22 +274,22 @@ func (b *Board) foundIn(ctx context.Context, v *coordinator.View) (Found, error)
 // differingArtifact returns the [Found], with a warning, for a file that was built or
 // published but not agreed on.
 func (b *Board) differingArtifact(ctx context.Context, sum attest.Digest) (any, error) {
-	at, err := b.reader.DifferingFile(ctx, sum)
+	file, err := b.reader.DifferingFile(ctx, sum)
 	if err != nil {
 		return nil, err
 	}
-	v, err := b.reader.View(ctx, at.Release)
+	v, err := b.reader.View(ctx, file.Release)
 	if err != nil {
 		return nil, err
 	}
-	sets, err := b.reader.Sets(ctx, at.Release)
+	sets, err := b.reader.Sets(ctx, file.Release)
 	if err != nil {
 		return nil, err
 	}
-	files, warning := sets[at.Set], "The rebuilders did not agree on this file. At least one of them built it"
+	files, warning := sets[file.Set], "The rebuilders did not agree on this file. At least one of them built it"
 	switch {
-	case at.Set.IsZero():
-		if files, err = b.reader.Published(ctx, at.Release); err != nil {
+	case file.Set.IsZero():
+		if files, err = b.reader.Published(ctx, file.Release); err != nil {
 			return nil, err
 		}
 		warning = "No rebuilder got this file. It is the published one"
@@ -301,7 +301,7 @@ func (b *Board) differingArtifact(ctx context.Context, sum attest.Digest) (any, 
 			continue
 		}
 		out, err := b.foundIn(ctx, v)
-		out.Artifact = artifactOf(at.Release, coordinator.ArtifactView{Artifact: a})
+		out.Artifact = artifactOf(file.Release, coordinator.ArtifactView{Artifact: a})
 		out.Warning = fmt.Sprintf("%s for the release of %s %s (%s) in %s.", warning, v.Source, v.Version, v.Architecture, v.Suite)
 		return out, err
 	}
@@ -344,6 +344,6 @@ func (b *Board) artifactPage(r *http.Request) (any, error) {
 	if w, err := b.withdrawalOf(r.Context(), sum); w != nil || err != nil {
 		return link("/search?q=" + sum.String()), err
 	}
-	at, err := b.reader.DifferingFile(r.Context(), sum)
-	return link(fmt.Sprintf("/releases/%v?file=%v", at.Release, sum)), err
+	file, err := b.reader.DifferingFile(r.Context(), sum)
+	return link(fmt.Sprintf("/releases/%v?file=%v", file.Release, sum)), err
 }

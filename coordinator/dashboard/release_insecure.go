@@ -23,8 +23,8 @@ type insecureMarks struct {
 // insecure reports whether the stored policy with the given digest is marked as insecure.
 // It reports false for a zero digest, which means that the [Reader] does not provide the
 // policy.
-func (m *insecureMarks) insecure(ctx context.Context, policy attest.Digest) (bool, error) {
-	if marked, ok := m.known.Load(policy); ok || policy.IsZero() {
+func (m *insecureMarks) insecure(ctx context.Context, digest attest.Digest) (bool, error) {
+	if marked, ok := m.known.Load(digest); ok || digest.IsZero() {
 		return marked == true, nil
 	}
 	envelopes, err := m.reader.Policies(ctx)
@@ -32,16 +32,16 @@ func (m *insecureMarks) insecure(ctx context.Context, policy attest.Digest) (boo
 		return false, err
 	}
 	for _, e := range envelopes {
-		if e.Digest() != policy {
+		if e.Digest() != digest {
 			continue
 		}
 		marked, err := standing.Insecure(e)
 		if err == nil {
-			m.known.Store(policy, marked)
+			m.known.Store(digest, marked)
 		}
 		return marked, err
 	}
-	return false, fmt.Errorf("policy %s: %w", policy.Short(), coordinator.ErrNotFound)
+	return false, fmt.Errorf("policy %s: %w", digest.Short(), coordinator.ErrNotFound)
 }
 
 // markOf returns the suffix for a verdict in plain text: " (insecure)" or "".
