@@ -22,12 +22,15 @@ import (
 // maxAttempts bounds the other attempts that a page lists.
 const maxAttempts = 20
 
-// Summary is a release as the list shows it.
+// Summary is a release as the list shows it. A release is one attempt at a publisher's
+// request; if it expires, the coordinator may open another.
 type Summary struct {
-	Release      attest.Digest     `json:"release"`
-	Request      attest.Digest     `json:"request"`
-	Attempt      int               `json:"attempt"`
-	Attempts     int               `json:"attempts"`
+	Release attest.Digest `json:"release"`
+	Request attest.Digest `json:"request"`
+	Attempt int           `json:"attempt"`
+	// the number of attempts at the request so far
+	Attempts int `json:"attempts"`
+	// the release of the newest attempt
 	Newest       attest.Digest     `json:"newest"`
 	Suite        string            `json:"suite"`
 	Source       string            `json:"source"`
@@ -35,20 +38,24 @@ type Summary struct {
 	Architecture string            `json:"architecture"`
 	Publisher    string            `json:"publisher"`
 	State        coordinator.State `json:"state"`
-	Final        bool              `json:"final"`
-	Reason       string            `json:"reason"` // why it is in this state, as the coordinator says
-	Code         policy.ReasonCode `json:"-"`
-	Policy       PolicyOf          `json:"policy"`
-	Opened       attest.Time       `json:"opened"`
-	Deadline     attest.Time       `json:"deadline"`
-	Decided      attest.Time       `json:"decided,omitzero"`
-	Logged       attest.Time       `json:"logged,omitzero"`
-	Signed       attest.Time       `json:"signed,omitzero"`
-	Ended        attest.Time       `json:"ended,omitzero"`
-	Insecure     bool              `json:"insecure"`       // its policy is marked as insecure
-	Part         string            `json:"part,omitzero"`  // any or all, if it builds only these packages of a Debian source
-	Try          int               `json:"try,omitzero"`   // its number among the tries of its package
-	Tries        int               `json:"tries,omitzero"` // the number of those tries, including further attempts
+	// neither another state nor another attempt will come
+	Final    bool              `json:"final"`
+	Reason   string            `json:"reason"` // why it is in this state, as the coordinator says
+	Code     policy.ReasonCode `json:"-"`
+	Policy   PolicyOf          `json:"policy"`
+	Opened   attest.Time       `json:"opened"`
+	Deadline attest.Time       `json:"deadline"`
+	Decided  attest.Time       `json:"decided,omitzero"`
+	Logged   attest.Time       `json:"logged,omitzero"`
+	Signed   attest.Time       `json:"signed,omitzero"`
+	Ended    attest.Time       `json:"ended,omitzero"`
+	Insecure bool              `json:"insecure"`      // its policy is marked as insecure
+	Part     string            `json:"part,omitzero"` // "any" or "all" if it builds only the architecture-dependent or -independent packages of a Debian source
+	// Tries is the number of releases of the same source, version, suite, architecture and
+	// part, whether they are attempts at one request or have different recipes. Try is this
+	// release's position among them, from 1.
+	Try   int `json:"try,omitzero"`
+	Tries int `json:"tries,omitzero"`
 	// Comparison says whether two builds agree, once the decision is public.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
 	// Votes is set only in lists that were requested with votes=true. It is a pointer so
@@ -69,30 +76,35 @@ type Release struct {
 	Schema string `json:"schema"`
 	Summary
 
-	Head        string        `json:"head"`      // the state in a few words
-	Sentence    string        `json:"sentence"`  // the reason, to be shown after Head
-	Reason      string        `json:"reason"`    // the same as in the Summary, which programs should read
-	Disclosed   bool          `json:"disclosed"` // whether digests may be shown
-	Blind       bool          `json:"blind"`
-	Claimed     bool          `json:"claimed"`
-	Insecure    bool          `json:"insecure"`
-	Level       *level.Level  `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
-	Unwitnessed bool          `json:"unwitnessed"`
-	Missing     []string      `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
-	Builds      []Build       `json:"builds,omitzero"`  // groups of equal builds, after the embargo
-	Asked       *AskedFile    `json:"askedFile,omitzero"`
-	Named       string        `json:"namedByPublisher,omitzero"` // a warning if only the request, and not the file, states its name and version
-	Git         *evidence.Git `json:"git,omitzero"`
-	Ground      string        `json:"ground,omitzero"`
-	Votes       []Vote        `json:"votes"`
-	Artifacts   []Artifact    `json:"artifacts,omitzero"`
-	Decision    *DecisionOf   `json:"decision,omitzero"`
-	Anchor      *AnchorOf     `json:"anchor,omitzero"`
-	Complaints  []Complaint   `json:"complaints,omitzero"`
-	Evidence    string        `json:"evidence,omitzero"` // URL of the bundle
-	Attempted   []Summary     `json:"otherAttempts,omitzero"`
-	// AllTries are the releases of the same package, this one included, oldest first. There are none
-	// if it is the only one.
+	Head      string `json:"head"`      // the state in a few words
+	Sentence  string `json:"sentence"`  // the reason, to be shown after Head
+	Reason    string `json:"reason"`    // the same as in the Summary, which programs should read
+	Disclosed bool   `json:"disclosed"` // the embargo, during which the digests are secret, is over
+	// the files were not public during the builds, so no vote can be a copy
+	Blind bool `json:"blind"`
+	// the request has a claim: the digests of the publisher's own build
+	Claimed  bool         `json:"claimed"`
+	Insecure bool         `json:"insecure"`
+	Level    *level.Level `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
+	// its policy requires too few independent witnesses
+	Unwitnessed bool     `json:"unwitnessed"`
+	Missing     []string `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
+	Builds      []Build  `json:"builds,omitzero"`  // groups of equal builds, after the embargo
+	// the file that the parameter "file" names
+	Asked *AskedFile    `json:"askedFile,omitzero"`
+	Named string        `json:"namedByPublisher,omitzero"` // a warning if only the request, and not the file, states its name and version
+	Git   *evidence.Git `json:"git,omitzero"`
+	// why it may be signed: "quorum" once the decision is logged
+	Ground     string      `json:"ground,omitzero"`
+	Votes      []Vote      `json:"votes"`
+	Artifacts  []Artifact  `json:"artifacts,omitzero"`
+	Decision   *DecisionOf `json:"decision,omitzero"`
+	Anchor     *AnchorOf   `json:"anchor,omitzero"`
+	Complaints []Complaint `json:"complaints,omitzero"`
+	Evidence   string      `json:"evidence,omitzero"` // URL of the bundle
+	Attempted  []Summary   `json:"otherAttempts,omitzero"`
+	// AllTries are the last mostTries of the releases that Tries counts, oldest first. It
+	// is empty if this release is the only one.
 	AllTries []Summary `json:"allTries,omitzero"`
 	// AsPublished names the agreed files that a public claim names too, with the same content.
 	AsPublished []string `json:"asPublished,omitzero"`
@@ -109,9 +121,9 @@ type Release struct {
 	EvidenceName string   `json:"-"` // file name of the bundle for downloads
 	Stuck        bool     `json:"-"` // it cannot reach its threshold unless somebody acts
 	Absent       []string `json:"-"` // rebuilders that it waits for, and that have no agent online
-	Absence      string   `json:"-"` // a phrase about Absent; see [coordinator.Absence]
-	Failed       bool     `json:"-"` // nobody could build it
-	FailedBy     string   `json:"-"` // a rebuilder whose build failed
+	Absence      string   `json:"-"` // a phrase that names Absent; see [coordinator.Absence]
+	Failed       bool     `json:"-"` // it ended because the source failed to build
+	FailedBy     string   `json:"-"` // if Failed, a rebuilder whose failed build has a log
 	LogEnd       string   `json:"-"` // the last lines of its log
 
 	published attest.Artifacts // the files of a public claim
@@ -121,11 +133,13 @@ type Release struct {
 
 // Vote is a rebuilder's row in the vote matrix.
 type Vote struct {
-	Rebuilder string        `json:"rebuilder"`
-	Operator  string        `json:"operator"`
-	View      policy.View   `json:"view"`
-	At        attest.Time   `json:"at,omitzero"`
-	Statement attest.Digest `json:"statement,omitzero"` // this and the fields below are set only if Disclosed
+	Rebuilder string      `json:"rebuilder"`
+	Operator  string      `json:"operator"`
+	View      policy.View `json:"view"`
+	At        attest.Time `json:"at,omitzero"`
+	// Statement and Set are the digests of the rebuilder's statement and of its set of
+	// files. They are zero during the embargo.
+	Statement attest.Digest `json:"statement,omitzero"`
 	Set       attest.Digest `json:"set,omitzero"`
 	Build     string        `json:"build,omitzero"`     // letter of its group of equal builds
 	Cause     attest.Cause  `json:"cause,omitzero"`     // why it could not build, if its agent reported that
@@ -147,7 +161,7 @@ type Artifact struct {
 	attest.Artifact
 
 	Signatures []Signature       `json:"signatures"`
-	Derived    attest.Derivation `json:"derived,omitzero"` // the kind of derived value that the rebuilders also voted on
+	Derived    attest.Derivation `json:"derived,omitzero"` // the kind of value computed from the file, such as an rpm header, that the rebuilders also voted on
 }
 
 // Signature is an OpenPGP signature of an artifact.
@@ -276,7 +290,8 @@ func (b *Board) release(r *http.Request) (any, error) {
 	return out, err
 }
 
-// otherAttempts returns the other releases of a release's request, newest first.
+// otherAttempts returns the other releases among the newest maxAttempts releases of v's
+// request, newest first.
 func (b *Board) otherAttempts(ctx context.Context, v *coordinator.View) ([]Summary, error) {
 	if v.Attempts <= 1 {
 		return nil, nil
@@ -291,7 +306,8 @@ func differsOrFailed(v coordinator.VoteView) bool {
 	return v.View != policy.ViewAgrees && v.View != policy.ViewPending
 }
 
-// asPublished returns the names of the agreed files that equal published ones.
+// asPublished returns the names of the agreed files that equal those of a public claim.
+// published holds the claim's files.
 func asPublished(v *coordinator.View, published attest.Artifacts) []string {
 	var names []string
 	claimed := digests(published)
@@ -310,8 +326,8 @@ type Step struct {
 	At   attest.Time
 }
 
-// Timeline returns the events of the release in order. It includes the deadline while the
-// release is open.
+// Timeline returns the events of the release in order. It includes the deadline until the
+// release is decided or has ended.
 func (r Release) Timeline() []Step {
 	var steps []Step
 	add := func(what string, at attest.Time) {
@@ -330,8 +346,8 @@ func (r Release) Timeline() []Step {
 	return steps
 }
 
-// hasEarlierSignature reports whether a file of a release was signed on an earlier decision, which has made the
-// file's digests public.
+// hasEarlierSignature reports whether a file of v was signed on the decision about another
+// release. That decision has made the file's digests public, so v is not shown as blind.
 func hasEarlierSignature(v *coordinator.View) bool {
 	for _, a := range v.Artifacts {
 		for _, s := range a.Signatures {

@@ -29,8 +29,9 @@ const (
 
 var errFileWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or its release was withdrawn, so it cannot be downloaded."}
 
-// buildFile streams a stored file of a release's builds. The file's bytes come from one rebuilder,
-// and nobody has signed them.
+// buildFile streams a file that a rebuilder has uploaded from its build of a release, so
+// that people can examine why builds differ. The file's bytes come from one rebuilder, and
+// nobody has signed them.
 func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 	v, err := b.releaseWithBuildFiles(r)
 	if err != nil {
@@ -53,6 +54,8 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 		return err
 	}
 	h := w.Header()
+	// Descriptions of the build environment stay readable after a withdrawal; built files
+	// do not.
 	if f.Kind == bus.FileBuildInfo || f.Kind == bus.FilePackages {
 		h.Set("Content-Type", response.TypeText)
 	} else {
@@ -87,7 +90,8 @@ func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
 }
 
 // releaseWithBuildFiles returns the release in the path of r. It returns a not-found error
-// if the embargo is not over, or if the board's reader cannot read build files.
+// if the release's digests are still secret, or if the board's reader cannot read build
+// files.
 func (b *Board) releaseWithBuildFiles(r *http.Request) (*coordinator.View, error) {
 	if b.buildFiles == nil {
 		return nil, errNoPage
@@ -119,6 +123,7 @@ type environmentPage struct {
 // installedPackage is a package of a build environment.
 type installedPackage struct{ Name, Version, Architecture, Archive string }
 
+// environment loads the page that lists the packages of a release's build environment.
 func (b *Board) environment(r *http.Request) (any, error) {
 	v, err := b.releaseWithBuildFiles(r)
 	if err != nil {
@@ -138,6 +143,8 @@ func (b *Board) environment(r *http.Request) (any, error) {
 	page := environmentPage{Summary: summarize(v), Text: fmt.Sprintf("/releases/%v/files/%v", v.Release, f.SHA256)}
 	lines := bufio.NewScanner(io.NewSectionReader(content, 0, f.Size))
 	for len(page.Packages) < buildenv.MaxPackages && lines.Scan() {
+		// A line has up to four fields, in the order of installedPackage. Empty lines are
+		// skipped.
 		var fields [4]string
 		if copy(fields[:], strings.Fields(attest.CleanReason(lines.Text()))) > 0 {
 			page.Packages = append(page.Packages, installedPackage{fields[0], fields[1], fields[2], fields[3]})

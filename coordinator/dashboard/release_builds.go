@@ -56,8 +56,8 @@ func groupBuilds(votes []Vote) []Build {
 // Doing is a rebuilder's activity on a release that it has not answered yet.
 type Doing string
 
-// The activities of a rebuilder. The value is empty for older agents, which send no
-// heartbeats.
+// The activities of a rebuilder. The value is empty if no heartbeat of the rebuilder is
+// known, as with older versions.
 const (
 	DoingBuilds Doing = "building"
 	DoingQueued Doing = "queued"
@@ -107,14 +107,17 @@ func lookOfVoteIn(r Release, v Vote) look {
 	if v.View == policy.ViewAgrees && hasOneBuild(r) {
 		return lookOfOnlyBuild
 	}
-	// "Different files" would suggest that the rebuilders differ from one another.
+	// The rebuilders all built the same files, which differ only from the publisher's claim
+	// (the digests of its own build). "Different files" would suggest that they differ from
+	// one another.
 	if v.View == policy.ViewDiffers && r.Claimed && len(r.Builds) == 1 {
 		return look{"unequal", "not the publisher's files", "notice"}
 	}
 	return lookOfVote(v)
 }
 
-// lookOfOnlyBuild replaces "same files" if there is no second build.
+// lookOfOnlyBuild is shown instead of "same files" if there is no second build to compare
+// with.
 var lookOfOnlyBuild = look{"box", "built", "calm"}
 
 // lookOfCellIn returns how a built file is shown on the page of a release.
@@ -125,7 +128,8 @@ func lookOfCellIn(r Release, c Cell) look {
 	return lookOfCell(c)
 }
 
-// hasOneBuild reports whether one rebuilder built the release, and the publisher claimed no files.
+// hasOneBuild reports whether exactly one rebuilder built files for the release, and the
+// publisher claimed none.
 func hasOneBuild(r Release) bool {
 	return !r.Claimed && len(r.Builds) == 1 && len(r.Builds[0].Rebuilders) == 1
 }
@@ -138,7 +142,8 @@ func operatorsOfVotes(votes []Vote) reason.Operators {
 	return operators
 }
 
-// absenceOf is [coordinator.Absence] with the names of operators.
+// absenceOf returns the phrase of [coordinator.Absence] for the rebuilders in r.Absent,
+// which are not online, but names their operators instead.
 func absenceOf(r Release, work map[string]coordinator.WorkView, now attest.Time) string {
 	operators := operatorsOfVotes(r.Votes)
 	byOperator := map[string]coordinator.WorkView{}
@@ -148,7 +153,7 @@ func absenceOf(r Release, work map[string]coordinator.WorkView, now attest.Time)
 	return coordinator.Absence(operators.Names(r.Absent), byOperator, now)
 }
 
-// pendingRebuilders names the rebuilders that have not answered.
+// pendingRebuilders returns the names of the rebuilders that have not answered.
 func pendingRebuilders(votes []Vote) []string {
 	var names []string
 	for _, v := range votes {
@@ -165,13 +170,16 @@ type AskedFile struct {
 	Name   string        `json:"name"`
 	SHA256 attest.Digest `json:"sha256"`
 	Agreed bool          `json:"agreed"`
-	By     []string      `json:"by,omitzero"` // rebuilders that built it
-	// OnlyPublished is true if this is the published file, and no rebuilder built it.
+	By     []string      `json:"by,omitzero"` // rebuilders that built it; set only if it is not Agreed
+	// OnlyPublished is true if the file is from the publisher's own build, and no rebuilder
+	// built it.
 	OnlyPublished bool `json:"onlyPublished,omitzero"`
 }
 
-// askedFile returns the file that the parameter "file" of r names. It returns nil if the
-// parameter is absent, the release is under embargo, or the release has no such file.
+// askedFile returns the file that the parameter "file" of r names. sets holds the
+// rebuilders' files by set digest, and published the publisher's. It returns nil if the
+// parameter is absent, the release's digests are still secret, or the release has no such
+// file.
 func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (*AskedFile, error) {
 	text := r.URL.Query().Get("file")
 	if text == "" || !v.Disclosed {
@@ -209,8 +217,9 @@ func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]atte
 	return nil, nil //nolint:nilnil // it is not in the release
 }
 
-// Example returns the file that the commands on the page are about: the one with the name of
-// the file that somebody looked up, or else the first.
+// Example returns the file that the commands on the page are about: the one with the name
+// of the file that somebody looked up, or else the first. r must have at least one
+// artifact.
 func (r Release) Example() Artifact {
 	for _, a := range r.Artifacts {
 		if r.Asked != nil && a.Name == r.Asked.Name {
@@ -229,7 +238,9 @@ type Wait struct {
 	Width     int // 1 to 100
 }
 
-// Waits returns a bar for each rebuilder, as long as its build took since the opening.
+// Waits returns a bar for each rebuilder, for the time from the opening to its answer.
+// Without an answer, the bar lasts until the release was decided or ended, or else until
+// now.
 func (r Release) Waits(now attest.Time) []Wait {
 	var waits []Wait
 	longest := policy.Seconds(1)

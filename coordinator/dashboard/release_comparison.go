@@ -8,7 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// compareFiles returns the comparison of each file, in the same order.
+// compareFiles returns the [standing.Comparison] of each file, in the same order. A
+// comparison says whether two builds confirm a decided file: a policy may let a single
+// build suffice, and such a file is signed but not reproduced.
 func (b *Board) compareFiles(ctx context.Context, files []coordinator.PackageView) ([]standing.Comparison, error) {
 	ids := make([]attest.Digest, len(files))
 	for i, f := range files {
@@ -36,13 +38,14 @@ func lookOfComparison(c standing.Comparison) look {
 }
 
 // isUnconfirmed reports whether a logged or signed release needs a warning because not all
-// its files were reproduced. It is false in other states, where a withdrawal or a stolen
-// key matters more.
+// its files were reproduced. It is false if c is unknown, and in other states, where a
+// withdrawal or a stolen key matters more.
 func isUnconfirmed(state coordinator.State, c standing.Comparison) bool {
 	return c != "" && c != standing.Reproduced && (state == coordinator.Logged || state == coordinator.Signed)
 }
 
-// toneOf returns the colour of a release. It is green only if the release was reproduced.
+// toneOf returns the style class for the color of a release: that of its comparison if that
+// is a warning, and otherwise that of its state.
 func toneOf(state coordinator.State, c standing.Comparison) string {
 	if isUnconfirmed(state, c) {
 		return lookOfComparison(c).Tone

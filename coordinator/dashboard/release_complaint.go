@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Complaint is a rebuilder's complaint about the decision on a release; see
+// Complaint is a rebuilder's public proof that the decision on a release left out its
+// statement, although the coordinator had signed a receipt for that statement. See
 // [attest.Complaint].
 type Complaint struct {
 	Rebuilder string      `json:"rebuilder"`

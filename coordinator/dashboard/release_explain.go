@@ -22,11 +22,13 @@ type ExplainReader interface {
 	Reader
 	coordinator.BuildReader
 
-	// BuildLog returns the end of a rebuilder's build log. It returns nothing before the
-	// release's embargo is over.
+	// BuildLog returns the end of a rebuilder's build log. It returns
+	// [coordinator.ErrNotFound] during the release's embargo, the time in which its digests
+	// are secret.
 	BuildLog(ctx context.Context, release attest.Digest, rebuilder string) ([]byte, error)
-	// Comparison returns the text of the comparison with the given number. It returns
-	// nothing before the release's embargo is over.
+	// Comparison returns the text of the release's comparison with the given number, a
+	// report on how two builds of a file differ. It returns [coordinator.ErrNotFound]
+	// during the release's embargo.
 	Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error)
 }
 
@@ -43,9 +45,9 @@ type Differences struct {
 	Git          *evidence.Git     `json:"git,omitzero"`
 	Insecure     bool              `json:"insecure"` // its policy is marked as insecure
 	Diagnosis    bus.Diagnosis     `json:"diagnosis,omitzero"`
-	NextStep     string            `json:"nextStep,omitzero"` // as in [Release]
+	NextStep     string            `json:"nextStep,omitzero"` // advice for a release that ended unsigned or rests on a stolen key
 
-	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // set only for a release from Git
+	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // the build's inputs besides the files of its Git tag
 
 	bus.Differences
 }
@@ -83,6 +85,7 @@ type differingFile struct {
 	Operators reason.Operators
 }
 
+// filesByOperator pairs each of files with the operators of the rebuilders in builds.
 func filesByOperator(files []bus.DifferingFile, builds []bus.BuildOf) []differingFile {
 	operators := reason.OperatorsOf(builds)
 	shown := make([]differingFile, len(files))
@@ -125,6 +128,7 @@ func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Di
 	if err != nil {
 		return nil, err
 	}
+	// Offer no download of a withdrawn file.
 	for _, f := range found.Files {
 		for i := range f.Versions {
 			version := &f.Versions[i]

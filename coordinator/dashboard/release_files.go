@@ -40,7 +40,8 @@ func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 	return out
 }
 
-// derivedFrom returns the kind of derived value that the agreed set has for file, or "".
+// derivedFrom returns the kind of derived value that the agreed set has for file, or "". A
+// derived value, such as an rpm header, is computed from a built file and voted on with it.
 func derivedFrom(file string, v *coordinator.View, sets map[attest.Digest]attest.Artifacts) attest.Derivation {
 	agrees := slices.IndexFunc(v.Votes, func(vote coordinator.VoteView) bool { return vote.View == policy.ViewAgrees })
 	if agrees < 0 {
@@ -95,7 +96,9 @@ func signatureFile(signature []byte, name string, armored bool, cache string) re
 	return response.File{Data: signature, ContentType: response.TypeBinary, Cache: cache, Name: name + endBinary}
 }
 
-// certificate serves an OpenPGP certificate with its revocations, or one for Secure Boot.
+// certificate serves a signing key's certificate: <fingerprint>.asc is an OpenPGP
+// certificate with its revocations, and <fingerprint>.der an X.509 certificate for Secure
+// Boot.
 func (b *Board) certificate(r *http.Request) (any, error) {
 	if fingerprint, ok := strings.CutSuffix(r.PathValue("file"), ".der"); ok && attest.IsX509(fingerprint) {
 		data, err := b.reader.Certificate(r.Context(), fingerprint)
@@ -127,11 +130,12 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 }
 
 // evidence serves a release's evidence bundle. Clients must revalidate it, because it grows
-// when another certificate signs and when its policy ends.
+// when another certificate signs. Once a later policy has replaced the release's policy, it
+// can also gain a proof that the decision was logged before that.
 //
-// Monitors use this route. They need no proof of the policy's end, and older ones cannot
-// parse it. So by default the proof is left out for a client that sends no Accept header:
-// monitors send none, unlike browsers, curl and wget.
+// Monitors use this route. They do not need that proof, and older ones cannot parse it. So
+// by default the proof is left out for a client that sends no Accept header: monitors send
+// none, unlike browsers, curl and wget.
 func (b *Board) evidence(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
@@ -146,8 +150,8 @@ func (b *Board) evidence(r *http.Request) (any, error) {
 	return f, err
 }
 
-// bundle serves the evidence of release id. file is the SHA-256 of the file that the client wants to
-// verify, or zero.
+// bundle returns the evidence of release id as a download. file is the SHA-256 of the file
+// that the client wants to verify, or zero. fallback applies if r has no parameter "proof".
 func (b *Board) bundle(r *http.Request, id, file attest.Digest, fallback proofChoice) (response.File, error) {
 	stored, err := b.reader.Evidence(r.Context(), id)
 	if err != nil {
@@ -170,8 +174,9 @@ var bundleParameters = parameters{
 		"by default only the evidence of an rpm package has them",
 }
 
-// selectSignatures returns the stored evidence without its short signatures, unless r asks for all
-// signatures or file is a package that has one.
+// selectSignatures returns the stored evidence without its short signatures, a compact form
+// for rpm headers that older verifiers refuse. It keeps them if r asks for all signatures,
+// if file is the digest of a package that has one, or if it cannot parse the evidence.
 func selectSignatures(r *http.Request, stored []byte, file attest.Digest) ([]byte, error) {
 	choice := r.URL.Query().Get("signatures")
 	if choice != "" && choice != "all" {
@@ -200,11 +205,13 @@ func evidenceName(v *coordinator.View) string {
 	return plainName(v) + ".evidence.json"
 }
 
-// plainName names a release in a way that every file system takes.
+// plainName returns source_version_architecture of a release, for use as a file name.
 func plainName(v *coordinator.View) string {
 	return plainFileName(v.Source + "_" + v.Version + "_" + v.Architecture)
 }
 
+// plainFileName replaces slashes, backslashes and characters below U+0020 in name with
+// underscores.
 func plainFileName(name string) string {
 	plain := func(r rune) rune {
 		if r == '/' || r == '\\' || r < ' ' {
@@ -230,8 +237,8 @@ type Found struct {
 	Warning string `json:"warning,omitzero"`
 }
 
-// artifact looks up a file by its SHA-256. It searches only releases whose embargo is over,
-// because otherwise the response would reveal what other rebuilders have built.
+// artifact looks up a file by its SHA-256. It does not search releases whose digests are
+// still secret, because the response would reveal what other rebuilders have built.
 func (b *Board) artifact(r *http.Request) (any, error) {
 	sum, err := digestIn(r, "sha256")
 	if err != nil {
@@ -288,6 +295,7 @@ func (b *Board) differingArtifact(ctx context.Context, sum attest.Digest) (any, 
 	}
 	files, warning := sets[file.Set], "The rebuilders did not agree on this file. At least one of them built it"
 	switch {
+	// No rebuilder's set has the file, so it is from the publisher's own build.
 	case file.Set.IsZero():
 		if files, err = b.reader.Published(ctx, file.Release); err != nil {
 			return nil, err
@@ -321,8 +329,8 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 }
 
 // artifactPage redirects from a file's SHA-256, given in the path or the query, to the page
-// of its release. If the file is not the agreed one, that page highlights it. A file that
-// is only approved or withdrawn redirects to the search.
+// of its release. If no release agreed on the file, an approved or withdrawn file redirects
+// to the search, and a file that differed to its release, whose page highlights it.
 func (b *Board) artifactPage(r *http.Request) (any, error) {
 	if r.PathValue("sha256") == "" {
 		r.SetPathValue("sha256", r.URL.Query().Get("sha256"))

@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// insecureMarks caches which policies are marked as insecure. Every verdict is shown with
-// the mark of its own policy, so that a later policy does not make it look better.
+// insecureMarks caches which policies are marked as insecure, which means that they allow
+// weaker rules. A verdict is labeled according to its own policy, so that a later policy
+// does not make it look better.
 type insecureMarks struct {
 	reader Reader
 	known  sync.Map // by the digest of a policy, whether it is insecure
@@ -62,7 +63,8 @@ func ifInsecure(p *policy.Policy, l level.Level) *level.Level {
 
 // policyNote describes the newest policy to visitors, if that policy is marked as insecure.
 type policyNote struct {
-	Fact  string // who builds the releases; if it is empty, the page shows what Level says
+	Fact string // who builds the releases; set only if one operator runs all rebuilders, and builds are isolated
+	// what the policy signs and which safeguards it lacks; shown if Fact is empty
 	Level level.Level
 }
 
@@ -88,7 +90,8 @@ func noteOn(p *policy.Policy) *policyNote {
 	return note
 }
 
-// describesPolicy is a page that shows the level of a policy in a place of its own.
+// describesPolicy is a page that itself shows the [level.Level] of a policy. shownLevel
+// returns nil if that policy is not insecure.
 type describesPolicy interface{ shownLevel() *level.Level }
 
 var (
@@ -105,9 +108,9 @@ func (p PolicyPage) shownLevel() *level.Level   { return p.Level }
 func (r Release) shownLevel() *level.Level      { return r.Level }
 func (a ApprovalPage) shownLevel() *level.Level { return a.Level }
 
-// markPage sets f.Marked if the policy that the page describes is insecure. A page that
-// describes no policy uses the newest one. A marked page shows a single note; on other
-// pages, each insecure verdict has its own mark.
+// markPage sets f.Marked if the policy that the page describes is insecure. For a page that
+// describes no policy it uses the newest one, and also sets f.Policy. A marked page shows a
+// single note; on other pages, each insecure verdict has its own label.
 func (b *Board) markPage(ctx context.Context, f *frame) {
 	if page, ok := f.Page.(describesPolicy); ok {
 		f.Marked = page.shownLevel() != nil
