@@ -255,8 +255,8 @@ func (b *writer) areas() []area {
 	list := []area{
 		{settingsArea, b.in.Public(""), isOmittedSetting},
 		{hsmArea, b.in.Data.HSM, func(string) bool { return false }},
-		// Leave out the copies of ended logs. Except in a move, also leave out the signer's
-		// copy of the current log, if it could be ahead of the restored database.
+		// Leave out the copies of ended logs. With a private database, the dump has the
+		// current log, so the signer's copy of it is needed only for a move.
 		{signerArea, b.in.Data.Signer, func(name string) bool {
 			return strings.HasSuffix(name, endedSuffix) || hasPrivateDatabase && !isMove && slices.Contains(ledgerFiles, name)
 		}},

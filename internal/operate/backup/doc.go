@@ -8,10 +8,11 @@
 // # One history
 //
 // A backup may be older than the log, and may be restored twice. Continuing the log from it
-// could fork the log. So an installation whose database is restored does not sign with the
-// old log key (docs/design/invariants.md, 9). It gets a policy with a new key and origin
-// (the log's name) before its coordinator can start. The new origin and the policy's serial
-// contain the current time, so that they cannot repeat those of a lost policy.
+// could fork the log. So except in a move (see below), an installation whose database is
+// restored does not sign with the old log key (docs/design/invariants.md, 9). It gets a
+// policy with a new key and origin (the log's name) before its coordinator can start. The
+// new origin and the policy's serial contain the current time, so that they cannot repeat
+// those of a lost policy.
 //
 // Witnesses, which cosign the log, cannot prove that nothing was lost, because a lost
 // policy may have replaced them. So a log continues from a backup only in a planned move.
