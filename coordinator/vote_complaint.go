@@ -95,6 +95,7 @@ func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.Comp
 	if err != nil {
 		return none, err
 	}
+	// If the policy is unknown, version is nil, and Judge refuses the complaint.
 	version, _ := c.trust.ByDigest(opening.Policy)
 	justified, err := policy.Dispute{
 		Policy: version, Newest: c.trust.Newest(), Opening: d.Opening, Request: d.Request, Decision: d.Decision,

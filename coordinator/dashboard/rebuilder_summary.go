@@ -33,7 +33,7 @@ type RebuilderSummary struct {
 	// Agrees, Differs, Failed and Trouble divide the answers by their result. A result that
 	// the embargo still keeps secret is not counted.
 	Agrees  int            `json:"agrees"`
-	Differs int            `json:"differs"`                //
+	Differs int            `json:"differs"`                // including answers of an operator that cast two different votes
 	Failed  int            `json:"failed"`                 // the source did not build
 	Trouble int            `json:"trouble"`                // faults of its machine or network
 	Median  policy.Seconds `json:"medianSeconds,omitzero"` // from the opening to the answer
