@@ -93,6 +93,7 @@ func (b *Board) badge(r *http.Request) (any, error) {
 		shown = slices.MaxFunc(found, func(a, b badgeContent) int {
 			return cmp.Or(packaging.CompareVersions(a.version, b.version), a.badness()-b.badness())
 		})
+		// A stolen key outweighs any other result of the same version.
 		if i := slices.IndexFunc(found, func(other badgeContent) bool {
 			return other.state == coordinator.Stolen && other.version == shown.version
 		}); i >= 0 {
