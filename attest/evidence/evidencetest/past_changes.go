@@ -114,13 +114,13 @@ type policyChange struct {
 }
 
 func releaseChanges() []policyChange {
-	two := Options{Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+	twoAgree := Options{Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 		return []*attest.Envelope{r.Vote(tb, r.World.Rebuilders[0], r.Artifacts), r.Vote(tb, r.World.Rebuilders[1], r.Artifacts)}
 	}}
 	dissent := Options{Change: allowOneDissent, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
-		return append(two.Votes(tb, r), dissentingVote(tb, r, r.World.Rebuilders[2]))
+		return append(twoAgree.Votes(tb, r), dissentingVote(tb, r, r.World.Rebuilders[2]))
 	}}
-	const few = "too few operators agree"
+	const whyTooFew = "too few operators agree"
 	return []policyChange{
 		{name: "dates", step: nextYear},
 		{name: "a rebuilder added", step: edit(addRebuilder)},
@@ -131,19 +131,19 @@ func releaseChanges() []policyChange {
 			p.Insecure = false
 		})},
 		{name: "confirmed builds, and all files were claimed", step: editRules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) })},
-		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: editRules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) }), needsProof: few},
+		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: editRules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) }), needsProof: whyTooFew},
 		{name: "the publisher's key", step: replaceKeys(publisherKey), needsProof: "key of publisher"},
 		{name: "the coordinator's key", step: replaceKeys(coordinatorKey), needsProof: "key of coordinator"},
 		{name: "the signer's key", step: replaceKeys(signerKey), needsProof: "key of signer"},
 		{name: "the log", step: replaceKeys(logKey), needsProof: "the log has another key"},
-		{name: "two rebuilders' keys", step: replaceKeys(rebuilderKeys(2)), needsProof: few},
+		{name: "two rebuilders' keys", step: replaceKeys(rebuilderKeys(2)), needsProof: whyTooFew},
 		{name: "two witnesses", step: replaceKeys(witnessKeys(2)), needsProof: "not cosigned by enough"},
 		{name: "the first witnesses", unwitnessed: true, world: Options{Change: func(p *policy.Policy) { p.Witnesses = policy.Witnesses{} }}, step: replaceKeys(witnessKeys(3)), needsProof: "not cosigned by enough"},
 		{name: "the certificate", step: edit(replaceCertificates), needsProof: "certificate"},
-		{name: "a higher threshold", world: two, step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Threshold = 3 }), needsProof: few},
+		{name: "a higher threshold", world: twoAgree, step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Threshold = 3 }), needsProof: whyTooFew},
 		{name: "less dissent", world: dissent, step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.MaxDissent = 0 }), needsProof: "dissent"},
-		{name: "two operators merged", world: two, step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[1].Operator = p.Rebuilders[0].Operator }), needsProof: few},
-		{name: "a key's validity cut short", world: two, step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[0].ValidUntil = Opened }), needsProof: few},
+		{name: "two operators merged", world: twoAgree, step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[1].Operator = p.Rebuilders[0].Operator }), needsProof: whyTooFew},
+		{name: "a key's validity cut short", world: twoAgree, step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[0].ValidUntil = Opened }), needsProof: whyTooFew},
 		{name: "derived values allowed", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.RPMHeaders = true })},
 		{name: "the certificate for Secure Boot", world: Options{Derived: true}, needsProof: "certificate", step: edit(func(tb testing.TB, _ *World, p *policy.Policy) {
 			next, _ := SecureBoot(tb, 1)
@@ -153,10 +153,10 @@ func releaseChanges() []policyChange {
 		{name: "other sources", step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Publishers[0].Sources = []string{"other"} }), needsProof: "may not request"},
 		{name: "a spare rebuilder stolen before", step: steal(rebuilderKeys(1), decidedAt)},
 		{name: "a spare witness stolen before", step: steal(witnessKeys(1), 0)},
-		{name: "two rebuilders stolen afterwards", step: steal(rebuilderKeys(2), decidedAt+1), needsProof: few},
+		{name: "two rebuilders stolen afterwards", step: steal(rebuilderKeys(2), decidedAt+1), needsProof: whyTooFew},
 		{name: "the signer stolen afterwards", step: steal(signerKey, decidedAt+1), needsProof: "key of signer"},
 		{name: "the log stolen afterwards", step: steal(logKey, decidedAt+1), needsProof: "the log has another key"},
-		{name: "two rebuilders stolen before", step: steal(rebuilderKeys(2), decidedAt), stolen: few},
+		{name: "two rebuilders stolen before", step: steal(rebuilderKeys(2), decidedAt), stolen: whyTooFew},
 		{name: "two witnesses stolen before", step: steal(witnessKeys(2), decidedAt), stolen: "too few witnesses"},
 		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
 		{name: "the coordinator stolen before", step: steal(coordinatorKey, decidedAt), stolen: "its coordinator"},

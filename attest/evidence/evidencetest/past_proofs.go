@@ -13,7 +13,7 @@ import (
 // and the cases of [damagedProofs].
 func agedProofs(tb testing.TB) (all []Aged) {
 	tb.Helper()
-	const stale = "proof is not signed by the log key and the witnesses"
+	const whyStale = "proof is not signed by the log key and the witnesses"
 	for _, o := range []Options{{}, {Index: policy.IndexPacman}} {
 		p := newPast(tb, o, replaceKeys(signerKey))
 		genuine := p.prove(tb, 1)
@@ -31,7 +31,7 @@ func agedProofs(tb testing.TB) (all []Aged) {
 		fork.forge(tb)
 		fork.Use(tb, p.Envelope)
 		fork.record(tb, fork.Coordinator)
-		all = append(all, fork.aged("forged in a second history, after the change of the "+name, fork.prove(tb, 1), p.trustWithHistory()).refused(evidence.ErrNeedsProof, stale))
+		all = append(all, fork.aged("forged in a second history, after the change of the "+name, fork.prove(tb, 1), p.trustWithHistory()).refused(evidence.ErrNeedsProof, whyStale))
 	}
 
 	// If the log records the next policy a second time, only the admins' declaration of the
@@ -44,13 +44,13 @@ func agedProofs(tb testing.TB) (all []Aged) {
 	// A later policy that reinstates a stolen key does not convince a verifier whose pinned
 	// policy declares the theft.
 	p = newPast(tb, Options{}, steal(signerKey, 1000))
-	warned := p.trustWithHistory()
+	declaresTheft := p.trustWithHistory()
 	p.applySteps(tb, edit(func(_ testing.TB, w *World, next *policy.Policy) {
 		w.Signer = p.first.Signer
 		next.Signers[0].Key, next.Stolen = w.Signer.VerifierKey, nil
 	}))
 	p.decide(tb, p.World, 2)
-	all = append(all, p.aged("a stolen key in a later policy", nil, warned).refused(evidence.ErrStolen, "its signer"))
+	all = append(all, p.aged("a stolen key in a later policy", nil, declaresTheft).refused(evidence.ErrStolen, "its signer"))
 
 	return append(all, damagedProofs(tb)...)
 }
@@ -62,7 +62,7 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 	mallory := P256Key(tb, "mallory", "coordinator")
 	foreign := p.Log.Record(tb, attest.RecordPolicy, mallory, p.Envelope)
 	withdrawal := p.Log.Record(tb, attest.RecordWithdrawal, p.Coordinator, p.Envelope)
-	end := func(index int64) func(*evidence.Proof) {
+	useAsEnd := func(index int64) func(*evidence.Proof) {
 		return func(proof *evidence.Proof) {
 			proof.Record, proof.Inclusions[0].End = p.Log.Entries[index].Envelope, string(p.Log.Prove(tb, index).MarshalTLogProof())
 		}
@@ -72,8 +72,8 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 		damage    func(*evidence.Proof)
 	}{
 		{"two checkpoints", "two checkpoints", func(proof *evidence.Proof) { proof.Inclusions[0].End = early.Inclusions[0].End }},
-		{"a record by nobody's key", "not signed by a coordinator", end(foreign)},
-		{"a record of another kind", "not the record of policy 2", end(withdrawal)},
+		{"a record by nobody's key", "not signed by a coordinator", useAsEnd(foreign)},
+		{"a record of another kind", "not the record of policy 2", useAsEnd(withdrawal)},
 		{"the place of another entry as the end", "record of policy 2: verifying inclusion", func(proof *evidence.Proof) {
 			proof.Inclusions[0].End = string(p.Log.Prove(tb, foreign).MarshalTLogProof())
 		}},
@@ -95,32 +95,32 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 // it.
 func agedChains(tb testing.TB) []Aged {
 	tb.Helper()
-	skip := editRules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })
+	skipSerials := editRules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })
 	p := newPast(tb, Options{}, nextYear)
 	all := []Aged{p.aged("the bare next policy", nil, p.bareTrust())}
-	p.applySteps(tb, skip, nextYear)
-	short := p.trustWithHistory()
-	short.History = short.History[1:]
+	p.applySteps(tb, skipSerials, nextYear)
+	shortHistory := p.trustWithHistory()
+	shortHistory.History = shortHistory.History[1:]
 	all = append(all,
 		p.aged("three renewals, one of which skips serials", nil, p.trustWithHistory()),
-		p.aged("a history that the bundle completes", nil, short),
+		p.aged("a history that the bundle completes", nil, shortHistory),
 		p.aged("policies between are missing", nil, p.bareTrust()).refused(evidence.ErrNeedsProof, "has the policy before policy 1004"),
 		p.aged("policies between are in the proof", p.prove(tb, 1), p.bareTrust()))
 
 	p = newPast(tb, Options{}, replaceKeys(signerKey))
-	first, between, earlier := evidence.Trust{Policy: p.policies[0]}, p.bareTrust(), p.prove(tb, 1)
+	pinFirst, pinSecond, olderProof := evidence.Trust{Policy: p.policies[0]}, p.bareTrust(), p.prove(tb, 1)
 	p.applySteps(tb, replaceKeys(witnessKeys(3)), replaceKeys(logKey))
-	newer, both := p.prove(tb, 1), p.prove(tb, 1)
-	both.Inclusions = slices.Concat(newer.Inclusions, earlier.Inclusions)
-	own := p.trustWithHistory()
-	own.Witnesses = WitnessesOf(WitnessKey(tb, "mine"), WitnessKey(tb, "mine-too"))
+	newerProof, combinedProof := p.prove(tb, 1), p.prove(tb, 1)
+	combinedProof.Inclusions = slices.Concat(newerProof.Inclusions, olderProof.Inclusions)
+	ownWitnesses := p.trustWithHistory()
+	ownWitnesses.Witnesses = WitnessesOf(WitnessKey(tb, "mine"), WitnessKey(tb, "mine-too"))
 	all = append(all,
-		p.aged("a proof, and the evidence's own policy pinned", newer, first),
-		p.aged("a proof from before the witnesses changed", earlier, p.trustWithHistory()).refused(evidence.ErrNeedsProof, "not signed by"),
-		p.aged("a proof from after the pinned witnesses", newer, between).refused(evidence.ErrNeedsProof, "not signed by"),
-		p.aged("a proof that the verifier's own witnesses did not see", newer, own).refused(evidence.ErrNeedsProof, "not signed by"),
-		p.aged("two inclusions, the newest policy pinned", both, p.bareTrust()),
-		p.aged("two inclusions, a policy between pinned", both, between))
+		p.aged("a proof, and the evidence's own policy pinned", newerProof, pinFirst),
+		p.aged("a proof from before the witnesses changed", olderProof, p.trustWithHistory()).refused(evidence.ErrNeedsProof, "not signed by"),
+		p.aged("a proof from after the pinned witnesses", newerProof, pinSecond).refused(evidence.ErrNeedsProof, "not signed by"),
+		p.aged("a proof that the verifier's own witnesses did not see", newerProof, ownWitnesses).refused(evidence.ErrNeedsProof, "not signed by"),
+		p.aged("two inclusions, the newest policy pinned", combinedProof, p.bareTrust()),
+		p.aged("two inclusions, a policy between pinned", combinedProof, pinSecond))
 
 	rival := newPast(tb, Options{Threshold: 3})
 	all = append(all, rival.aged("a second policy 1 of the same admins", nil, p.trustWithHistory()).refused(policy.ErrStale, "does not follow"))

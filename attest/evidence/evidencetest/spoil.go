@@ -39,7 +39,7 @@ func (s Spoil) Make(tb testing.TB) (sound, spoiled *evidence.Bundle, trust evide
 		sound, spoiled *evidence.Bundle
 		trust          evidence.Trust
 	}
-	m := cached("spoil "+s.Name, func() result {
+	made := cached("spoil "+s.Name, func() result {
 		r := New(tb, s.World).Release(tb, 1)
 		trust := evidence.Trust{Policy: r.World.Envelope}
 		var sound *evidence.Bundle
@@ -55,7 +55,7 @@ func (s Spoil) Make(tb testing.TB) (sound, spoiled *evidence.Bundle, trust evide
 		s.Spoil(tb, r, spoiled)
 		return result{sound, spoiled, trust}
 	})
-	return m.sound, m.spoiled, m.trust
+	return made.sound, made.spoiled, made.trust
 }
 
 // cloneBundle returns a deep copy of b, by encoding and parsing it.
