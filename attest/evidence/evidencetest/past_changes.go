@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// nextYear is a step that changes only the policy's dates, to a period after the current
-// policy has expired.
+// nextYear is a step, a function that puts a new policy in force in the test world w. The
+// new policy differs in its dates, which lie after the expiry of the current policy.
 func nextYear(tb testing.TB, w *World) {
 	tb.Helper()
 	editRules(func(p *policy.Policy, _ *policy.Suite) {
@@ -53,6 +53,7 @@ func logKey(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey {
 	return []attest.VerifierKey{old.VerifierKey}
 }
 
+// rebuilderKeys returns a replacement for the keys of the first n rebuilders.
 func rebuilderKeys(n int) replacement {
 	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
 		w.Rebuilders = slices.Clone(w.Rebuilders)
@@ -64,6 +65,8 @@ func rebuilderKeys(n int) replacement {
 	}
 }
 
+// witnessKeys returns a replacement for the first n witnesses, which get new names and
+// keys.
 func witnessKeys(n int) replacement {
 	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
 		w.Witnesses = slices.Clone(w.Witnesses)
@@ -75,12 +78,14 @@ func witnessKeys(n int) replacement {
 	}
 }
 
+// replaceKeys returns a step that replaces keys with r, without declaring the old keys
+// stolen.
 func replaceKeys(r replacement) step {
 	return edit(func(tb testing.TB, w *World, p *policy.Policy) { r(tb, w, p) })
 }
 
-// steal returns a step that replaces keys with r, and declares the old keys stolen from the
-// log entry since.
+// steal returns a step that replaces keys with r. The new policy declares the old keys
+// stolen, from the log entry with the index since on.
 func steal(r replacement, since int64) step {
 	return edit(func(tb testing.TB, w *World, p *policy.Policy) {
 		for _, key := range r(tb, w, p) {
@@ -102,7 +107,9 @@ func addRebuilder(tb testing.TB, _ *World, p *policy.Policy) {
 	s.Threshold, s.Settle = 3, hour
 }
 
-// policyChange is a change of policy, with its expected effect on earlier evidence.
+// policyChange is a change of policy, with its expected effect on evidence that was made
+// before it. Such evidence may stay valid, depend on a stolen key, or need an
+// [evidence.Proof], which shows that the decision was logged before the change.
 type policyChange struct {
 	name       string
 	world      Options
@@ -110,9 +117,14 @@ type policyChange struct {
 	needsProof string // expected error text if the evidence then needs a proof
 	stolen     string // expected error text if the evidence then depends on a stolen key
 
+	// These are the expected warnings: insecure without a proof, and unwitnessed with one.
 	insecure, unwitnessed bool
 }
 
+// releaseChanges returns the changes for the evidence of a release. By default three
+// rebuilders vote and three witnesses cosign, and two of each are needed, so one is spare.
+// In the names, "before" and "afterwards" relate a theft to the decision at the log entry
+// [decidedAt].
 func releaseChanges() []policyChange {
 	twoAgree := Options{Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 		return []*attest.Envelope{r.Vote(tb, r.World.Rebuilders[0], r.Artifacts), r.Vote(tb, r.World.Rebuilders[1], r.Artifacts)}
@@ -165,6 +177,7 @@ func releaseChanges() []policyChange {
 	}
 }
 
+// indexChanges returns the changes for the evidence of an apt index.
 func indexChanges() []policyChange {
 	all := []policyChange{
 		{name: "dates", step: nextYear},

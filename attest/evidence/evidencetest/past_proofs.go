@@ -11,6 +11,10 @@ import (
 
 // agedProofs returns forgeries by an attacker who has stolen all keys of the first policy,
 // and the cases of [damagedProofs].
+//
+// Evidence under a replaced policy can carry an [evidence.Proof] that its decision was
+// logged before the policy's end, which is the log entry of the next policy. p.prove(tb, n)
+// builds such a proof, and presents the entry of p.policies[n] as that end.
 func agedProofs(tb testing.TB) (all []Aged) {
 	tb.Helper()
 	const whyStale = "proof is not signed by the log key and the witnesses"
@@ -41,8 +45,9 @@ func agedProofs(tb testing.TB) (all []Aged) {
 	p.record(tb, p.Coordinator)
 	all = append(all, p.aged("forged with a stolen key, and the end logged again", p.prove(tb, 2), p.bareTrust()).refused(evidence.ErrStolen, "its signer"))
 
-	// A later policy that reinstates a stolen key does not convince a verifier whose pinned
-	// policy declares the theft.
+	// A later policy that reinstates a stolen key does not convince a verifier whose
+	// trusted policy declares the theft. That holds even though the theft is dated at entry
+	// 1000, long after the decision.
 	p = newPast(tb, Options{}, steal(signerKey, 1000))
 	declaresTheft := p.trustWithHistory()
 	p.applySteps(tb, edit(func(_ testing.TB, w *World, next *policy.Policy) {
@@ -55,6 +60,7 @@ func agedProofs(tb testing.TB) (all []Aged) {
 	return append(all, damagedProofs(tb)...)
 }
 
+// damagedProofs returns cases with genuine evidence and a proof that has one defect.
 func damagedProofs(tb testing.TB) (all []Aged) {
 	tb.Helper()
 	p := newPast(tb, Options{}, replaceKeys(signerKey))
@@ -91,8 +97,8 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 	return all
 }
 
-// agedChains returns cases that vary the pinned policy and the chain that leads back from
-// it.
+// agedChains returns cases that vary the pinned policy, the one that the verifier trusts,
+// and the chain of policies that leads back from it. It includes the cases of [agedReuse].
 func agedChains(tb testing.TB) []Aged {
 	tb.Helper()
 	skipSerials := editRules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })

@@ -12,20 +12,25 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Release is a fixture for a signed release, with all statements about it.
+// Release is a fixture for a signed release of a test [World], with all statements about
+// it. [World.Release] creates it.
 type Release struct {
 	World *World
 
-	Request       *attest.Envelope
-	Opening       *attest.Envelope
-	ID            attest.Digest
-	Claim         *attest.Claim
-	Files         [][]byte // in the order of Artifacts
-	Artifacts     attest.Artifacts
-	States        []attest.State
-	Votes         []*attest.Envelope // by default an agreeing vote of each rebuilder
-	Decision      *attest.Envelope
-	Signatures    [][]byte // in the order of Artifacts
+	Request *attest.Envelope
+	Opening *attest.Envelope
+	ID      attest.Digest
+	// Claim describes the publisher's own build. It is nil with [Options].Unclaimed.
+	Claim     *attest.Claim
+	Files     [][]byte // in the order of Artifacts
+	Artifacts attest.Artifacts
+	// States holds the internal SHA-512 state after each artifact, from which a signature
+	// can be made without the file.
+	States     []attest.State
+	Votes      []*attest.Envelope // by default an agreeing vote of each rebuilder
+	Decision   *attest.Envelope
+	Signatures [][]byte // in the order of Artifacts
+	// OpeningIndex and DecisionIndex are positions in the log.
 	OpeningIndex  int64
 	DecisionIndex int64
 	OpeningProof  translog.Proof
@@ -58,6 +63,7 @@ func (w *World) Release(tb testing.TB, attempt int) *Release {
 	return r
 }
 
+// build creates the release's files and artifacts.
 func (r *Release) build(tb testing.TB) {
 	tb.Helper()
 	for i := range r.World.Options.Artifacts {
@@ -82,6 +88,7 @@ func (r *Release) build(tb testing.TB) {
 	}
 }
 
+// open seals the request and the opening, and logs them.
 func (r *Release) open(tb testing.TB, attempt int) {
 	tb.Helper()
 	w := r.World
@@ -166,6 +173,8 @@ func (r *Release) Case(tb testing.TB, votes []*attest.Envelope) policy.Case {
 	return c
 }
 
+// decide evaluates the votes and logs the decision. It fails the test unless the rebuilders
+// agree.
 func (r *Release) decide(tb testing.TB) {
 	tb.Helper()
 	at := r.opening.Opened + 100
@@ -200,7 +209,7 @@ func (r *Release) Log(tb testing.TB, key attest.SigningKey, d attest.Decision) {
 }
 
 // Sign returns a signature over each artifact for the release's decision, made with
-// certificate and the key of holder.
+// certificate and the key that [Certify] derives from the name holder.
 func (r *Release) Sign(tb testing.TB, holder string, certificate *openpgp.Certificate) [][]byte {
 	tb.Helper()
 	signatures := make([][]byte, len(r.Artifacts))
@@ -260,8 +269,9 @@ func (r *Release) UnsignedBundle(tb testing.TB) *evidence.Bundle {
 	return b
 }
 
-// SeeLate replaces the decision's proof with one that the witnesses cosign too late: once
-// the first attempt's deadline and its grace period have passed.
+// SeeLate replaces the decision's proof with one that reaches the witnesses' quorum one
+// second after the grace period of the first attempt's deadline. The world must have the
+// default epoch.
 func (r *Release) SeeLate(tb testing.TB) {
 	tb.Helper()
 	r.World.Log.Now = lateTime

@@ -9,17 +9,18 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Package is a package as a repository's index lists it.
+// Package is a Debian package as the index of a test [Repository] lists it.
 type Package struct {
 	Name, Version, Content string
 	File                   string // path below pool/; defaults to Debian's file name
 	Architecture           string // by default amd64
 	SHA512                 string // in hexadecimal digits; by default the index names none
 	Source                 string // the Source field; omitted by default
-	Fields                 string // additional lines of the entry
+	Fields                 string // additional lines of the entry, each with its line feed
 }
 
-// FileName returns the name of the package's file.
+// FileName returns the path of the package's file below pool/. The default name omits the
+// version's epoch, as in Debian.
 func (p Package) FileName() string {
 	version := p.Version[strings.IndexByte(p.Version, ':')+1:]
 	return cmp.Or(p.File, p.Name+"_"+version+"_"+cmp.Or(p.Architecture, "amd64")+".deb")

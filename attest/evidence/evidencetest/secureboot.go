@@ -31,7 +31,9 @@ func SecureBoot(tb testing.TB, number int) (*authenticode.Certificate, *SecureBo
 	if err != nil {
 		tb.Fatal(err)
 	}
-	var pkcs1 struct{ Version, N, E, D, P, Q *big.Int } // crypto/x509 may not be imported here
+	// Parse the PKCS #1 key by hand, because this module must not import crypto/x509, which
+	// depends on net.
+	var pkcs1 struct{ Version, N, E, D, P, Q *big.Int }
 	if _, err := asn1.Unmarshal(private.Bytes, &pkcs1); err != nil {
 		tb.Fatal(err)
 	}

@@ -14,13 +14,14 @@ import (
 // accept.
 type Sound struct {
 	Name  string
-	World Options // options of the world
+	World Options // options of the test [World]
 	// Make returns the bundle. If Make is nil, the case uses the bundle of the world's first release.
 	Make func(tb testing.TB, w *World) *evidence.Bundle
-	// Trust returns the verifier's trust, and is called after the bundle was made. If it is
-	// nil, the world's first policy is pinned.
+	// Trust returns the verifier's trust file, and is called after the bundle was made. If
+	// it is nil, the verifier trusts the world's first policy.
 	Trust func(tb testing.TB, w *World) evidence.Trust
-	// Unwitnessed is the expected value of the report's flag.
+	// Unwitnessed is true if the verifier's report must warn that no two independent
+	// witnesses have cosigned the log.
 	Unwitnessed bool
 }
 
@@ -42,8 +43,8 @@ func (s Sound) Case(tb testing.TB) (b *evidence.Bundle, trust evidence.Trust, na
 	return b, trust, outputname.Short(r.Artifacts[0].Name), r.Files[0]
 }
 
-// allowOneDissent lets one operator dissent, and sets the settle time, the wait for missing
-// votes, to 60 seconds.
+// allowOneDissent lets one operator dissent, that is, vote for other files than the rest.
+// It also sets the settle time, the wait for missing votes, to 60 seconds.
 func allowOneDissent(p *policy.Policy) { p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 60 }
 
 // dissentingVote returns a vote by key in which the first artifact has a different digest.
@@ -120,6 +121,8 @@ func Sounds() []Sound {
 		{Name: "a witness that came back", World: Options{Witnesses: 3}, Make: func(tb testing.TB, w *World) *evidence.Bundle {
 			r := w.Release(tb, 2)
 			w.Release(tb, 3) // the log grows meanwhile
+			// The second witness cosigns in the last second of the second attempt's grace
+			// period.
 			w.Log.Now = Opened + hour + 3600 + 599
 			b := r.Bundle(tb)
 			reproveDecision(tb, r, b)

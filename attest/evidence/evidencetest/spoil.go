@@ -9,18 +9,19 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 )
 
-// Spoil is a test case for a release bundle with exactly one defect. The defect is added
-// after [evidence.Build], which would refuse it.
+// Spoil is a test case for a release bundle with exactly one defect, which is added to a
+// valid bundle of a test [World].
 type Spoil struct {
 	Name  string
 	World Options // options of the world
 	// Sound returns the valid bundle to start from. If it is nil, the bundle of the world's
 	// first release is used.
 	Sound func(tb testing.TB, w *World) *evidence.Bundle
-	// Trust returns the verifier's trust, and is called after the bundle was made. If it is
-	// nil, the world's first policy is pinned.
+	// Trust returns the verifier's trust file, and is called after the bundle was made. If
+	// it is nil, the verifier trusts the world's first policy.
 	Trust func(tb testing.TB, w *World) evidence.Trust
-	// Spoil adds the defect to b.
+	// Spoil adds the defect to b, a copy of the valid bundle. r is the world's first
+	// release, even if Sound returned the bundle of another release.
 	Spoil func(tb testing.TB, r *Release, b *evidence.Bundle)
 	Step  string // name of the verification step that must fail
 	Why   string // text that the error must contain
@@ -32,7 +33,7 @@ func Spoils() []Spoil {
 }
 
 // Make returns the bundle before and after the defect was added, and the trust to verify
-// both with. The results are shared between callers and must not be modified.
+// both with. The results are cached by s.Name and must not be modified.
 func (s Spoil) Make(tb testing.TB) (sound, spoiled *evidence.Bundle, trust evidence.Trust) {
 	tb.Helper()
 	type result struct {
@@ -72,6 +73,7 @@ func cloneBundle(tb testing.TB, b *evidence.Bundle) *evidence.Bundle {
 	return b
 }
 
+// sortVotes sorts the votes by digest, as a bundle requires.
 func sortVotes(b *evidence.Bundle) {
 	slices.SortFunc(b.Votes, func(x, y *attest.Envelope) int {
 		dx, dy := x.Digest(), y.Digest()

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// spoiledLog returns the cases with a defect in the opening, the decision or their log
-// entries.
+// spoiledLog returns the test cases that a verifier must refuse because of a defect in the
+// decision, in the opening (the coordinator's statement that starts a release), or in their
+// log entries. Step names the check that must fail, and Why is a part of its error text.
 func spoiledLog() []Spoil {
 	return []Spoil{
 		{Name: "opening altered", Step: "opening", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {
@@ -26,6 +27,7 @@ func spoiledLog() []Spoil {
 			reopen(tb, r, b, r.World.Coordinator, func(o *attest.Opening) { o.Attempt = 2 })
 		}},
 		{Name: "opening not in the log", Step: "opening in the log", Why: "not at index 0", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			// This is a fork of the log: it has the genuine key, but other entries.
 			log := newForeignLog(tb)
 			log.Key = r.World.Log.Key
 			log.Append(tb, r.Decision, r.World.Signer.VerifierKey)

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// resign signs the first artifact with the correct key, but with the creation time at and
-// the notations n.
+// resign returns a new signature over the first artifact, made with the correct key, but
+// with the creation time at and the notations n. Notations are the signed fields by which a
+// signature names its log and decision.
 func resign(tb testing.TB, r *Release, at attest.Time, n []openpgp.Notation) []byte {
 	tb.Helper()
 	s, err := openpgp.SignBytes(r.World.Certificate, Ed25519("openpgp "+Suite), r.Files[0],
@@ -21,8 +22,9 @@ func resign(tb testing.TB, r *Release, at attest.Time, n []openpgp.Notation) []b
 	return s
 }
 
-// spoiledSignatures returns the cases with a defect in the policy chain, the certificates
-// or the OpenPGP signatures.
+// spoiledSignatures returns the test cases that a verifier must refuse because of a defect
+// in the policy chain, the certificates, the OpenPGP signatures or the media type. Step
+// names the check that must fail, and Why is a part of its error text.
 func spoiledSignatures() []Spoil {
 	return []Spoil{
 		{Name: "certificate of another suite", Step: "certificates", Why: "not in the policy", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
