@@ -11,12 +11,12 @@ import (
 
 // spoiledSuccessions returns the cases that involve policies older than the pinned one.
 func spoiledSuccessions() []Spoil {
-	seen := Options{Witnesses: 3}
-	moved := reusedAfter(renew, endLog) // policies 1 to 3; the signatures were made under policy 1
+	withWitnesses := Options{Witnesses: 3}
+	reusedInNextLog := reusedAfter(renew, endLog) // policies 1 to 3; the signatures were made under policy 1
 	return []Spoil{
 		// The keys of a policy that was replaced may have been stolen. See [Ageds] for more.
 		{
-			Name: "release from before the log had another origin, without a proof", World: seen, Sound: releaseAfter(endLog), Trust: pinNewest,
+			Name: "release from before the log had another origin, without a proof", World: withWitnesses, Sound: releaseAfter(endLog), Trust: pinNewest,
 			Step: "ended policy", Why: "decided under policy 1, and under the pinned policy 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				parts := r.Parts()
 				parts.Policies = b.Policies[:1]
@@ -24,13 +24,13 @@ func spoiledSuccessions() []Spoil {
 			},
 		},
 		{
-			Name: "earlier decision's policy left out", World: seen, Sound: moved, Trust: pinNewest,
+			Name: "earlier decision's policy left out", World: withWitnesses, Sound: reusedInNextLog, Trust: pinNewest,
 			Step: "signatures", Why: "name no decision", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 				b.Policies = b.Policies[1:]
 			},
 		},
 		{
-			Name: "policy between the earlier decision's and the pinned one left out", World: seen, Sound: moved, Trust: pinNewest,
+			Name: "policy between the earlier decision's and the pinned one left out", World: withWitnesses, Sound: reusedInNextLog, Trust: pinNewest,
 			Step: "signatures", Why: "name no decision", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 				b.Policies = slices.Delete(b.Policies, 1, 2)
 			},
@@ -38,16 +38,16 @@ func spoiledSuccessions() []Spoil {
 		// A policy older than the pinned one is not added to the chain, but must still be a
 		// well-formed, signed policy.
 		{
-			Name: "older policy in the envelope of a statement", World: seen, Sound: releaseAfter(renew), Trust: pinNewest,
+			Name: "older policy in the envelope of a statement", World: withWitnesses, Sound: releaseAfter(renew), Trust: pinNewest,
 			Step: "policy chain", Why: "does not contain a policy", Spoil: changedPolicy(func(e *attest.Envelope) { e.PayloadType = attest.StatementType }),
 		},
 		{
-			Name: "older policy that nobody signed", World: seen, Sound: releaseAfter(renew), Trust: pinNewest,
+			Name: "older policy that nobody signed", World: withWitnesses, Sound: releaseAfter(renew), Trust: pinNewest,
 			Step: "policy chain", Why: "0 signatures", Spoil: changedPolicy(func(e *attest.Envelope) { e.Signatures = []attest.Signature{} }),
 		},
 		rivalPolicy(),
 		{
-			Name: "earlier decision by a signer whom its older policy does not list", World: seen, Sound: reusedAfter(endLog), Trust: pinNewest,
+			Name: "earlier decision by a signer whom its older policy does not list", World: withWitnesses, Sound: reusedAfter(endLog), Trust: pinNewest,
 			Step: "earlier decisions", Why: "signature does not verify", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				d, err := attest.ParseDecision(b.Earlier[0].Envelope.Payload)
 				if err != nil {
@@ -63,7 +63,7 @@ func spoiledSuccessions() []Spoil {
 			},
 		},
 		{
-			Name: "earlier decision under the checkpoint of a log that has ended", World: seen, Sound: moved, Trust: pinNewest,
+			Name: "earlier decision under the checkpoint of a log that has ended", World: withWitnesses, Sound: reusedInNextLog, Trust: pinNewest,
 			Step: "earlier decisions", Why: "signature does not verify", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				ended := Ed25519Key(tb, "log", Origin)
 				earlier := b.Earlier[0]

@@ -20,9 +20,9 @@ func useNextPolicy(tb testing.TB, w *World, change func(p *policy.Policy)) {
 
 // changeLog puts a policy in force under which the log has another key, and
 // possibly another origin.
-func changeLog(tb testing.TB, w *World, key, origin string) {
+func changeLog(tb testing.TB, w *World, role, origin string) {
 	tb.Helper()
-	w.Log.Key = Ed25519Key(tb, key, origin)
+	w.Log.Key = Ed25519Key(tb, role, origin)
 	useNextPolicy(tb, w, func(p *policy.Policy) { p.Log.Key, p.Log.Origin = w.Log.Key.VerifierKey, origin })
 }
 

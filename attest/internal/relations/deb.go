@@ -55,11 +55,11 @@ var debFields = [...]struct {
 
 // debFieldIndex maps a field's name to its index in debFields.
 var debFieldIndex = func() map[string]int {
-	places := map[string]int{}
+	indexes := map[string]int{}
 	for i, f := range debFields {
-		places[f.name] = i
+		indexes[f.name] = i
 	}
-	return places
+	return indexes
 }()
 
 // Deb collects the fields of a Debian package. The zero value has none.
@@ -142,11 +142,11 @@ func appendList(text, value []byte) []byte {
 		if end < 0 {
 			return append(text, trimBlanks(value)...)
 		}
-		mark := value[end]
+		separator := value[end]
 		text = append(text, trimBlanks(value[:end])...)
-		text = append(text, mark)
+		text = append(text, separator)
 		value = value[end+1:]
-		if mark != '(' {
+		if separator != '(' {
 			continue
 		}
 		condition, rest, closed := bytes.Cut(value, []byte(")"))

@@ -13,14 +13,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// usualSize is the initial capacity of a text in bytes, which is enough for most packages.
-const usualSize = 320
+// initialCapacity is the initial capacity of a text in bytes, which is enough for most packages.
+const initialCapacity = 320
 
 // beginText returns the first line of a text. The line contains the file's digest, so that
 // no two files share a text. Otherwise a withdrawal, which names a digest, would affect
 // every file with that text.
 func beginText(kind string, file attest.Digest) []byte {
-	text := appendName(make([]byte, 0, usualSize), kind)
+	text := appendName(make([]byte, 0, initialCapacity), kind)
 	return append(hex.AppendEncode(text, file[:]), '\n')
 }
 
