@@ -1,4 +1,5 @@
-// Package keytable verifies signatures with the standard library.
+// Package keytable wraps signature verifiers without changing them. It builds no
+// precomputed tables, and exists only so that programs which import it still compile.
 //
 // Deprecated: use crypto/ed25519 and crypto/ecdsa.
 package keytable
@@ -16,7 +17,8 @@ const (
 	numberSize = 32
 )
 
-// Digits writes a number, given in little endian, as the sum of digit · 2^(Width·place).
+// Digits returns the signed digits of a little-endian number, which equals the sum of
+// out[place] · 2^(Width·place).
 func Digits(number *[numberSize]byte) (out [Places]int) {
 	for place, b := range number {
 		out[place] += int(b)

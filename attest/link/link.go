@@ -31,6 +31,8 @@ type signature struct {
 	Sig   string        `json:"sig"`
 }
 
+// statement is the signed part of a link. Its one product is the file. The fields that
+// would describe a build stay empty.
 type statement struct {
 	Type        string             `json:"_type"`
 	Byproducts  struct{}           `json:"byproducts"`
@@ -56,7 +58,8 @@ func signedBytes(a attest.Artifact) ([]byte, error) {
 	return json.Marshal(statement{Type: "link", Name: "quorum " + a.Name, Products: map[string]digests{a.Name: {a.SHA256, a.SHA512}}})
 }
 
-// Sign returns the signature for the link of a file. The same key and file give the same bytes.
+// Sign returns the signature for the link of the file a. key must be Ed25519, so that the
+// same key and file give the same bytes.
 func Sign(key attest.SigningKey, a attest.Artifact) ([]byte, error) {
 	signed, err := signedBytes(a)
 	if err != nil {
@@ -65,8 +68,8 @@ func Sign(key attest.SigningKey, a attest.Artifact) ([]byte, error) {
 	return key.Sign(signed)
 }
 
-// Encode returns the link of a file as JSON. The key must be Ed25519. The error wraps
-// [attest.ErrBadSignature] if sig is not what [Sign] returns for this key and file.
+// Encode returns the link of the file a as JSON. sig is the result of [Sign], and key must
+// be Ed25519. The error wraps [attest.ErrBadSignature] if sig does not verify.
 func Encode(key attest.VerifierKey, a attest.Artifact, sig []byte) ([]byte, error) {
 	public, err := ed25519Bytes(key)
 	if err != nil {

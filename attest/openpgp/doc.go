@@ -9,10 +9,10 @@
 // To make one, call [SignBytes], or [SignState] if the file is elsewhere. The example of
 // SignState signs and verifies a file.
 //
-// The package supports only what reprosign needs: version 4, SHA-512, Ed25519 (algorithm
-// 22) and RSA. gpg, sqv, apt, rpm, pacman and git in current long-term distributions accept
-// these signatures. Both algorithms are deterministic, so that signing again after a crash
-// gives the same bytes.
+// The package signs only in the forms that reprosign needs: version 4, SHA-512, Ed25519
+// (algorithm 22) and RSA. gpg, sqv, apt, rpm, pacman and git in current long-term
+// distributions accept these signatures. Both algorithms are deterministic, so that signing
+// again after a crash gives the same bytes.
 //
 // # Signing without the file
 //
@@ -23,7 +23,7 @@
 // key.
 //
 //	signature, err := openpgp.SignState(certificate, hsmKey, state, size, sha512, openpgp.Options{
-//		Created:   decision.TimeVerified,
+//		Created:   decision.Decided.Time(),
 //		Notations: []openpgp.Notation{{Name: "ground@example.org", Value: "quorum"}},
 //	})
 //
@@ -39,17 +39,17 @@
 //   - Ed25519: with the 64-byte digest as the message and crypto.Hash(0), because OpenPGP
 //     signs the digest with plain Ed25519.
 //
-// crypto.Signer takes no context. To apply a deadline, create a signer for each request
-// that carries it. Errors from the key are returned wrapped.
+// crypto.Signer takes no context. To apply a deadline, create a crypto.Signer for each
+// request, and store the context in it. Errors from the key are returned wrapped.
 //
 // # Format of signatures
 //
-// A signature is one packet. Its hashed subpackets are, in this order and none of them
-// critical: creation time, issuer key id, issuer fingerprint, notations as given. There are
-// no unhashed subpackets. [ParseSignature] accepts exactly this form.
+// A signature over a file is one packet. Its hashed subpackets are, in this order and none
+// of them critical: creation time, issuer key id, issuer fingerprint, notations as given.
+// There are no unhashed subpackets. [ParseSignature] accepts exactly this form.
 //
-// Before a signature is returned it is parsed and verified twice: with the standard library
-// and with go-crypto.
+// Before a signature over a file or a text is returned, it is parsed and verified twice:
+// with this package's parser and the standard library, and with ProtonMail's go-crypto.
 //
 // # Signed texts
 //
@@ -64,13 +64,15 @@
 // critical key expiration, primary user id, embedded signature or issuer fingerprint.
 //
 // [ParsePublished] reads a certificate in the form that users download, with revocations
-// and third-party certifications. [Published.Extend], [Published.Merge] and [Revoke] only
-// add signatures, so that earlier signatures stay valid. Each such certificate has one
-// signing key. [Revocations] applies a revocation to all certificates with the same primary
-// key, and [Join] combines them into one certificate.
+// and third-party certifications. [Published.Extend] and [Published.Merge] keep the
+// existing self-signatures, because earlier signatures over files depend on them. [Revoke]
+// makes a revocation, and [Published.WithRevocations] applies it.
+//
+// A [Published] has one signing key, so a primary key with several signing subkeys needs
+// several of them. [Join] combines these into one certificate for clients.
 //
 // [ParseSecretKeys] reads a secret key that gpg exported, so that it can be imported into
-// an HSM. Its certificate stays the same.
+// an HSM and keep its fingerprint.
 //
 // # Keys of people
 //
@@ -86,6 +88,6 @@
 // # No input or output
 //
 // The package does not read the clock and uses neither network nor files. It uses go-crypto
-// for armor, for secret keys and to verify, but not to sign, because go-crypto's signing
+// for armor, to parse keys and to verify, but not to sign, because go-crypto's signing
 // functions lose the errors of hardware keys.
 package openpgp

@@ -9,8 +9,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// spoiledStatements returns the cases with a defect in the request, the claim, the votes or
-// the artifacts.
+// spoiledStatements returns the test cases that a verifier must refuse because of a defect
+// in the request, the votes, the artifacts or the claim. The claim describes the
+// publisher's own build of all or some files; the request contains only its salted digest.
+// Step names the check that must fail, and Why is a part of its error text.
 func spoiledStatements() []Spoil {
 	return []Spoil{
 		{Name: "vote altered", Step: "votes", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {
@@ -104,6 +106,8 @@ func spoiledStatements() []Spoil {
 				extra := attest.Artifact{Name: "unclaimed.deb", Kind: "deb", Size: 1, SHA256: attest.Digest{1}, SHA512: b.Artifacts[0].SHA512}
 				b.Claim, b.Artifacts = r.Claim, append(slices.Clone(b.Artifacts), extra)
 				d := r.Decided()
+				// Claim serves only to compute the set's digest. All rebuilders then vote
+				// for the new set.
 				d.Set, d.Artifacts, d.Votes, b.Votes = Claim(tb, b.Artifacts).Set, attest.AgreedOf(b.Artifacts), nil, nil
 				for _, key := range r.World.Rebuilders {
 					vote := r.Vote(tb, key, b.Artifacts)
@@ -120,6 +124,8 @@ func spoiledStatements() []Spoil {
 				b.Artifacts = slices.Clone(b.Artifacts)
 				b.Artifacts[0].SHA512[0] ^= 1
 				d := r.Decided()
+				// Claim serves only to compute the set's digest. All rebuilders then vote
+				// for the new set.
 				d.Set, d.Artifacts, d.Votes, b.Votes = Claim(tb, b.Artifacts).Set, attest.AgreedOf(b.Artifacts), nil, nil
 				for _, key := range r.World.Rebuilders {
 					vote := r.Vote(tb, key, b.Artifacts)

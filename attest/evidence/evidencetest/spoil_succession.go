@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// spoiledSuccessions returns the cases that involve policies older than the pinned one.
+// spoiledSuccessions returns the test cases that a verifier must refuse, and that involve
+// policies older than the pinned policy, the one that the verifier trusts. An "earlier
+// decision" is the decision of a previous release whose signatures the bundle reuses.
 func spoiledSuccessions() []Spoil {
 	withWitnesses := Options{Witnesses: 3}
 	reusedInNextLog := reusedAfter(renew, endLog) // policies 1 to 3; the signatures were made under policy 1
@@ -35,8 +37,8 @@ func spoiledSuccessions() []Spoil {
 				b.Policies = slices.Delete(b.Policies, 1, 2)
 			},
 		},
-		// A policy older than the pinned one is not added to the chain, but must still be a
-		// well-formed, signed policy.
+		// A policy older than the pinned one must still come in a well-formed envelope of a
+		// policy.
 		{
 			Name: "older policy in the envelope of a statement", World: withWitnesses, Sound: releaseAfter(renew), Trust: pinNewest,
 			Step: "policy chain", Why: "does not contain a policy", Spoil: changedPolicy(func(e *attest.Envelope) { e.PayloadType = attest.StatementType }),

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// lateTime is the end of the grace period after the first attempt's deadline.
+// lateTime is the last second at which witnesses may see the decision of the first attempt:
+// its deadline plus the grace period.
 const lateTime = Opened + hour + 600
 
 // reproveDecision replaces the decision's proof in b with a proof under the current
@@ -23,12 +24,15 @@ func reproveDecision(tb testing.TB, r *Release, b *evidence.Bundle) {
 	}
 }
 
+// reproveOpening is like [reproveDecision], but for the opening.
 func reproveOpening(tb testing.TB, r *Release, b *evidence.Bundle) {
 	tb.Helper()
 	b.OpeningProof = string(r.World.Log.Prove(tb, r.OpeningIndex).MarshalTLogProof())
 }
 
-// changeCheckpoint applies change to the checkpoint note in the decision's proof.
+// changeCheckpoint applies change to the checkpoint note in the decision's proof. Counted
+// from 0, lines 0 to 2 of the note are its text, line 3 is empty, line 4 is the log's
+// signature, and the witnesses' cosignatures follow.
 func changeCheckpoint(b *evidence.Bundle, change func(note []byte) []byte) {
 	envelope := &b.Decision.Material.Entries[0].InclusionProof.Checkpoint.Envelope
 	*envelope = string(change([]byte(*envelope)))
@@ -47,9 +51,13 @@ func replaceWitnessKeys(tb testing.TB, l *Log) {
 	}
 }
 
+// witnessed returns the options for a test world with three witnesses and a quorum of two.
+// change, if not nil, modifies the policy.
 func witnessed(change func(p *policy.Policy)) Options { return Options{Witnesses: 3, Change: change} }
 
-// spoiledWitnesses returns the cases with a defect in the cosignatures or their times.
+// spoiledWitnesses returns the test cases with a defect in the witnesses' cosignatures or
+// their times. Witness i cosigns at Log.Now plus i seconds, so the quorum is complete one
+// second after Log.Now.
 func spoiledWitnesses() []Spoil {
 	return []Spoil{
 		{Name: "opening cosigned by nobody", World: witnessed(nil), Step: "opening in the log", Why: "0 of 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// useNextPolicy puts a successor of the current policy in force, after applying change to
-// it.
+// useNextPolicy puts a successor of the current policy in force in the test world w. change
+// receives a shallow copy of the current policy, with the next serial.
 func useNextPolicy(tb testing.TB, w *World, change func(p *policy.Policy)) {
 	tb.Helper()
 	next := w.Policy
@@ -18,8 +18,8 @@ func useNextPolicy(tb testing.TB, w *World, change func(p *policy.Policy)) {
 	w.Use(tb, w.Seal(tb, next))
 }
 
-// changeLog puts a policy in force under which the log has another key, and
-// possibly another origin.
+// changeLog puts a policy in force under which the log has the given origin, and the key
+// that is derived from role and origin.
 func changeLog(tb testing.TB, w *World, role, origin string) {
 	tb.Helper()
 	w.Log.Key = Ed25519Key(tb, role, origin)
@@ -67,7 +67,7 @@ func releaseAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle 
 }
 
 // reusedAfter is like [releaseAfter], but the release reuses the signatures of a release
-// from before the steps.
+// from before the steps. Its bundle therefore also has that release's decision.
 func reusedAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	return func(tb testing.TB, w *World) *evidence.Bundle {
 		tb.Helper()
@@ -82,8 +82,8 @@ func reusedAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	}
 }
 
-// policiesAfter applies steps, and returns the current policy followed by the policy of
-// each step.
+// policiesAfter applies steps, and returns the policy from before them, followed by the
+// policy of each step.
 func (w *World) policiesAfter(tb testing.TB, steps []step) []*attest.Envelope {
 	tb.Helper()
 	policies := []*attest.Envelope{w.Envelope}
@@ -94,7 +94,8 @@ func (w *World) policiesAfter(tb testing.TB, steps []step) []*attest.Envelope {
 	return policies
 }
 
-// pinNewest returns a trust that pins the current policy of w.
+// pinNewest returns a trust that pins the current policy of w, so that a verifier trusts it
+// from the start.
 func pinNewest(_ testing.TB, w *World) evidence.Trust { return evidence.Trust{Policy: w.Envelope} }
 
 // soundSuccessions returns valid cases with several successive policies. Each is verified

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// LogWithdrawal fills in the author, reason and default time of withdrawal, seals it with
-// key and logs it without checking the author's role. It returns the envelope.
+// LogWithdrawal logs a withdrawal, the statement that stops a release or file, and returns
+// its envelope. It sets the author and the reason, and the time if that is zero. It seals
+// the statement with key, without checking that key may withdraw.
 func (w *World) LogWithdrawal(tb testing.TB, key attest.SigningKey, withdrawal attest.Withdrawal) *attest.Envelope {
 	tb.Helper()
 	withdrawal.By, withdrawal.Reason = key.Name(), "malware"
@@ -21,7 +22,7 @@ func (w *World) LogWithdrawal(tb testing.TB, key attest.SigningKey, withdrawal a
 	return e
 }
 
-// Lift returns an approval that lifts withdrawals, signed by admins.
+// Lift returns an approval, signed by admins, that cancels withdrawals.
 func Lift(tb testing.TB, admins []attest.SigningKey, withdrawals ...*attest.Envelope) *attest.Envelope {
 	tb.Helper()
 	a := attest.Approval{Kind: attest.ApprovalLift, Reason: "a false alarm", At: Opened + 60}
@@ -31,13 +32,15 @@ func Lift(tb testing.TB, admins []attest.SigningKey, withdrawals ...*attest.Enve
 	return approve(tb, admins, a)
 }
 
-// Exempt returns an approval that exempts files from at until until, signed by admins.
+// Exempt returns an approval, signed by admins, that lets an index list files without a
+// decision about them. It is valid from the time at to the time until.
 func Exempt(tb testing.TB, admins []attest.SigningKey, at, until attest.Time, files ...attest.Digest) *attest.Envelope {
 	tb.Helper()
 	return approve(tb, admins, attest.Approval{Kind: attest.ApprovalListing, Digests: files, Reason: "cannot be built again", At: at, Until: until})
 }
 
-// ExemptNames returns an exemption of packages of [Suite] by name, signed by all admins.
+// ExemptNames is like [Exempt], but for the packages of [Suite] with the given names. All
+// admins sign it.
 func (w *World) ExemptNames(tb testing.TB, at, until attest.Time, names ...string) *attest.Envelope {
 	tb.Helper()
 	x := attest.NameExemption{
@@ -47,8 +50,9 @@ func (w *World) ExemptNames(tb testing.TB, at, until attest.Time, names ...strin
 	return addSignatures(tb, seal(tb, w.Admins[0], x), w.Admins[1:])
 }
 
-// Rollback returns an unsigned rollback of one package in the named index of [Suite]. It is
-// valid for an hour from at.
+// Rollback returns an unsigned rollback: a permission for the named index of [Suite] to
+// offer the earlier version 1.0 of hello again. It is valid for an hour from at, and its
+// digests are made up.
 func (w *World) Rollback(index string, at attest.Time) attest.Rollback {
 	return attest.Rollback{
 		Period: attest.Period{At: at, Until: at.Add(time.Hour)}, Log: w.Policy.Log.Origin, Suite: Suite, Index: index,

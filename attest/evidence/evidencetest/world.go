@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// The names that every world uses, and the times of a world without [Options].Epoch.
+// Names that a [World] uses by default, and its times if [Options].Epoch is not set.
 const (
 	Suite        = "stable"
 	Source       = "hello"
@@ -30,16 +30,18 @@ const (
 	day, hour = 86400, 3600
 )
 
-// Options configures a world. Zero values select the defaults.
+// Options configures a [World], the fixture that produces evidence for tests. Zero values
+// select the defaults.
 type Options struct {
 	Rebuilders int // each with its own operator; default 3
 	Threshold  int // default: more than half of the rebuilders
-	Artifacts  int // number of files in each release; default 2
+	Artifacts  int // number of files in each release; default len(Files), or else 2
 	// Files, if set, holds the sorted names of the artifacts, which are then of the kind
 	// "file" instead of packages.
 	Files []string
-	// Claimed, if positive, makes the publisher's claim partial: it covers only that many
-	// artifacts, and allows others. By default the claim covers the complete set.
+	// Claimed, if positive, makes the publisher's claim (the digests of its own build)
+	// partial: it covers only that many artifacts, and allows others. By default the claim
+	// covers the complete set.
 	Claimed int
 	// Unclaimed leaves the claim out of each request.
 	Unclaimed bool
@@ -55,20 +57,22 @@ type Options struct {
 	Index policy.IndexFormat
 	// Approvals gives the suite rules for files and tags: two of three approvers must agree.
 	Approvals bool
-	// Derived gives each release three files with one derived value each, see [AuthenticodeAt].
+	// Derived gives each release three files, each with one value that rebuilders compute
+	// from it; see [AuthenticodeAt]. It overrides Artifacts and Index.
 	Derived bool
-	// Epoch is the time at which the policy is issued, by default [Issued]. The world's
-	// other times and its certificates shift with it. A test of code that reads the real
-	// clock sets it to the result of [Recently].
+	// Epoch is the time at which the policy is issued, by default [Issued]. The times of
+	// the world's releases and certificates shift with it. A test of code that reads the
+	// real clock sets it to the result of [Recently].
 	Epoch attest.Time
-	// Recipe is the recipe of every release. The default is a recipe for the back-end "command".
+	// Recipe is the recipe that [World.Release] requests. The default is a recipe for the
+	// back-end "command".
 	Recipe attest.Recipe
-	// Change is called with the policy before it is signed.
+	// Change is called with the first policy before it is signed.
 	Change func(p *policy.Policy)
 	// Votes returns the statements on which the decision is based. By default all
 	// rebuilders agree.
 	Votes func(tb testing.TB, r *Release) []*attest.Envelope
-	// Forge is called with each decision before it is signed and logged.
+	// Forge is called with each decision of [World.Release] before it is signed and logged.
 	Forge func(d *attest.Decision)
 }
 
@@ -76,7 +80,8 @@ type Options struct {
 // before now, and its policy is far from expiring.
 func Recently(now time.Time) attest.Time { return attest.At(now) - 2*day }
 
-// World is a set of parties under one policy, with a log in memory.
+// World is a test fixture: a set of parties with their private keys, their current policy,
+// and a log in memory. [World.Release] makes releases with valid evidence in it.
 type World struct {
 	Options Options
 
@@ -87,6 +92,7 @@ type World struct {
 	Rebuilders  []attest.SigningKey // rebuilder-1, rebuilder-2, …
 	Witnesses   []attest.SigningKey // witness-1, witness-2, …
 	Approvers   []attest.SigningKey // approver-1, approver-2, approver-3; with [Options].Approvals
+	// Certificate signs the artifacts. Its holder is [Suite].
 	Certificate *openpgp.Certificate
 
 	Policy   policy.Policy

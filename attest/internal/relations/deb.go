@@ -11,7 +11,7 @@ import (
 type syntax int
 
 const (
-	word      syntax = iota // the value is used verbatim
+	word      syntax = iota // the value is used verbatim, once trimmed
 	flag                    // even an empty value counts: it clears what another field or version has set
 	multiArch               // "no" is the same as no value
 	list                    // the value is a list of packages and their versions
@@ -62,7 +62,9 @@ var debFieldIndex = func() map[string]int {
 	return indexes
 }()
 
-// Deb collects the fields of a Debian package. The zero value has none.
+// Deb collects the relations of a Debian package, such as Depends, from its control file or
+// from its entry in an index. [Deb.Text] encodes them canonically, so that the signer can
+// compare an index with what the rebuilders built. The zero value has no fields.
 type Deb struct {
 	values [len(debFields)][]byte
 	given  [len(debFields)]bool
@@ -121,8 +123,9 @@ func trimEnd(value []byte) []byte {
 	return value
 }
 
-// trimValue removes the blanks around a value as apt does. apt stops at a line that begins with a
-// tab, and then does not recognize a word such as "yes".
+// trimValue removes the blanks around a value as apt does. At the start, apt stops at a
+// line feed that no space follows. So "\n\tyes" stays as it is, because apt does not read
+// it as "yes".
 func trimValue(value []byte) []byte {
 	value = trimEnd(value)
 	for len(value) > 1 && isBlank(rune(value[0])) {
@@ -134,8 +137,9 @@ func trimValue(value []byte) []byte {
 	return value
 }
 
-// appendList appends a list of packages without the blanks around names, operators and versions.
-// It keeps the blanks within them. It also keeps the order, because apt prefers what comes first.
+// appendList appends a list of packages in canonical form: "a (>=1) | b" becomes "a(>=
+// 1)|b". It keeps the blanks within names and versions. It also keeps the order, because
+// apt prefers what comes first.
 func appendList(text, value []byte) []byte {
 	for {
 		end := slices.IndexFunc(value, func(c byte) bool { return c == ',' || c == '|' || c == '(' })
@@ -160,7 +164,8 @@ func appendList(text, value []byte) []byte {
 }
 
 // appendCondition appends a version condition, the part between the parentheses. It writes
-// one space after the operator, so that "< =1" and "<= 1" give different texts.
+// one space after the operator, so that "< =1" and "<= 1" give different texts. A condition
+// without a known operator is appended unchanged.
 func appendCondition(text, condition []byte) []byte {
 	trimmed := trimBlanks(condition)
 	for _, operator := range [...]string{">=", "<=", "<<", ">>", "=", "<", ">"} {

@@ -10,7 +10,8 @@ import (
 // pacmanField holds the names that one field has in .PKGINFO and in a database.
 type pacmanField struct{ pkginfo, database string }
 
-// pacmanLists lists the fields that the text includes, in their order in the text.
+// pacmanLists holds the list fields that [Pacman.Text] includes, in their order in the
+// text.
 var pacmanLists = [...]pacmanField{
 	{"group", "%GROUPS%"},
 	{"depend", "%DEPENDS%"},
@@ -20,7 +21,10 @@ var pacmanLists = [...]pacmanField{
 	{"provides", "%PROVIDES%"},
 }
 
-// Pacman collects the lists of a pacman package. The zero value has none.
+// Pacman collects the relations of a pacman package, such as its dependencies, from its
+// .PKGINFO or from its entry in a repository's database. [Pacman.Text] encodes them
+// canonically, so that the signer can compare a database with what the rebuilders built.
+// The zero value has no relations.
 type Pacman struct{ lists [len(pacmanLists)][]byte }
 
 // AddOwn records a line of the package's own .PKGINFO, and normalizes its white space as
@@ -32,8 +36,9 @@ func (p *Pacman) AddOwn(name, value string) {
 	}
 }
 
-// AddListed records one line of a field in a database. It keeps all white space, because
-// pacman treats it as part of the name. It ignores fields that the text does not include.
+// AddListed records one line of a field in a database. It does not normalize white space,
+// because pacman treats it as part of the name. It ignores fields that the text does not
+// include.
 func (p *Pacman) AddListed(field string, line []byte) {
 	i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.database == field })
 	if i >= 0 {
@@ -41,7 +46,7 @@ func (p *Pacman) AddListed(field string, line []byte) {
 	}
 }
 
-// addValue adds a value to the list at index i of pacmanLists.
+// addValue adds a value to the list at index i of pacmanLists, unless the value is empty.
 func (p *Pacman) addValue(i int, value string) {
 	if value == "" {
 		return

@@ -1,10 +1,10 @@
-// Package relations encodes a package's relations, the fields by which apt or pacman decide
-// what to install or remove, as one canonical text (docs/spec/relations.md). Rebuilders
-// compute the text from the package, and the signer computes it from the package's entry in
-// an index.
+// Package relations encodes a package's relations, such as its dependencies and conflicts,
+// as one canonical text (docs/spec/relations.md). apt and pacman read them from an index to
+// decide what to install or remove. Rebuilders compute the text from the package, and the
+// signer computes it from the package's entry in an index.
 //
-// Two entries that a client interprets differently must give different texts. The text for
-// a given package must never change, because logs contain its digest.
+// Relations that a client interprets differently must give different texts. The text for a
+// given package must never change, because logs contain its digest.
 package relations
 
 import (
@@ -16,9 +16,9 @@ import (
 // initialCapacity is the initial capacity of a text in bytes, which is enough for most packages.
 const initialCapacity = 320
 
-// beginText returns the first line of a text. The line contains the file's digest, so that
-// no two files share a text. Otherwise a withdrawal, which names a digest, would affect
-// every file with that text.
+// beginText returns the first line of a text, such as "deb: 2e6e…". The line contains the
+// file's digest, so that no two files share a text. Otherwise a withdrawal, which stops
+// whatever has a given digest, would affect every file with that text.
 func beginText(kind string, file attest.Digest) []byte {
 	text := appendName(make([]byte, 0, initialCapacity), kind)
 	return append(hex.AppendEncode(text, file[:]), '\n')
