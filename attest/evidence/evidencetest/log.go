@@ -21,6 +21,7 @@ type Log struct {
 	Witnesses []attest.SigningKey
 	Now       attest.Time
 
+	// hashes holds the nodes of the Merkle tree, indexed by [tlog.StoredHashIndex].
 	hashes []tlog.Hash
 }
 
