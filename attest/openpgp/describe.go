@@ -10,13 +10,13 @@ func UserIDs(data []byte) ([]string, error) {
 		return nil, err
 	}
 	var ids []string
-	for _, w := range all {
-		primary, err := parseKeyPart(w.primary)
+	for _, cert := range all {
+		primary, err := parseKeyPart(cert.primary)
 		if err != nil {
 			continue
 		}
 		first := len(ids)
-		for _, id := range w.userIDs {
+		for _, id := range cert.userIDs {
 			if _, err := newestOnUserID(id, primary); err == nil {
 				ids = append(ids, string(id.body))
 			}

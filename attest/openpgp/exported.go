@@ -82,8 +82,8 @@ func readExportedKey(p packet) (exportedPart, error) {
 	if err != nil {
 		return exportedPart{}, err
 	}
-	secret, same := bytes.CutPrefix(p.body, public.body)
-	if !same || len(secret) == 0 {
+	secret, isPrefix := bytes.CutPrefix(p.body, public.body)
+	if !isPrefix || len(secret) == 0 {
 		return exportedPart{}, malformed("public part of a key is not in the usual form, or no secret key follows it")
 	}
 	tag := byte(tagPublicKey)

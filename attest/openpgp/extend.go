@@ -71,7 +71,7 @@ type selfSignatureDraft struct {
 // draftExtension returns drafts of the self-signatures that extend c to until, one for each
 // user id. Each copies the user id's newest self-signature, except for the expiry.
 func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, error) {
-	end, err := encodeTime(until)
+	expiry, err := encodeTime(until)
 	switch {
 	case err != nil:
 		return nil, err
@@ -89,11 +89,11 @@ func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, err
 	var drafts []selfSignatureDraft
 	size := len(c.raw)
 	for _, id := range p.userIDs {
-		_, last, err := verifySelfSignatures(id, c.primary, c.primary, c.verifyUserID)
+		_, newest, err := verifySelfSignatures(id, c.primary, c.primary, c.verifyUserID)
 		if err != nil {
 			return nil, err
 		}
-		subpackets, err := last.withLifetime(end - c.primary.created)
+		subpackets, err := newest.withLifetime(expiry - c.primary.created)
 		if err != nil {
 			return nil, err
 		}
