@@ -30,8 +30,9 @@ const (
 var ErrBadSignature = errors.New("OpenPGP signature does not verify")
 
 // algorithm describes the encoding of a signature value, which consists of one or more
-// multiprecision integers (MPIs) of the same width in bytes. The parser does not know the
-// key, so it pads an RSA signature to the width of the longest key.
+// multiprecision integers (MPIs) of the same width in bytes. In a [publicKey], the width of
+// RSA is the size of that key. The parser of signatures does not know the key, so it pads
+// an RSA signature to the width of the longest key.
 type algorithm struct {
 	id              byte
 	integers, width int
@@ -77,7 +78,7 @@ func (a algorithm) readValue(b []byte) ([]byte, error) {
 	return raw, nil
 }
 
-// belongsTo reports whether signer holds the private key for p.
+// belongsTo reports whether p is the public key of signer.
 func (p publicKey) belongsTo(signer crypto.Signer) bool {
 	k, ok := p.key.(interface{ Equal(crypto.PublicKey) bool })
 	return ok && k.Equal(signer.Public())
@@ -101,6 +102,8 @@ func (p publicKey) sign(key crypto.Signer, digest []byte) ([]byte, error) {
 	return raw, nil
 }
 
+// verify checks a signature value, as [algorithm.readValue] returns it, over a SHA-512
+// digest.
 func (p publicKey) verify(digest, raw []byte) error {
 	switch k := p.key.(type) {
 	case ed25519.PublicKey:

@@ -16,16 +16,16 @@ const (
 	blockPrivate     = "PGP PRIVATE KEY BLOCK"
 )
 
-// maxArmored returns the size limit for n bytes in armor. It leaves room for the base64, line ends,
-// frame and comments that any program writes.
+// maxArmored returns the size limit for n bytes in armor, OpenPGP's text encoding. It
+// leaves room for base64, line ends, the BEGIN and END lines, and some comments.
 func maxArmored(n int) int { return 2*n + 1024 }
 
 // Armor returns the armored form of a binary signature: no headers, lines of 64
 // characters, checksum, final newline.
 func Armor(signature []byte) []byte { return encodeArmor(blockSignature, signature) }
 
-// Dearmor returns the binary signature in an armored one. It accepts exactly what [Armor]
-// writes. It does not check the signature itself; [ParseSignature] does.
+// Dearmor returns the binary signature in an armored one. It accepts only the form that
+// [Armor] writes. It does not check the signature itself; [ParseSignature] does.
 func Dearmor(data []byte) ([]byte, error) {
 	signature, err := decodeArmor(blockSignature, data, MaxSignature)
 	if err != nil {
@@ -39,6 +39,7 @@ func Dearmor(data []byte) ([]byte, error) {
 
 func encodeArmor(block string, data []byte) []byte {
 	var out bytes.Buffer
+	// The arguments select no headers, and a checksum.
 	w, err := armor.EncodeWithChecksumOption(&out, block, nil, true)
 	if err == nil {
 		_, err = w.Write(data)
@@ -53,8 +54,12 @@ func encodeArmor(block string, data []byte) []byte {
 	return out.Bytes()
 }
 
-// decodeArmor reads one block, and allows only white space before and after it. The decoder of
-// go-crypto alone would skip any other text there.
+// decodeArmor decodes one armored block of the type block. It allows only white space
+// before and after it, whereas the decoder of go-crypto alone would skip any other text
+// there.
+//
+// It returns at most limit+1 bytes, so a result that is longer than limit may be truncated,
+// and the caller should refuse it.
 func decodeArmor(block string, data []byte, limit int) ([]byte, error) {
 	if len(data) > maxArmored(limit) {
 		return nil, malformed("%d bytes, at most %d allowed", len(data), maxArmored(limit))

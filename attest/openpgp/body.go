@@ -19,8 +19,8 @@ const (
 	typeUserRevocation = 0x30
 )
 
-// Hash algorithms (RFC 9580 §9.5). Only certificates made elsewhere may use
-// SHA-256 and SHA-384. SHA-1 is refused.
+// Hash algorithms (RFC 9580 §9.5). This package signs with SHA-512. [ParseCertificate] also
+// accepts self-signatures with SHA-256 and SHA-384, but not with SHA-1.
 const (
 	hashSHA1   = 2
 	hashSHA256 = 8
@@ -31,12 +31,14 @@ const (
 // body is the body of a version 4 signature packet (RFC 9580 §5.2.3).
 type body struct {
 	algorithm
-	kind         byte
-	hash         byte
-	hashed       []byte // subpackets that the signature covers
-	unhashed     []byte // subpackets that it does not cover, so that anybody can change them
+	// kind is the signature type, such as typeBinary.
+	kind     byte
+	hash     byte
+	hashed   []byte // subpackets that the signature covers
+	unhashed []byte // subpackets that it does not cover, so that anybody can change them
+	// digestPrefix holds the first two bytes of the signed digest.
 	digestPrefix [2]byte
-	raw          []byte // the signature value, see algorithm
+	raw          []byte // the signature value: its integers, padded and concatenated
 }
 
 // hashedPart returns the packet from its version to the end of the hashed subpackets.
@@ -74,6 +76,7 @@ func parseBody(data []byte) (*body, error) {
 	}
 	b := &body{algorithm: a, kind: data[1], hash: data[3]}
 	rest := data[4:]
+	// Each of the two subpacket areas begins with its length in two bytes.
 	for _, area := range []*[]byte{&b.hashed, &b.unhashed} {
 		if len(rest) < 2 {
 			return nil, malformed("truncated signature")

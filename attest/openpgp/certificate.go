@@ -16,7 +16,7 @@ const (
 	MaxUserID = 256
 
 	maxUserIDs        = 8
-	maxSelfSignatures = 32 // per user id or subkey; every extension adds one
+	maxSelfSignatures = 32 // per user id or subkey; postponing the expiry adds one
 )
 
 var errSecretKey = unsuitable("this is a secret key; give the public certificate only, and consider the key exposed")
@@ -29,16 +29,16 @@ type Certificate struct {
 	signing   publicKey // the subkey, or the primary
 	userIDs   []string
 	validFrom time.Time
-	renewed   time.Time // of the newest self-signature
+	renewed   time.Time // time of the newest self-signature
 	expires   time.Time // zero: never
 }
 
 // ParseCertificate reads a certificate, binary or armored, and verifies its
 // self-signatures. It accepts
 //
-//   - keys and self-signatures of version 4, with SHA-2;
+//   - keys and self-signatures of version 4, with SHA-256, SHA-384 or SHA-512;
 //   - Ed25519 (algorithm 22), and RSA with 2048, 3072 or 4096 bits;
-//   - a primary key, and at most one subkey, which must be able to sign.
+//   - a primary key, and at most one subkey, whose only use must be signing.
 //
 // Secret keys, revocations, signatures by other people and trailing data are errors.
 // [ParsePublished] reads a certificate with revocations and such signatures.
@@ -106,9 +106,10 @@ func (c *Certificate) Binary() []byte { return bytes.Clone(c.raw) }
 // Armor returns the certificate in armored form. The result is always the same.
 func (c *Certificate) Armor() []byte { return encodeArmor(blockCertificate, c.raw) }
 
-// checkValidAt refuses a time before the keys had their first self-signatures, and any time from the
-// expiry on. sqv applies the same rule. An extension must therefore add a self-signature and keep the
-// older ones, or else earlier signatures would become invalid.
+// checkValidAt refuses a time before the keys had their first self-signatures, and any time
+// from the expiry on. Sequoia's verifier sqv applies the same rule. To postpone the expiry,
+// one must therefore add a self-signature and keep the older ones, or else earlier
+// signatures would become invalid.
 func (c *Certificate) checkValidAt(t time.Time) error {
 	tooEarly := t.Before(c.validFrom)
 	expired := !c.expires.IsZero() && !t.Before(c.expires)

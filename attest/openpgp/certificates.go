@@ -23,8 +23,8 @@ func ReadSignature(data []byte) ([]byte, error) {
 
 // SplitKeyring splits a keyring into binary certificates for [ParseCertificate] or
 // [ParsePublished]. The keyring may consist of binary parts and armored blocks, in any
-// order. A revocation certificate is returned as part of the certificate that it revokes,
-// if the keyring has that certificate.
+// order. A revocation certificate, which is a lone signature, is appended to the
+// certificate of the key that it names as its issuer, if the keyring has that certificate.
 func SplitKeyring(data []byte) ([][]byte, error) {
 	all, err := splitKeyring(data, MaxKeyring)
 	if err != nil {
@@ -56,9 +56,10 @@ func splitKeyring(data []byte, limit int) ([][]byte, error) {
 }
 
 // checkNoStrayText rejects text outside of armored blocks, because it may be a damaged
-// block. The exception is the text that gpg puts before a revocation in openpgp-revocs.d to
-// prevent accidental use. It is accepted if the keyring also has a certificate, because
-// joining the two shows the intent to use the revocation.
+// block. It allows text before a block that holds only a key revocation, provided that the
+// keyring also has a certificate. gpg puts such text into the files in openpgp-revocs.d to
+// prevent their accidental use, and joining one with a certificate shows the intent to use
+// it.
 func checkNoStrayText(sections []section) error {
 	hasCertificate := slices.ContainsFunc(sections, func(s section) bool { return slices.ContainsFunc(s.packets, isPrimaryKey) })
 	for _, s := range sections {

@@ -12,8 +12,8 @@ import (
 )
 
 // AddCertification returns a copy of p in which the primary key of certifier certifies each
-// valid user id, as gpg --sign-key does. It calls key.Sign once for each user id. The error
-// wraps [ErrOtherKey] if key is not the primary key of certifier.
+// user id that is not revoked, as gpg --sign-key does. It calls key.Sign once for each of
+// them. The error wraps [ErrOtherKey] if key is not the primary key of certifier.
 func (p *Published) AddCertification(certifier *Certificate, key crypto.Signer, created time.Time) (*Published, error) {
 	c := p.certificate
 	added := certPackets{primary: part{packet: p.primary.packet}}
@@ -35,7 +35,7 @@ func (p *Published) AddCertification(certifier *Certificate, key crypto.Signer, 
 type Certifier struct {
 	Fingerprint string // of the primary key
 	UserID      string // the primary user id; it may contain any characters
-	Valid       bool   // neither expired nor revoked
+	Valid       bool   // neither expired nor revoked at the time given to [ReadCertifiers]
 
 	key *pgp.PublicKey
 }
@@ -68,11 +68,12 @@ func ReadCertifiers(data []byte, now time.Time) ([]Certifier, error) {
 	return list, nil
 }
 
-// CertifiedBy reports whether certifier is valid, and its primary key certifies a valid
-// user id of p at the time now. Only the certifier's newest signature on that user id
-// counts. That signature must use SHA-2, must not have expired, and must be neither a
-// revocation nor a persona certification (type 0x11), which asserts no check. A certificate
-// cannot certify itself.
+// CertifiedBy reports whether certifier.Valid is true, and certifier's primary key
+// certifies an unrevoked user id of p at the time now. Of the certifier's signatures on
+// that user id, only the newest that verifies and is not dated after now counts. That
+// signature must use SHA-2, must not have expired, and must be neither a revocation nor a
+// persona certification (type 0x11), which asserts no check. A certificate cannot certify
+// itself.
 func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
 	subject, err := p.certificate.primary.toGoCrypto()
 	if err != nil || !certifier.Valid || certifier.key == nil || bytes.Equal(certifier.key.Fingerprint, subject.Fingerprint) {
@@ -86,9 +87,9 @@ func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
 	})
 }
 
-// newestCertification returns the newest valid signature that key made on the user id id of
-// subject up to the time now, or nil. If a revocation and a certification have the same
-// time, the revocation wins.
+// newestCertification returns the newest certification or revocation that key made on the
+// user id id of subject up to the time now, or nil. It skips signatures that do not verify.
+// If a revocation and a certification have the same time, the revocation wins.
 func newestCertification(key, subject *pgp.PublicKey, id part, now time.Time) (newest *pgp.Signature) {
 	for _, p := range id.signatures {
 		s, err := parseWithGoCrypto[*pgp.Signature](p.raw)

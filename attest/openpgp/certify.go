@@ -23,7 +23,8 @@ type NewCertificate struct {
 }
 
 // Certify creates a certificate whose single key both certifies the user id and signs
-// files. It calls key.Sign once. Equal arguments give equal certificates.
+// files. key must be Ed25519, or RSA with [RSABits] bits. Certify calls key.Sign once.
+// Equal arguments give equal certificates.
 func Certify(n NewCertificate, key crypto.Signer) (*Certificate, error) {
 	c, err := certify(n, key)
 	if err != nil {
@@ -90,6 +91,7 @@ func (p publicKey) signKeyData(key crypto.Signer, kind byte, at time.Time, subpa
 		return packet{}, err
 	}
 	raw := appendPacket(nil, tagSignature, b.encode())
+	// Verify the result, because a faulty device can return a wrong value.
 	h.Reset()
 	h.Write(signedData)
 	if err := verifyWithGoCrypto(p, raw, h); err != nil {
@@ -99,8 +101,8 @@ func (p publicKey) signKeyData(key crypto.Signer, kind byte, at time.Time, subpa
 	return signature, err
 }
 
-// userIDPrefix returns the hash input for a signature over key and its user id (RFC 9580
-// §5.2.4).
+// userIDPrefix returns the hash input for a signature over key and its user id: the key,
+// the byte 0xB4, the id's length and the id (RFC 9580 §5.2.4).
 func userIDPrefix(key publicKey, id []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(append(key.hashPrefix(), 0xB4), uint32(len(id))), id...)
 }

@@ -27,14 +27,13 @@ var (
 	cleartextTail = []byte("\n" + armorLine("BEGIN", blockSignature) + "\n")
 )
 
-// SignText returns the binary signature of kind [Cleartext] over text. It has the same
-// arguments and errors as [SignBytes]. [EncodeCleartext] puts text and signature into one
-// file.
+// SignText returns a signature of kind [Cleartext] over text, without armor. Otherwise it
+// is like [SignBytes]. [EncodeCleartext] puts text and signature into one file.
 //
-// Each line of text must end in a line feed, with or without a carriage return before it.
-// Other control characters, except tabs, are errors. An OpenPGP signature covers neither
-// the kind of line ending nor trailing white space, so sign only texts whose meaning does
-// not depend on them.
+// text must respect [MaxText] and [MaxTextLine]. Each line must end in a line feed, with or
+// without a carriage return before it. Other ASCII control characters, except tabs, are
+// errors. A cleartext signature covers neither the kind of line ending nor trailing spaces
+// and tabs, so sign only texts whose meaning does not depend on them.
 func SignText(cert *Certificate, key crypto.Signer, text []byte, o Options) ([]byte, error) {
 	canonical, err := canonicalText(text)
 	if err != nil {
@@ -43,8 +42,8 @@ func SignText(cert *Certificate, key crypto.Signer, text []byte, o Options) ([]b
 	return signBytes(cert, key, Cleartext, canonical, o)
 }
 
-// VerifyText verifies a binary signature of kind [Cleartext] over a text. It returns the same
-// results and errors as [Verify].
+// VerifyText is like [Verify], but for a signature of kind [Cleartext] over text. It also
+// refuses a text that [CheckText] refuses.
 func VerifyText(cert *Certificate, signature, text []byte) (*Signature, error) {
 	s, err := parseKind(Cleartext, signature)
 	if err != nil {
@@ -77,6 +76,7 @@ func EncodeCleartext(text, signature []byte) ([]byte, error) {
 	}
 	message := bytes.Clone(cleartextHead)
 	for line := range bytes.Lines(text) {
+		// Escape a leading dash, so that the line cannot be taken for an armor line.
 		if line[0] == '-' {
 			message = append(message, "- "...)
 		}
@@ -97,7 +97,8 @@ func DecodeCleartext(message []byte) (text, signature []byte, err error) {
 }
 
 func decodeCleartext(message []byte) (text, signature []byte, err error) {
-	// Escaping adds at most two bytes to a line, so the text cannot have grown beyond three times its limit.
+	// Escaping adds at most two bytes to a line, so the escaped text is at most three times
+	// as long as the text.
 	if limit := 3*MaxText + maxArmored(MaxSignature); len(message) > limit {
 		return nil, nil, malformed("%d bytes, at most %d allowed", len(message), limit)
 	}
@@ -134,8 +135,8 @@ func canonicalText(text []byte) ([]byte, error) {
 	return bytes.ReplaceAll(text[:len(text)-1], []byte("\n"), []byte("\r\n")), nil
 }
 
-// trimLines removes trailing spaces, tabs and carriage returns from each line. No signature
-// covers them.
+// trimLines removes trailing spaces, tabs and carriage returns from each line. A cleartext
+// signature does not cover them.
 func trimLines(text []byte) []byte {
 	trimmed := make([]byte, 0, len(text))
 	for line := range bytes.Lines(text) {

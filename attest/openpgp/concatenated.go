@@ -9,8 +9,8 @@ import (
 // certificate begins with one of them.
 const blanks = " \t\r\n\ufeff"
 
-// section is one armored block, or one run of binary packets, in a concatenation of several
-// files.
+// section is one armored block, or one run of binary packets, in a keyring file. Users make
+// such files by concatenating certificates and revocations in either form.
 type section struct {
 	text    []byte // text before the block; text at the end of the file is a section without packets
 	packets []packet
@@ -39,6 +39,8 @@ func readSections(data []byte) ([]section, error) {
 	}
 }
 
+// beginsWithPacket reports whether data begins like a binary packet, whose first byte has
+// its highest bit set. A byte order mark has that bit too, and is excluded.
 func beginsWithPacket(data []byte) bool {
 	return len(data) > 0 && data[0]&0x80 != 0 && !bytes.HasPrefix(data, []byte("\ufeff"))
 }
@@ -56,6 +58,8 @@ func readLeadingPackets(data []byte) (packets []packet, rest []byte, err error) 
 }
 
 // readArmoredSection reads the first armored block of certificates, and the text before it.
+// If there is no such block, all of data is text. If only the END line is missing, it
+// returns the packets together with errNoEndLine.
 func readArmoredSection(data []byte) (s section, rest []byte, err error) {
 	begin := bytes.Index(data, []byte(armorLine("BEGIN", blockCertificate)))
 	if begin < 0 {
@@ -82,8 +86,8 @@ func readArmoredSection(data []byte) (s section, rest []byte, err error) {
 
 var errNoEndLine = malformed("an armored block has no END line")
 
-// salvagePackets returns the packets that can be read in a file, even if a part of the file is
-// damaged. It may return a packet twice.
+// salvagePackets returns the packets of a file that may be damaged: those before the
+// damage, and those in readable armored blocks after it. It may return a packet twice.
 func salvagePackets(file []byte) []packet {
 	sections, _ := readSections(file)
 	// A truncated packet or block hides the data after it, so each block is also parsed
@@ -100,9 +104,9 @@ func salvagePackets(file []byte) []packet {
 	return all
 }
 
-// groupCertificates groups the packets of sections by certificate. A standalone revocation
-// is appended to the certificate that it revokes, wherever that is in the file. If that
-// certificate is missing, the revocation stays in its place.
+// groupCertificates groups the packets of sections by certificate. A new group starts at
+// each section and at each primary key. [moveRevocations] then attaches standalone
+// revocations to their certificates.
 func groupCertificates(sections []section) [][]packet {
 	var groups [][]packet
 	byKeyID := map[string]int{}
@@ -121,8 +125,10 @@ func groupCertificates(sections []section) [][]packet {
 	return moveRevocations(groups, byKeyID)
 }
 
-// moveRevocations moves each revocation certificate to the group of its issuer, and drops the groups
-// that become empty.
+// moveRevocations moves each key revocation to the group of the key that it names as its
+// issuer, and drops the groups that become empty. byKeyID maps the id of a primary key to
+// its index in groups. A revocation stays in its place if its issuer is missing, or if it
+// is among the signatures directly after a primary key.
 func moveRevocations(groups [][]packet, byKeyID map[string]int) [][]packet {
 	kept := make([][]packet, len(groups))
 	moved := make([][]packet, len(groups))
@@ -147,8 +153,10 @@ func moveRevocations(groups [][]packet, byKeyID map[string]int) [][]packet {
 	return slices.DeleteFunc(kept, func(group []packet) bool { return len(group) == 0 })
 }
 
-// claimedKeyID returns the id of the key that a signature names as its issuer, or nil.
+// claimedKeyID returns the id of the key that a signature names as its issuer, or nil. It
+// does not verify the signature.
 func claimedKeyID(p packet) []byte {
+	// The subpacket holds a version byte and the fingerprint.
 	versioned := claimedSubpacket(p, subIssuerFingerprint)
 	if len(versioned) == 1+len(fingerprint{}) {
 		return fingerprint(versioned[1:]).keyID()

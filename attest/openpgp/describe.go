@@ -3,7 +3,9 @@ package openpgp
 import "slices"
 
 // UserIDs returns the self-signed user ids of the certificates in data, binary or armored,
-// sorted within each certificate. The holders chose this text, so it may contain any byte.
+// sorted within each certificate. It includes revoked user ids, and skips a certificate
+// whose primary key cannot be parsed. The holders chose this text, so it may contain any
+// byte.
 func UserIDs(data []byte) ([]string, error) {
 	all, err := readKeyring(data)
 	if err != nil {

@@ -16,18 +16,18 @@ var (
 	errTwoKeys   = malformed("several primary keys; export one, by its fingerprint")
 )
 
-// exportedPart is one key or user id of an exported secret key, with the signatures that
-// follow it.
+// exportedPart is one key, user id or picture in the output of gpg --export-secret-keys,
+// with the signatures that follow it.
 type exportedPart struct {
 	certificate []byte         // these packets in their public form
 	omittable   bool           // a revoked user id or a picture, which the certificate does not need
-	key         *pgp.PublicKey // nil for a user id
+	key         *pgp.PublicKey // nil unless the part is a key
 	packet      packet         // the key's packet, including its secret
 	secret      []byte         // the part of the packet after the public key
 }
 
-// splitExported splits an exported secret key into its keys and user ids. It omits
-// certifications by other keys. It verifies no signature, because that happens when the
+// splitExported splits an exported secret key into its parts. It omits the signatures for
+// which [isSignedByOther] is true. It verifies no signature, because that happens when the
 // certificate is parsed.
 func splitExported(data []byte) ([]exportedPart, error) {
 	var list []exportedPart
@@ -68,6 +68,8 @@ func splitExported(data []byte) ([]exportedPart, error) {
 // readExportedKey separates the public half of a key from its secret. go-crypto finds the boundary:
 // when it reads the packet as a public key, it stops before the secret.
 func readExportedKey(p packet) (exportedPart, error) {
+	// framed is a copy of the secret. The capacity includes the longest header, so that
+	// append leaves no second copy that clear would miss.
 	framed := appendPacket(make([]byte, 0, len(p.body)+6), tagPublicKey, p.body)
 	defer clear(framed)
 	key, err := parseWithGoCrypto[*pgp.PublicKey](framed)
@@ -100,6 +102,8 @@ func framedLike(p packet, tag byte, body []byte) []byte {
 	if p.raw[0]&newFraming != 0 {
 		return appendPacket(nil, tag, body)
 	}
+	// In the old format, the lowest two bits of the first byte select a length of one byte
+	// (0) or two bytes (1).
 	header := []byte{0x80 | tag<<2, byte(len(body))}
 	if len(body) > 0xFF {
 		header = binary.BigEndian.AppendUint16([]byte{0x80 | tag<<2 | 1}, uint16(len(body)))
@@ -107,9 +111,10 @@ func framedLike(p packet, tag byte, body []byte) []byte {
 	return append(header, body...)
 }
 
-// isSignedByOther reports whether signature is a certification or user id revocation by a
-// key other than primary. It returns false for the revocation of a key, which must stay in
-// the certificate regardless of its issuer.
+// isSignedByOther reports whether signature is a certification or user id revocation that
+// names a key other than primary as its issuer. It returns false for a signature that it
+// cannot parse, and for the revocation of a key, which must stay in the certificate
+// regardless of its issuer.
 func isSignedByOther(signature packet, primary *pgp.PublicKey) bool {
 	s, err := parseWithGoCrypto[*pgp.Signature](signature.raw)
 	if err != nil || s.IssuerKeyId == nil || *s.IssuerKeyId == primary.KeyId {

@@ -8,27 +8,28 @@ import (
 	"time"
 )
 
-// ErrSubkey reports that a certificate cannot be extended because it signs with a subkey.
-// Only its primary key, which is kept elsewhere, can extend it.
+// ErrSubkey reports that a certificate's expiry cannot be postponed because it signs with a
+// subkey. Only its primary key, which is kept elsewhere, can do that.
 var ErrSubkey = errors.New("a subkey cannot extend its certificate")
 
-// CheckExtend returns an error if [Published.Extend] would refuse to extend c to until. It
-// needs no private key.
+// CheckExtend makes those checks of [Published.Extend] that need no private key: c must
+// expire before until, sign with its primary key, and have room for more self-signatures.
 func (c *Certificate) CheckExtend(until time.Time) error {
 	_, err := c.draftExtension(until)
 	return err
 }
 
-// Extend returns a copy of p that expires at until, which must be a whole second after the
-// current expiry. It adds one self-signature to each user id, calls key.Sign once for each,
-// and keeps the earlier self-signatures.
+// Extend returns a copy of p that expires at until, which must be later than the current
+// expiry and have no fraction of a second. It adds one self-signature to each user id that
+// is not revoked, calls key.Sign once for each, and keeps the earlier self-signatures.
 //
-// The new self-signatures are dated now. If the certificate has already expired, they are
-// backdated to one second before the expiry. A signature over a file is dated with the time
-// of its decision, which may lie between the expiry and now, and sqv would otherwise refuse
-// it.
+// The new self-signatures are dated now, or one second before the old expiry if that has
+// passed. Without this backdating, Sequoia's verifier sqv would refuse a signature over a
+// file whose date, the time of its decision, lies between the old expiry and now. In both
+// cases they are dated at least one second after the newest existing self-signature.
 //
-// The error wraps [ErrOtherKey] if key is not the primary key, or [ErrSubkey].
+// The error wraps [ErrSubkey] if the certificate signs with a subkey, and [ErrOtherKey] if
+// key is not the primary key.
 func (p *Published) Extend(key crypto.Signer, now, until time.Time) (*Published, error) {
 	extended, err := p.extend(key, now, until)
 	if err != nil {
@@ -69,7 +70,8 @@ type selfSignatureDraft struct {
 }
 
 // draftExtension returns drafts of the self-signatures that extend c to until, one for each
-// user id. Each copies the user id's newest self-signature, except for the expiry.
+// user id. Each has the hashed subpackets of the user id's newest self-signature, with a
+// new lifetime.
 func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, error) {
 	expiry, err := encodeTime(until)
 	switch {
@@ -107,7 +109,8 @@ func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, err
 	return drafts, nil
 }
 
-// withLifetime returns the hashed subpackets with another lifetime, and without time and issuer.
+// withLifetime returns the hashed subpackets of s without time and issuer, and with the
+// given lifetime, in seconds from the creation of the key.
 func (s *selfSignature) withLifetime(lifetime uint32) ([]byte, error) {
 	list, err := readSubpackets(s.hashed)
 	if err != nil {

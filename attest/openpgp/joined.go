@@ -14,8 +14,9 @@ type Joined struct {
 	key publicKey // the primary key
 }
 
-// Join returns one certificate for each primary key, in the order of the list. That certificate has
-// the user ids, subkeys and signatures of all certificates in the list with this primary key.
+// Join returns one certificate for each primary key, in the order of their first occurrence
+// in list. That certificate has the user ids, subkeys and signatures of all certificates in
+// list with this primary key.
 func Join(list ...*Published) []*Joined {
 	var all []*Joined
 	for _, p := range list {
@@ -36,7 +37,8 @@ func Join(list ...*Published) []*Joined {
 // AddSubkeys adds the subkeys that j's primary key has in keyring, binary or armored,
 // except those whose fingerprints are in except. It includes subkeys of any use, even if
 // they are expired or revoked. The keyring is not trusted: signatures that do not verify
-// are omitted, and so is a subkey without a valid signature.
+// are omitted, and so is a subkey without a valid signature. Keys and keyrings that cannot
+// be parsed are ignored.
 func (j *Joined) AddSubkeys(keyring []byte, except ...string) {
 	for _, other := range splitCertificates(keyring) {
 		if !bytes.Equal(other.primary.body, j.primary.body) {
@@ -68,8 +70,9 @@ func (j *Joined) bindsOrRevokes(subkey *pgp.PublicKey, signature packet) bool {
 	return s.SigType == pgp.SigTypeSubkeyBinding && primary.VerifyKeySignature(subkey, s) == nil
 }
 
-// addSubkey adds a subkey, or its new signatures. It keeps the subkeys sorted by their bytes. These
-// begin with the creation time, so the oldest subkey comes first.
+// addSubkey adds a subkey, or its new signatures. It keeps the subkeys sorted by their
+// bytes. These begin with the version and the creation time, so within a version the oldest
+// subkey comes first.
 func (j *Joined) addSubkey(subkey part) {
 	i, found := slices.BinarySearchFunc(j.subkeys, subkey, func(a, b part) int { return bytes.Compare(a.body, b.body) })
 	if !found {
