@@ -53,16 +53,16 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	}
 	k := Keyring{rejected: map[uint64]error{}}
 	var broken []error
-	for _, w := range all {
-		broken = append(broken, k.add(w, fingerprints))
+	for _, cert := range all {
+		broken = append(broken, k.add(cert, fingerprints))
 	}
 	if k.minimal != nil {
 		return k, nil
 	}
-	const most = 8
-	list := strings.Join(fingerprints[:min(most, len(fingerprints))], ", ")
-	if len(fingerprints) > most {
-		list += fmt.Sprintf(" and %d more", len(fingerprints)-most)
+	const maxListed = 8
+	list := strings.Join(fingerprints[:min(maxListed, len(fingerprints))], ", ")
+	if len(fingerprints) > maxListed {
+		list += fmt.Sprintf(" and %d more", len(fingerprints)-maxListed)
 	}
 	why := errors.Join(broken...)
 	if why == nil {
@@ -73,13 +73,13 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 
 // add adds the keys of the certificate w that fingerprints permits. It returns an error if
 // it has to omit a key whose own fingerprint is listed.
-func (k *Keyring) add(w certPackets, fingerprints []string) error {
-	primary, primaryErr := parseKeyPart(w.primary)
-	primaryName, _ := identifyKey(w.primary)
+func (k *Keyring) add(cert certPackets, fingerprints []string) error {
+	primary, primaryErr := parseKeyPart(cert.primary)
+	primaryName, _ := identifyKey(cert.primary)
 	permitsAll := slices.Contains(fingerprints, primaryName)
 	var broken []error
 	var subkeys []part // the permitted subkeys; the others are not evaluated, to save time
-	for _, p := range append([]part{w.primary}, w.subkeys...) {
+	for _, p := range append([]part{cert.primary}, cert.subkeys...) {
 		name, id := identifyKey(p)
 		named := slices.Contains(fingerprints, name)
 		_, err := parseKeyPart(p)
@@ -101,7 +101,7 @@ func (k *Keyring) add(w certPackets, fingerprints []string) error {
 	if primaryErr != nil || !permitsAll && subkeys == nil {
 		return errors.Join(broken...)
 	}
-	keys := w.evaluateKeys(primary, subkeys)
+	keys := cert.evaluateKeys(primary, subkeys)
 	// head holds the primary key's packets, which the reduced keyring needs even if only a
 	// subkey is permitted.
 	head := keys[0].packets
@@ -260,14 +260,14 @@ func (k Keyring) verify(signatures []byte, kind pgp.SignatureType, open func() (
 // permitted key which was valid at its time. It returns nil as soon as valid accepts one,
 // and stops if valid returns an error. If none is accepted, the error wraps [ErrNotVouched]
 // and gives the reasons.
-func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, valid func(*pgp.Signature, *pgp.PublicKey) (bool, error)) error {
+func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, accept func(*pgp.Signature, *pgp.PublicKey) (bool, error)) error {
 	var reasons []string
 	packets := pgp.NewReader(bytes.NewReader(signatures))
 	for {
 		p, err := packets.Next()
 		if errors.Is(err, io.EOF) {
-			const most = 8 // Debian's archives have three signatures
-			return fmt.Errorf("%w: %s", ErrNotVouched, cmp.Or(strings.Join(reasons[:min(most, len(reasons))], "; "), "there is no signature of a supported kind"))
+			const maxReasons = 8 // Debian's archives have three signatures
+			return fmt.Errorf("%w: %s", ErrNotVouched, cmp.Or(strings.Join(reasons[:min(maxReasons, len(reasons))], "; "), "there is no signature of a supported kind"))
 		}
 		if err != nil {
 			return malformed("%w", err)
@@ -289,7 +289,7 @@ func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, valid f
 				why = errors.New("signed with a critical notation")
 			}
 			if why == nil {
-				if ok, err := valid(s, key.key); ok || err != nil {
+				if ok, err := accept(s, key.key); ok || err != nil {
 					return err
 				}
 				why = errors.New("has not signed these bytes: the signature is invalid")

@@ -16,39 +16,39 @@ func readKeyring(data []byte) ([]certPackets, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading keyring: %w", err)
 	}
-	type name struct {
+	type partID struct {
 		certificate int
 		tag         byte
 		body        string
 	}
 	var all []certPackets
-	places := map[name]int{}
-	var certificate int
+	indexByID := map[partID]int{}
+	var certIndex int
 	var current *part // nil inside an ignored part, such as a picture
 	// find returns the part in list that begins with p, and appends it if there is none.
-	find := func(list *[]part, p packet) *part {
-		n := name{certificate, p.tag, string(p.body)}
-		if _, ok := places[n]; !ok {
-			places[n], *list = len(*list), append(*list, part{packet: p})
+	findOrAdd := func(list *[]part, p packet) *part {
+		n := partID{certIndex, p.tag, string(p.body)}
+		if _, ok := indexByID[n]; !ok {
+			indexByID[n], *list = len(*list), append(*list, part{packet: p})
 		}
-		return &(*list)[places[n]]
+		return &(*list)[indexByID[n]]
 	}
 	for _, p := range packets {
 		switch {
 		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
 			return nil, fmt.Errorf("reading keyring: %w", errSecretKey)
 		case p.tag == tagPublicKey:
-			n := name{tag: tagPublicKey, body: string(p.body)}
-			if _, ok := places[n]; !ok {
-				places[n], all = len(all), append(all, certPackets{primary: part{packet: p}})
+			n := partID{tag: tagPublicKey, body: string(p.body)}
+			if _, ok := indexByID[n]; !ok {
+				indexByID[n], all = len(all), append(all, certPackets{primary: part{packet: p}})
 			}
-			certificate = places[n]
-			current = &all[certificate].primary
+			certIndex = indexByID[n]
+			current = &all[certIndex].primary
 		case all == nil:
 		case p.tag == tagUserID:
-			current = find(&all[certificate].userIDs, p)
+			current = findOrAdd(&all[certIndex].userIDs, p)
 		case p.tag == tagPublicSubkey:
-			current = find(&all[certificate].subkeys, p)
+			current = findOrAdd(&all[certIndex].subkeys, p)
 		case p.tag == tagUserAttribute:
 			current = nil
 		case p.tag == tagSignature:
@@ -56,7 +56,7 @@ func readKeyring(data []byte) ([]certPackets, error) {
 			// Old key servers reordered signatures. Attach a misplaced revocation to the
 			// primary key, so that it is not lost.
 			if kind := signatureType(p.body); kind == typeKeyRevocation || kind == typeSubRevocation && (owner == nil || owner.tag == tagUserID) {
-				owner = &all[certificate].primary
+				owner = &all[certIndex].primary
 			}
 			if owner != nil {
 				owner.signatures = append(owner.signatures, p)

@@ -150,38 +150,38 @@ func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bo
 	}
 	k.packets = append(k.packets, packets...)
 	// gpg takes each property from the newest self-signature that states it.
-	stating := func(states func(*pgp.Signature) bool) *pgp.Signature {
+	newestStating := func(states func(*pgp.Signature) bool) *pgp.Signature {
 		return all[max(0, slices.IndexFunc(all, states))]
 	}
-	k.expires = expiryOf(key, stating(func(s *pgp.Signature) bool { return s.KeyLifetimeSecs != nil && *s.KeyLifetimeSecs != 0 }))
+	k.expires = expiryOf(key, newestStating(func(s *pgp.Signature) bool { return s.KeyLifetimeSecs != nil && *s.KeyLifetimeSecs != 0 }))
 	if slices.ContainsFunc(all, hasCriticalNotation) {
 		k.refused = errors.New("has a self-signature with a critical notation")
 	}
-	usage := stating(func(s *pgp.Signature) bool { return s.FlagsValid })
+	usage := newestStating(func(s *pgp.Signature) bool { return s.FlagsValid })
 	return k, usage.FlagSign || !usage.FlagsValid
 }
 
 // evaluateSubkey evaluates the binding and revocations of the subkey in p, which belongs to
 // the primary key k. Like gpg, it also finds a revocation that is misplaced after another
 // key.
-func (w certPackets) evaluateSubkey(k keyringKey, p part, key *pgp.PublicKey) keyringKey {
+func (w certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.PublicKey) keyringKey {
 	sub := keyringKey{key: key, packets: bytes.Clone(p.raw)}
 	// Despite its name, this method also verifies a binding. It checks only the primary
 	// key's signature, not the back-signature.
-	byPrimary := func(s *pgp.Signature) error { return k.key.VerifySubkeyRevocationSignature(s, key) }
+	byPrimary := func(s *pgp.Signature) error { return primary.key.VerifySubkeyRevocationSignature(s, key) }
 	if err := sub.addRevocations(p.signatures, typeSubRevocation, byPrimary); err != nil {
 		return refusedKey(key, "%w", err)
 	}
-	binding, err := newestValid(p, k.key, byPrimary, pgp.SigTypeSubkeyBinding)
+	binding, err := newestValid(p, primary.key, byPrimary, pgp.SigTypeSubkeyBinding)
 	if err == nil {
-		err = k.key.VerifyKeySignature(key, binding.Signature) // also verifies a signing subkey's back-signature
+		err = primary.key.VerifyKeySignature(key, binding.Signature) // also verifies a signing subkey's back-signature
 	}
 	if err != nil {
 		return refusedKey(key, "has no valid binding to its primary key: %w", err)
 	}
 	sub.packets = append(sub.packets, binding.raw...)
-	sub.revocations = append(sub.revocations, k.revocations...)
-	sub.expires = earlierExpiry(k.expires, expiryOf(key, binding.Signature))
+	sub.revocations = append(sub.revocations, primary.revocations...)
+	sub.expires = earlierExpiry(primary.expires, expiryOf(key, binding.Signature))
 	if !binding.FlagSign {
 		sub.refused = errNotForSigning
 		return sub
@@ -204,9 +204,9 @@ func (w certPackets) evaluateSubkey(k keyringKey, p part, key *pgp.PublicKey) ke
 // evaluateKeys evaluates the primary key and the given subkeys, and returns them with the
 // primary key first. A broken subkey affects no other key.
 func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
-	first, signs := w.evaluatePrimary(primary)
-	all := []keyringKey{first}
-	if !signs && first.refused == nil {
+	evaluatedPrimary, signs := w.evaluatePrimary(primary)
+	all := []keyringKey{evaluatedPrimary}
+	if !signs && evaluatedPrimary.refused == nil {
 		all[0].refused = errNotForSigning
 	}
 	for _, p := range subkeys {
@@ -214,9 +214,9 @@ func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyr
 		if err != nil {
 			continue // [Keyring.add] has recorded the error
 		}
-		sub := w.evaluateSubkey(first, p, key)
-		if first.refused != nil {
-			sub.refused = fmt.Errorf("is a subkey of %s, which %w", fingerprintOf(primary), first.refused)
+		sub := w.evaluateSubkey(evaluatedPrimary, p, key)
+		if evaluatedPrimary.refused != nil {
+			sub.refused = fmt.Errorf("is a subkey of %s, which %w", fingerprintOf(primary), evaluatedPrimary.refused)
 		}
 		all = append(all, sub)
 	}

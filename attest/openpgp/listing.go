@@ -32,14 +32,14 @@ func ListKeys(certificate []byte) []ListedKey {
 	if len(all) != 1 {
 		return nil
 	}
-	w := all[0]
-	primary, err := parseWithGoCrypto[*pgp.PublicKey](w.primary.raw)
+	cert := all[0]
+	primary, err := parseWithGoCrypto[*pgp.PublicKey](cert.primary.raw)
 	if err != nil || primary.Version != version4 {
 		return nil
 	}
 	issuer := fingerprint(primary.Fingerprint)
-	keys := []ListedKey{listKey(primary, w.primary, issuer, w.userIDs...)}
-	for _, subkey := range w.subkeys {
+	keys := []ListedKey{listKey(primary, cert.primary, issuer, cert.userIDs...)}
+	for _, subkey := range cert.subkeys {
 		if key, err := parseWithGoCrypto[*pgp.PublicKey](subkey.raw); err == nil {
 			keys = append(keys, listKey(key, subkey, issuer, subkey))
 		}

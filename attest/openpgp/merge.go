@@ -32,7 +32,7 @@ func (p *Published) merge(file []byte) (*Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := p.clone()
+	merged := p.clone()
 	found := false
 	for _, data := range certificates {
 		other, err := splitCertificate(data)
@@ -40,19 +40,19 @@ func (p *Published) merge(file []byte) (*Published, error) {
 			return nil, err
 		}
 		byPrimary := func(s packet) bool { return issuedBy(s, p.certificate.primary.fingerprint) }
-		hasSamePrimary := bytes.Equal(other.primary.body, w.primary.body)
+		hasSamePrimary := bytes.Equal(other.primary.body, merged.primary.body)
 		// A revocation certificate contains no key, so only its issuer identifies the key
 		// that it belongs to.
 		isOwnRevocation := other.primary.raw == nil && slices.ContainsFunc(other.primary.signatures, byPrimary)
 		if hasSamePrimary || isOwnRevocation {
-			w.mergeFrom(other)
+			merged.mergeFrom(other)
 			found = true
 		}
 	}
 	if !found {
 		return nil, fmt.Errorf("the file is about another key: %w", ErrOtherKey)
 	}
-	return w.evaluate()
+	return merged.evaluate()
 }
 
 // clone returns a copy of w into which signatures can be merged without changing w.

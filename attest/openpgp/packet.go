@@ -90,20 +90,20 @@ func readPacket(data []byte) (packet, []byte, error) {
 	}
 	header := data[0]
 	var p packet
-	var content []byte
+	var rest []byte
 	var err error
 	if header&0x40 != 0 {
 		p.tag = header & 0x3F
-		p.body, content, err = readCounted(data[1:])
+		p.body, rest, err = readCounted(data[1:])
 	} else {
 		p.tag = header >> 2 & 0x0F
-		p.body, content, err = readOldLength(data[1:], header&3)
+		p.body, rest, err = readOldLength(data[1:], header&3)
 	}
 	if err != nil {
 		return packet{}, nil, fmt.Errorf("packet of type %d: %w", p.tag, err)
 	}
-	p.raw = data[:len(data)-len(content)]
-	return p, content, nil
+	p.raw = data[:len(data)-len(rest)]
+	return p, rest, nil
 }
 
 // readCounted reads a length in the new packet format from b, and returns that many bytes

@@ -68,21 +68,21 @@ func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 		if err := checkUserID(string(id.body)); err != nil {
 			return nil, err
 		}
-		first, last, err := verifySelfSignatures(id, primary, primary, c.verifyUserID)
+		oldest, newest, err := verifySelfSignatures(id, primary, primary, c.verifyUserID)
 		if err != nil {
 			return nil, err
 		}
 		if i == 0 {
-			c.validFrom = decodeTime(first.created)
-			flags = last.flags
+			c.validFrom = decodeTime(oldest.created)
+			flags = newest.flags
 		}
-		if last.flags != flags {
+		if newest.flags != flags {
 			return nil, malformed("user ids disagree about the use of the key")
 		}
-		if from := decodeTime(first.created); from.Before(c.validFrom) {
+		if from := decodeTime(oldest.created); from.Before(c.validFrom) {
 			c.validFrom = from
 		}
-		c.applyLifetime(primary, last)
+		c.applyLifetime(primary, newest)
 		c.userIDs = append(c.userIDs, string(id.body))
 	}
 	if len(p.subkeys) == 0 {
@@ -104,15 +104,15 @@ func (c *Certificate) adoptSubkey(subkey part) error {
 		return err
 	}
 	c.signing = key
-	first, last, err := verifySelfSignatures(subkey, c.primary, key, c.verifyBinding)
+	oldest, newest, err := verifySelfSignatures(subkey, c.primary, key, c.verifyBinding)
 	if err != nil {
 		return err
 	}
-	if from := decodeTime(first.created); from.After(c.validFrom) {
+	if from := decodeTime(oldest.created); from.After(c.validFrom) {
 		c.validFrom = from
 	}
-	c.applyLifetime(key, last)
-	return checkUse("a subkey", last.flags, flagSign)
+	c.applyLifetime(key, newest)
+	return checkUse("a subkey", newest.flags, flagSign)
 }
 
 // checkUse checks that the key flags got include want. key describes the key in the error.
@@ -128,14 +128,14 @@ func checkUse(key string, got, want byte) error {
 
 // applyLifetime shortens the certificate's validity if the newest self-signature, last, lets key
 // expire earlier. It also records when the certificate was last renewed.
-func (c *Certificate) applyLifetime(key publicKey, last *selfSignature) {
-	if at := decodeTime(last.created); at.After(c.renewed) {
+func (c *Certificate) applyLifetime(key publicKey, newest *selfSignature) {
+	if at := decodeTime(newest.created); at.After(c.renewed) {
 		c.renewed = at
 	}
-	if last.lifetime == 0 {
+	if newest.lifetime == 0 {
 		return
 	}
-	until := decodeTime(key.created).Add(time.Duration(last.lifetime) * time.Second)
+	until := decodeTime(key.created).Add(time.Duration(newest.lifetime) * time.Second)
 	if c.expires.IsZero() || until.Before(c.expires) {
 		c.expires = until
 	}
@@ -144,7 +144,7 @@ func (c *Certificate) applyLifetime(key publicKey, last *selfSignature) {
 // verifySelfSignatures verifies all self-signatures of p, and returns the oldest and the
 // newest. The oldest determines when the part became valid, and the newest determines its
 // flags and lifetime.
-func verifySelfSignatures(p part, issuer, subject publicKey, verify func(part, packet, *selfSignature) error) (first, last *selfSignature, err error) {
+func verifySelfSignatures(p part, issuer, subject publicKey, verify func(part, packet, *selfSignature) error) (oldest, newest *selfSignature, err error) {
 	times := make(map[uint32]bool)
 	for _, signature := range p.signatures {
 		s, err := parseSelfSignature(signature.body, issuer.fingerprint)
@@ -161,17 +161,17 @@ func verifySelfSignatures(p part, issuer, subject publicKey, verify func(part, p
 			return nil, nil, malformed("two self-signatures of the same second; it is unclear which one applies")
 		}
 		times[s.created] = true
-		if first == nil || s.created < first.created {
-			first = s
+		if oldest == nil || s.created < oldest.created {
+			oldest = s
 		}
-		if last == nil || s.created > last.created {
-			last = s
+		if newest == nil || s.created > newest.created {
+			newest = s
 		}
 	}
-	if first == nil {
+	if oldest == nil {
 		return nil, nil, malformed("user id or subkey without self-signature")
 	}
-	return first, last, nil
+	return oldest, newest, nil
 }
 
 func (c *Certificate) verifyUserID(id part, p packet, s *selfSignature) error {

@@ -186,7 +186,7 @@ func (s personalSigner) signingEnd() (time.Time, error) {
 // endByRevocation returns the earliest time at which revocations mark a key as superseded
 // or retired, or zero. all is true if a revocation has any other reason. Such a revocation
 // invalidates all signatures, because the thief of a key can backdate a signature.
-func endByRevocation(revocations []*pgp.Signature) (end time.Time, all bool) {
+func endByRevocation(revocations []*pgp.Signature) (end time.Time, invalidatesAll bool) {
 	for _, r := range revocations {
 		if r.RevocationReason == nil || !Reason(*r.RevocationReason).KeepsEarlier() {
 			return time.Time{}, true
@@ -205,7 +205,7 @@ func (k *PersonalKey) SignsWith(fingerprint string) bool {
 // accepts. That holds after a renewal, but not after a key was revoked or left out.
 func (k *PersonalKey) Includes(earlier *PersonalKey) bool {
 	for _, was := range earlier.signers {
-		before, err := was.signingEnd()
+		earlierEnd, err := was.signingEnd()
 		if err != nil {
 			continue
 		}
@@ -214,7 +214,7 @@ func (k *PersonalKey) Includes(earlier *PersonalKey) bool {
 			if err != nil {
 				return false
 			}
-			lastsAsLong := earlierExpiry(before, end).Equal(before)
+			lastsAsLong := earlierExpiry(earlierEnd, end).Equal(earlierEnd)
 			return fingerprintOf(s.key) == fingerprintOf(was.key) && lastsAsLong
 		})
 		if !kept {
