@@ -18,33 +18,36 @@ import (
 // 0.3 MB when [Keyring.Write] writes it.
 const MaxKeyring = 4 << 20
 
-// ErrNotVouched is wrapped by errors about data that no permitted key has signed.
+// ErrNotVouched reports that no permitted key has signed some data, or that a keyring has
+// no usable permitted key. The fingerprints given to [ReadKeyring] determine the permitted
+// keys.
 var ErrNotVouched = errors.New("no permitted key has signed this")
 
 // Keyring holds other parties' certificates, such as the certificates of a distribution's
 // archive. They may use any algorithm that go-crypto reads. Use [Verify] for the signatures
 // that reprosign itself makes.
 //
-// A signature is accepted if its key was valid at the signature's own creation time. The
-// current time is not considered, because the policy determines which keys may sign. As in
-// gpg, the newest self-signatures determine a key's expiry and usage, even for earlier
+// A signature is accepted only if its key was valid at the signature's own creation time.
+// The current time is not considered, because the policy determines which keys may sign. As
+// in gpg, the newest self-signatures determine a key's expiry and usage, even for earlier
 // signatures. A revocation also invalidates earlier signatures, unless its reason is
 // [Superseded] or [Retired].
 type Keyring struct {
 	permitted []keyringKey
-	// rejected holds, by key id, the error to report for a key of the file that is not in
-	// permitted.
+	// rejected holds an error for each key of the file, by key id. It is reported if a
+	// signature names a key that is not in permitted.
 	rejected map[uint64]error
 	// minimal is the reduced keyring that Write writes.
 	minimal []byte
 }
 
-// ReadKeyring reads certificates, binary or armored, and keeps each certificate in which a
-// key has one of the fingerprints. It fails if no key matches. The fingerprint of a primary
-// key permits all signing keys of its certificate. The fingerprint of a subkey permits only
-// that subkey.
+// ReadKeyring reads certificates, binary or armored, and permits the keys that fingerprints
+// selects. The fingerprint of a primary key permits all signing keys of its certificate.
+// The fingerprint of a subkey permits only that subkey. The error wraps [ErrNotVouched] if
+// no key matches, or if all matching keys are broken.
 //
-// A broken certificate or subkey does not affect the others. Its defect is reported when a
+// A key that cannot be parsed or has no valid self-signature does not affect other
+// certificates, and such a subkey does not affect other keys. Its defect is reported when a
 // signature by that key is verified.
 func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	all, err := readKeyring(data)
@@ -71,8 +74,8 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	return Keyring{}, fmt.Errorf("reading keyring: %w: %w", ErrNotVouched, why)
 }
 
-// add adds the keys of the certificate w that fingerprints permits. It returns an error if
-// it has to omit a key whose own fingerprint is listed.
+// add adds the keys of cert that fingerprints permits. It returns an error if a key whose
+// own fingerprint is listed is too broken to be written to the reduced keyring.
 func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 	primary, primaryErr := parseKeyPart(cert.primary)
 	primaryName, _ := identifyKey(cert.primary)
@@ -98,6 +101,7 @@ func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 			subkeys = append(subkeys, p)
 		}
 	}
+	// Stop if the primary key is unreadable, or if no key of this certificate is permitted.
 	if primaryErr != nil || !permitsAll && subkeys == nil {
 		return errors.Join(broken...)
 	}
@@ -140,13 +144,14 @@ func identifyKey(p part) (name string, id uint64) {
 }
 
 // Fingerprints returns the fingerprints of the primary keys in data, binary or armored, in
-// the form that a policy uses. It verifies nothing, and fails if it can parse none of the
-// keys.
+// the form that a policy uses. It verifies nothing. If data has primary keys, at least one
+// must be parsable.
 func Fingerprints(data []byte) ([]string, error) {
 	all, err := readKeyring(data)
 	if err != nil {
 		return nil, err
 	}
+	// The search leaves the last parse error in err. It is nil if there are no keys.
 	if !slices.ContainsFunc(all, func(w certPackets) bool { _, err = parseKeyPart(w.primary); return err == nil }) && err != nil {
 		return nil, fmt.Errorf("reading keyring: %w", malformed("%w", err))
 	}
@@ -190,8 +195,8 @@ func (k Keyring) VerifyMessage(message []byte) (text []byte, err error) {
 	return trimLines(text), nil
 }
 
-// splitMessage splits a cleartext signed message from any program into its text and its
-// binary signatures. It rejects text before or after the message.
+// splitMessage splits a cleartext signed message, which another program may have written,
+// into its text and its binary signatures. It rejects text before or after the message.
 func splitMessage(message []byte) (text, signatures []byte, err error) {
 	head, rest, _ := bytes.Cut(message, []byte("\n\n"))
 	first, hashes, _ := bytes.Cut(head, []byte("\n"))
@@ -256,10 +261,10 @@ func (k Keyring) verify(signatures []byte, kind pgp.SignatureType, open func() (
 	})
 }
 
-// anySignature calls valid for each of signatures that has the type kind and names a
-// permitted key which was valid at its time. It returns nil as soon as valid accepts one,
-// and stops if valid returns an error. If none is accepted, the error wraps [ErrNotVouched]
-// and gives the reasons.
+// anySignature calls accept for each of signatures that has the type kind, has no critical
+// notation, and names a permitted key which was valid at its time. It returns nil as soon
+// as accept returns true, and stops at an error of accept or of the parser. If no signature
+// is accepted, the error wraps [ErrNotVouched] and gives the reasons.
 func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, accept func(*pgp.Signature, *pgp.PublicKey) (bool, error)) error {
 	var reasons []string
 	packets := pgp.NewReader(bytes.NewReader(signatures))

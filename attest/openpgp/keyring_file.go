@@ -16,6 +16,8 @@ func readKeyring(data []byte) ([]certPackets, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading keyring: %w", err)
 	}
+	// partID identifies a user id or subkey within all[certificate], or a primary key.
+	// indexByID maps it to the part's index in its list.
 	type partID struct {
 		certificate int
 		tag         byte
@@ -25,7 +27,8 @@ func readKeyring(data []byte) ([]certPackets, error) {
 	indexByID := map[partID]int{}
 	var certIndex int
 	var current *part // nil inside an ignored part, such as a picture
-	// find returns the part in list that begins with p, and appends it if there is none.
+	// findOrAdd returns the part in list that begins with p, and appends it if there is
+	// none.
 	findOrAdd := func(list *[]part, p packet) *part {
 		n := partID{certIndex, p.tag, string(p.body)}
 		if _, ok := indexByID[n]; !ok {
@@ -44,6 +47,7 @@ func readKeyring(data []byte) ([]certPackets, error) {
 			}
 			certIndex = indexByID[n]
 			current = &all[certIndex].primary
+		// Ignore the packets before the first primary key.
 		case all == nil:
 		case p.tag == tagUserID:
 			current = findOrAdd(&all[certIndex].userIDs, p)
@@ -67,7 +71,8 @@ func readKeyring(data []byte) ([]certPackets, error) {
 }
 
 // keyringPackets returns the packets of a keyring, which may be a concatenation of binary
-// and armored files in any order. It skips text around the armored blocks.
+// and armored files in any order. It skips text around the armored blocks, and tolerates a
+// missing END line at the end of data.
 func keyringPackets(data []byte) ([]packet, error) {
 	sections, err := readSections(data)
 	if err != nil && !errors.Is(err, errNoEndLine) {

@@ -10,9 +10,9 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// keyringKey is a primary key or a subkey of a keyring. As in gpg, its newest
-// self-signature applies to its whole life, so a renewal also covers the time before the
-// renewal.
+// keyringKey is a primary key or a subkey of a [Keyring], with the validity that its
+// certificate gives it. As in gpg, the newest self-signature applies to the key's whole
+// life, so a renewal also covers the time before the renewal.
 type keyringKey struct {
 	key *pgp.PublicKey
 	// expires is zero if the key never expires.
@@ -23,7 +23,9 @@ type keyringKey struct {
 	// continues a sentence that begins with "key 0123…".
 	refused error
 	// packets holds the key's packet and the signatures from which the other fields were
-	// derived. It is nil if writing the key would make a refused key look valid.
+	// derived, for [Keyring.Write]. It is nil if the key has an unverifiable revocation, or
+	// no valid self-signature or binding. Writing such a key without the defect could make
+	// it look valid.
 	packets []byte
 }
 
@@ -55,7 +57,8 @@ func refusedKey(key *pgp.PublicKey, format string, args ...any) keyringKey {
 
 // newestValid returns the newest signature on p that has one of types, names primary as its
 // issuer and passes verify. Like gpg, it skips invalid signatures, because anybody can add
-// them. If none is valid, the error describes the last invalid one.
+// them. If none is valid, it returns the last error of parsing or of verify, if there was
+// one, and otherwise a generic error.
 func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) error, types ...pgp.SignatureType) (keyringSignature, error) {
 	var newest keyringSignature
 	why := errors.New("there is none")
@@ -90,8 +93,8 @@ func newestOnUserID(id part, primary *pgp.PublicKey) (keyringSignature, error) {
 }
 
 // addRevocations verifies the revocations of type kind among signatures, and adds them to
-// k. A revocation that it cannot verify is an error, because a designated revoker may have
-// made it.
+// k. A revocation that it cannot verify is an error, because it may be genuine: a
+// certificate can designate another key as its revoker.
 func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(*pgp.Signature) error) error {
 	for _, raw := range signatures {
 		if signatureType(raw.body) != kind {
@@ -138,7 +141,7 @@ func (w certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signatur
 }
 
 // evaluatePrimary evaluates the revocations and self-signatures of the primary key, and
-// reports whether its flags allow signing.
+// reports whether its flags allow signing. A key without flags may sign.
 func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bool) {
 	k = keyringKey{key: key, packets: bytes.Clone(w.primary.raw)}
 	if err := k.addRevocations(w.primary.signatures, typeKeyRevocation, key.VerifyRevocationSignature); err != nil {
@@ -149,7 +152,8 @@ func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bo
 		return refusedKey(key, "has no valid self-signature: %w", err), false
 	}
 	k.packets = append(k.packets, packets...)
-	// gpg takes each property from the newest self-signature that states it.
+	// gpg takes each property from the newest self-signature that states it. If none does,
+	// newestStating returns the newest of all.
 	newestStating := func(states func(*pgp.Signature) bool) *pgp.Signature {
 		return all[max(0, slices.IndexFunc(all, states))]
 	}
@@ -161,13 +165,13 @@ func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bo
 	return k, usage.FlagSign || !usage.FlagsValid
 }
 
-// evaluateSubkey evaluates the binding and revocations of the subkey in p, which belongs to
-// the primary key k. Like gpg, it also finds a revocation that is misplaced after another
-// key.
+// evaluateSubkey evaluates the subkey key, whose packets are in p: its binding, which is
+// the signature of primary on it, and its revocations. For a signing subkey it also finds a
+// revocation that is misplaced after another key, as gpg does.
 func (w certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.PublicKey) keyringKey {
 	sub := keyringKey{key: key, packets: bytes.Clone(p.raw)}
 	// Despite its name, this method also verifies a binding. It checks only the primary
-	// key's signature, not the back-signature.
+	// key's signature, not the back-signature by which the subkey consents to the binding.
 	byPrimary := func(s *pgp.Signature) error { return primary.key.VerifySubkeyRevocationSignature(s, key) }
 	if err := sub.addRevocations(p.signatures, typeSubRevocation, byPrimary); err != nil {
 		return refusedKey(key, "%w", err)
@@ -195,14 +199,15 @@ func (w certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.PublicK
 			continue
 		}
 		for _, s := range other.signatures {
-			_ = sub.addRevocations([]packet{s}, typeSubRevocation, byPrimary) // most of these revoke the other key, and fail
+			_ = sub.addRevocations([]packet{s}, typeSubRevocation, byPrimary) // an error means that s does not revoke this subkey
 		}
 	}
 	return sub
 }
 
 // evaluateKeys evaluates the primary key and the given subkeys, and returns them with the
-// primary key first. A broken subkey affects no other key.
+// primary key first. It omits subkeys that cannot be parsed. A broken subkey affects no
+// other key.
 func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
 	evaluatedPrimary, signs := w.evaluatePrimary(primary)
 	all := []keyringKey{evaluatedPrimary}

@@ -16,17 +16,21 @@ type ListedKey struct {
 	Created     time.Time
 	Renewed     time.Time // time of the newest self-signature
 	Expires     time.Time // zero: never
-	Supported   bool      // see [ParseCertificate] for the algorithms
-	Signs       bool
-	Revoked     bool
-	// SHA1 is true if a self-signature uses SHA-1, and SHA1Back if a subkey's
-	// back-signature does.
+	Supported   bool      // [ParseCertificate] accepts the key's algorithm and size
+	// Signs is true if the key flags allow signing.
+	Signs bool
+	// Revoked is true if a revocation is attached to this key itself.
+	Revoked bool
+	// SHA1 is true if the newest self-signature of the subkey, or of an unrevoked user id
+	// of the primary key, uses SHA-1. SHA1Back is true if the back-signature does, by which
+	// a subkey confirms that it belongs to the primary key.
 	SHA1, SHA1Back bool
 }
 
 // ListKeys returns the keys of one certificate, binary or armored, with the primary key
-// first. It also reads certificates that [ParsePublished] refuses. It returns nil unless
-// the data is exactly one certificate of version 4.
+// first. It also reads certificates that [ParsePublished] refuses, and omits subkeys that
+// it cannot parse. It returns nil unless the data has exactly one readable certificate, of
+// version 4.
 func ListKeys(certificate []byte) []ListedKey {
 	all := splitCertificates(certificate)
 	if len(all) != 1 {
@@ -62,6 +66,8 @@ func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part
 		if at := decodeTime(claimedNumber(s, subCreationTime)); at.After(k.Renewed) {
 			k.Renewed = at
 		}
+		// A lifetime of zero means no expiry. Of several user ids, the earliest expiry
+		// counts.
 		end := k.Created.Add(time.Duration(claimedNumber(s, subKeyLifetime)) * time.Second)
 		if end.After(k.Created) && (k.Expires.IsZero() || end.Before(k.Expires)) {
 			k.Expires = end
@@ -73,8 +79,8 @@ func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part
 	return k
 }
 
-// claimedNumber returns the value of a four-byte subpacket from [claimedSubpacket], or 0 if
-// there is none.
+// claimedNumber returns the unverified value of the four-byte subpacket of type kind in the
+// signature s, or 0 if there is none.
 func claimedNumber(s packet, kind byte) uint32 {
 	if content := claimedSubpacket(s, kind); len(content) == 4 {
 		return binary.BigEndian.Uint32(content)
@@ -82,6 +88,7 @@ func claimedNumber(s packet, kind byte) uint32 {
 	return 0
 }
 
+// byTime compares signatures by their unverified creation times, which are big-endian.
 func byTime(a, b packet) int {
 	return bytes.Compare(claimedSubpacket(a, subCreationTime), claimedSubpacket(b, subCreationTime))
 }

@@ -13,12 +13,14 @@ import (
 // because signatures would no longer verify, or a revocation would be lost.
 var ErrInvalidates = errors.New("it cannot replace the earlier version of the certificate")
 
-// Merge returns the certificate with the user ids and signatures that a file adds to it. Nothing
-// is removed. The file is binary or armored, and contains another version of the certificate or
-// a revocation certificate. Other certificates and other subkeys in it are ignored.
+// Merge returns a copy of p with the user ids and signatures that file adds to it. No
+// packet is removed. The file is binary or armored, and contains another version of the
+// certificate or a revocation certificate. Other certificates and other subkeys in it are
+// ignored.
 //
-// The error wraps [ErrOtherKey] if nothing in the file is about this certificate. Otherwise Merge
-// returns the same errors as [ParsePublished].
+// The error wraps [ErrOtherKey] if file can be read, but nothing in it is about this
+// certificate. The result must pass the checks of [ParsePublished], whose errors Merge
+// returns.
 func (p *Published) Merge(file []byte) (*Published, error) {
 	merged, err := p.merge(file)
 	if err != nil {
@@ -109,12 +111,8 @@ func (p *part) hasSignature(signature packet) bool {
 	})
 }
 
-// CheckReplaces returns an error unless every signature that verifies with earlier, a
-// previous version of the certificate, also verifies with p or is deliberately revoked. The
-// error wraps [ErrOtherKey] or [ErrInvalidates].
-//
-// sqv checks a signature against the self-signature that was the newest when the signature
-// was made, so p must contain all self-signatures of earlier.
+// Sequoia's verifier sqv checks a signature against the self-signature that was the newest
+// when the signature was made.
 func (p *Published) CheckReplaces(earlier *Published) error {
 	c, was := p.certificate, earlier.certificate
 	if c.primary.fingerprint != was.primary.fingerprint || c.signing.fingerprint != was.signing.fingerprint {

@@ -8,18 +8,17 @@ import (
 	"math/bits"
 )
 
-// ErrMalformed is wrapped by every error about bytes that are not a certificate or
-// signature in a form that this package supports. Retrying with the same bytes cannot
-// succeed.
+// ErrMalformed reports data that is damaged, or not in a form that this package supports.
+// Retrying with the same bytes cannot succeed.
 var ErrMalformed = errors.New("malformed OpenPGP data")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrMalformed, fmt.Errorf(format, args...))
 }
 
-// ErrUnsuitable is wrapped, together with [ErrMalformed], by errors about data that is
-// intact but not usable here: an unsupported algorithm, a key that cannot sign, a secret
-// key, or several certificates.
+// ErrUnsuitable reports data that is intact but not usable here, such as a key with an
+// unsupported algorithm, a secret key, or several certificates instead of one. An error
+// that wraps it also wraps [ErrMalformed].
 var ErrUnsuitable = errors.New("unsuitable OpenPGP data")
 
 // unsuitableError wraps [ErrUnsuitable] and [ErrMalformed] without including their texts in
@@ -46,8 +45,10 @@ const (
 	tagUserAttribute = 17
 )
 
-// Length octets (RFC 9580 §4.2.1, §5.2.3.7). Packets and subpackets encode their lengths in the same
-// way, except for a first octet from 224 to 254. This package neither writes nor accepts such an octet.
+// Length octets (RFC 9580 §4.2.1, §5.2.3.7). A first octet below 192 is the length itself.
+// From 192 it begins a length of two octets, and 255 precedes a length of four octets.
+// Packets and subpackets differ only for a first octet from 224 to 254, which this package
+// neither writes nor accepts.
 const (
 	lengthTwoOctets  = 192
 	lengthPartial    = 224
@@ -64,6 +65,7 @@ type packet struct {
 	raw  []byte
 }
 
+// appendPacket appends a packet in the new framing.
 func appendPacket(b []byte, tag byte, body []byte) []byte {
 	b = append(b, 0xC0|tag)
 	return append(appendLength(b, len(body)), body...)
@@ -88,6 +90,9 @@ func readPacket(data []byte) (packet, []byte, error) {
 	if len(data) == 0 || data[0]&0x80 == 0 {
 		return packet{}, nil, malformed("packet header missing")
 	}
+	// Bit 7 of the first octet is always set, and bit 6 selects the new framing, in which
+	// the other six bits are the tag. The old framing has four bits for the tag and two for
+	// the type of the length.
 	header := data[0]
 	var p packet
 	var rest []byte
@@ -123,6 +128,8 @@ func readCounted(b []byte) (content, rest []byte, err error) {
 	return cutAfter(b, n)
 }
 
+// readOldLength is like [readCounted], but for the old framing. A lengthType of 0, 1 or 2
+// means a length of 1, 2 or 4 octets.
 func readOldLength(b []byte, lengthType byte) (content, rest []byte, err error) {
 	const indeterminate = 3
 	octets := 1 << lengthType
@@ -136,6 +143,7 @@ func readOldLength(b []byte, lengthType byte) (content, rest []byte, err error) 
 	return cutAfter(b[octets:], n)
 }
 
+// cutAfter splits b after n bytes, and returns an error if b is shorter.
 func cutAfter(b []byte, n uint64) (content, rest []byte, err error) {
 	if n > uint64(len(b)) {
 		return nil, nil, malformed("%d bytes announced, %d present", n, len(b))

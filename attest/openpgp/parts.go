@@ -55,8 +55,8 @@ func readParts(data []byte) (*parts, error) {
 	return &c, nil
 }
 
-// evaluate verifies all self-signatures, and derives from them which key signs and when it is valid.
-// [Certificate.Binary] will return raw.
+// evaluate verifies all self-signatures, and derives from them which key signs and when it
+// is valid. raw is the encoding of p, which [Certificate.Binary] will return.
 func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 	primary, err := parsePublicKey(p.primary.body)
 	if err != nil {
@@ -97,7 +97,8 @@ func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 	return c, c.adoptSubkey(p.subkeys[0])
 }
 
-// adoptSubkey verifies the subkey's bindings, and makes the subkey the signing key.
+// adoptSubkey verifies the subkey's bindings, the signatures that tie it to the primary
+// key, and makes the subkey the signing key.
 func (c *Certificate) adoptSubkey(subkey part) error {
 	key, err := parsePublicKey(subkey.body)
 	if err != nil {
@@ -116,9 +117,11 @@ func (c *Certificate) adoptSubkey(subkey part) error {
 }
 
 // checkUse checks that the key flags got include want. key describes the key in the error.
-// Additional flags are harmless: many keys of repositories may also encrypt, and a primary
-// key may sign as well as its subkey. In that case signatures name the subkey, as gpg's
-// signatures do.
+//
+// A primary key may have additional flags: many keys of repositories may also encrypt, or
+// sign as well as their subkey. In that case signatures name the subkey, as gpg's
+// signatures do. For a subkey, [Certificate.verifyBinding] has already refused additional
+// flags.
 func checkUse(key string, got, want byte) error {
 	if got&want != want {
 		return unsuitable("%s has key flags 0x%02X, which lack some of 0x%02X (certify 0x01, sign 0x02)", key, got, want)
@@ -126,7 +129,7 @@ func checkUse(key string, got, want byte) error {
 	return nil
 }
 
-// applyLifetime shortens the certificate's validity if the newest self-signature, last, lets key
+// applyLifetime shortens the certificate's validity if the self-signature newest lets key
 // expire earlier. It also records when the certificate was last renewed.
 func (c *Certificate) applyLifetime(key publicKey, newest *selfSignature) {
 	if at := decodeTime(newest.created); at.After(c.renewed) {
@@ -141,9 +144,10 @@ func (c *Certificate) applyLifetime(key publicKey, newest *selfSignature) {
 	}
 }
 
-// verifySelfSignatures verifies all self-signatures of p, and returns the oldest and the
-// newest. The oldest determines when the part became valid, and the newest determines its
-// flags and lifetime.
+// verifySelfSignatures checks all signatures of p with verify, and returns the oldest and
+// the newest. issuer must have made them, and subject is the key that they describe. The
+// oldest determines when the part became valid, and the newest determines its flags and
+// lifetime.
 func verifySelfSignatures(p part, issuer, subject publicKey, verify func(part, packet, *selfSignature) error) (oldest, newest *selfSignature, err error) {
 	times := make(map[uint32]bool)
 	for _, signature := range p.signatures {

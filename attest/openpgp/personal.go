@@ -12,13 +12,15 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// minPersonalRSABits is the minimum size of an RSA key whose signatures are accepted.
+// minPersonalRSABits is the minimum size of an RSA key whose signatures a [PersonalKey]
+// accepts.
 const minPersonalRSABits = 2048
 
 // PersonalKey is a person's certificate as gpg or sq creates it, with any number of subkeys
 // and any algorithm that go-crypto reads. It verifies that person's signatures, for example
 // on Git tags.
 type PersonalKey struct {
+	// minimal is the reduced certificate that Binary returns.
 	minimal []byte
 	signers []personalSigner
 }
@@ -32,8 +34,9 @@ type personalSigner struct {
 	revocations []*pgp.Signature // the revocations of this key and of the primary key
 }
 
-// ParsePersonalKey reads one binary certificate of at most [MaxKeyring] bytes, and verifies its
-// self-signatures. An expired or revoked certificate is no error. Errors wrap [ErrMalformed].
+// ParsePersonalKey reads one binary certificate of at most [MaxKeyring] bytes, and verifies
+// its self-signatures. An expired or revoked key is no error, but before version 6 the
+// certificate needs a user id that is not revoked. Errors wrap [ErrMalformed].
 func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	if len(data) > MaxKeyring {
 		return nil, malformed("%d bytes, at most %d allowed", len(data), MaxKeyring)
@@ -57,7 +60,7 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	}
 	errs = append(errs, e.PrimaryKey.Serialize(&minimal))
 	keep(e.Revocations...)
-	self := e.SelfSignature // only version 6 has it
+	self := e.SelfSignature // the self-signature on the key itself; only version 6 has it
 	if self != nil {
 		keep(self)
 	}
@@ -80,11 +83,13 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 
 	var k PersonalKey
 	expires := expiryOf(e.PrimaryKey, self)
+	// A primary key without key flags may sign.
 	if self.FlagSign || !self.FlagsValid {
 		k.signers = append(k.signers, personalSigner{e.PrimaryKey, expires, e.Revocations})
 	}
 	for _, sub := range e.Subkeys {
-		// If this flag is set, go-crypto has also verified the subkey's back-signature.
+		// If this flag is set, go-crypto has also verified the back-signature, by which the
+		// subkey confirms that it belongs to the primary key.
 		if !sub.Sig.FlagSign {
 			continue
 		}
@@ -141,9 +146,9 @@ func earlierExpiry(a, b time.Time) time.Time {
 func (k *PersonalKey) Binary() []byte { return bytes.Clone(k.minimal) }
 
 // End returns the time from which no key of the certificate can sign, because the last key
-// has expired or was retired. It returns the zero time if some key never expires. It
-// returns an error if no signature can be valid at any time, because all signing keys are
-// weak or revoked, or there are none.
+// has expired or was retired. It ignores keys that are weak, or whose revocation also
+// invalidates earlier signatures, and returns an error if no signing key remains. It
+// returns the zero time if a remaining key neither expires nor was retired.
 func (k *PersonalKey) End() (time.Time, error) {
 	var last time.Time
 	why := errors.New("the certificate has no key for signatures")
@@ -184,8 +189,9 @@ func (s personalSigner) signingEnd() (time.Time, error) {
 }
 
 // endByRevocation returns the earliest time at which revocations mark a key as superseded
-// or retired, or zero. all is true if a revocation has any other reason. Such a revocation
-// invalidates all signatures, because the thief of a key can backdate a signature.
+// or retired, or zero. If a revocation has any other reason or none, it returns zero and
+// true. Such a revocation invalidates all signatures, because the thief of a key can
+// backdate a signature.
 func endByRevocation(revocations []*pgp.Signature) (end time.Time, invalidatesAll bool) {
 	for _, r := range revocations {
 		if r.RevocationReason == nil || !Reason(*r.RevocationReason).KeepsEarlier() {
@@ -201,8 +207,9 @@ func (k *PersonalKey) SignsWith(fingerprint string) bool {
 	return slices.ContainsFunc(k.signers, func(s personalSigner) bool { return fingerprintOf(s.key) == fingerprint })
 }
 
-// Includes reports whether k accepts every signature that an earlier version of the certificate
-// accepts. That holds after a renewal, but not after a key was revoked or left out.
+// Includes reports whether k accepts every signature that earlier, a previous version of
+// the certificate, accepts. That holds after a renewal, but not if a key that could sign
+// was left out, or was revoked before its expiry.
 func (k *PersonalKey) Includes(earlier *PersonalKey) bool {
 	for _, was := range earlier.signers {
 		earlierEnd, err := was.signingEnd()

@@ -7,10 +7,13 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// readablePackets returns the certificate in data without the packets that gpg ignores but
-// go-crypto refuses: subkeys that cannot be parsed or have no binding, and misplaced
-// signatures, which old key servers added. It never drops the revocation of a key that it
-// keeps.
+// readablePackets returns the certificate in data without packets that gpg ignores but that
+// would make go-crypto refuse the whole certificate: subkeys that cannot be parsed or have
+// no binding (the primary key's signature on them), and misplaced signatures, which old key
+// servers added. It also omits pictures and unsigned user ids.
+//
+// A revocation of the primary key is kept wherever it occurs. A subkey is omitted with all
+// signatures that follow it.
 func readablePackets(data []byte) ([]byte, error) {
 	var parts []part
 	for len(data) > 0 {
@@ -62,8 +65,9 @@ var signatureTypes = map[byte][]pgp.SignatureType{
 }
 
 // readableSignatures returns the signatures of p that go-crypto can parse and that belong
-// to this kind of part. It returns nil for a subkey without a binding. It returns an error
-// instead of omitting the revocation of a key, because the key would then seem valid.
+// to this kind of part. It returns nil for a subkey without a binding. A revocation of a
+// key that is unparsable or follows the wrong kind of part is an error, because without it
+// the key would seem valid.
 func (p part) readableSignatures() ([]byte, error) {
 	var readable []byte
 	bound := p.tag != tagPublicSubkey
@@ -84,7 +88,8 @@ func (p part) readableSignatures() ([]byte, error) {
 	return readable, nil
 }
 
-// signatureType reads the type from the body of a signature of any version.
+// signatureType reads the type from the body of a signature, or returns 0 if the body is
+// too short. Before version 4, a length byte comes between the version and the type.
 func signatureType(body []byte) byte {
 	switch {
 	case len(body) < 3:
