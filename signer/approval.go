@@ -150,11 +150,11 @@ func (s *Signer) verifyApproval(v ledger.View, c *approvedCase) (policy.Approved
 // approvedCertificate returns the certificate that signs the suite's approved files and
 // tags, for a decision made at the time at.
 func (s *Signer) approvedCertificate(suite *policy.Suite, at attest.Time) (Certificate, error) {
-	named := suite.ApprovedCertificates()
-	if len(named) == 0 {
+	listed := suite.ApprovedCertificates()
+	if len(listed) == 0 {
 		return Certificate{}, refusal(bus.KindDenied, "suite %s has no certificate with use %s", suite.Name, policy.UseApproved)
 	}
-	usable, err := s.usableCertificates(named, false, at)
+	usable, err := s.usableCertificates(listed, false, at)
 	if err != nil {
 		return Certificate{}, err
 	}

@@ -53,11 +53,11 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	if s.box.level == attest.IsolationUserns {
 		// Forbid further user namespaces, as bubblewrap's --disable-userns does. A build
 		// does not need them, but could attack the kernel with them.
-		further := "0"
+		maxNamespaces := "0"
 		if spec.Uniform {
-			further = "1" // the namespace that the command runs in
+			maxNamespaces = "1" // the namespace that the command runs in
 		}
-		argv = bubblewrap.AsRoot("/bin/sh", "-c", "echo "+further+` >/proc/sys/user/max_user_namespaces && exec "$@"`, "sh")
+		argv = bubblewrap.AsRoot("/bin/sh", "-c", "echo "+maxNamespaces+` >/proc/sys/user/max_user_namespaces && exec "$@"`, "sh")
 	}
 	argv = append(argv, s.newNamespaces(spec)...)
 	argv = append(argv, "--cap-drop", "ALL")

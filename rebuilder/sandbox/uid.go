@@ -33,10 +33,10 @@ var errTaken = errors.New("uid is in use")
 // builds. So each claim also runs a marker process, holder, whose group is the uid. It runs
 // as root, so no build can kill it.
 type uidClaim struct {
-	uid    uint32
-	lock   *durable.Locked
-	holder *exec.Cmd
-	hold   io.Closer // the holder's stdin; the holder exits when it closes, even if the rebuilder is killed
+	uid         uint32
+	lock        *durable.Locked
+	holder      *exec.Cmd
+	holderStdin io.Closer // the holder's stdin; the holder exits when it closes, even if the rebuilder is killed
 }
 
 // claimUID reserves uid, or returns errTaken if another claim holds it. It does not check
@@ -62,7 +62,7 @@ func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 	holder := exec.Command("/bin/cat") //nolint:noctx // it lives as long as the claim
 	holder.Env, holder.Dir = []string{}, "/"
 	holder.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 0, Gid: uid}}
-	if c.hold, err = holder.StdinPipe(); err != nil {
+	if c.holderStdin, err = holder.StdinPipe(); err != nil {
 		return nil, fmt.Errorf("reserving a build uid: %w", err)
 	}
 	if err := holder.Start(); err != nil {
@@ -80,7 +80,7 @@ func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 
 func (c *uidClaim) release() error {
 	if c.holder != nil {
-		_ = c.hold.Close()
+		_ = c.holderStdin.Close()
 		_ = c.holder.Wait() // however it ended, it is gone
 	}
 	return c.lock.Close()
