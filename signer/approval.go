@@ -12,10 +12,15 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// DecideApproved verifies the approval of a file or a Git tag under the newest policy.
-// state is the hash state of the file, and is empty for a tag. If the approval is valid,
-// the reply contains a new decision that the file or tag may be signed. If the same bytes
-// were already signed, the reply names the logged decision of that signature instead.
+// DecideApproved verifies an approval under the newest policy. An approval is a statement,
+// signed by several people, that permits signing a file or Git tag that nobody rebuilt.
+// state is the file's unfinished SHA-512 state, from which the signature is later computed,
+// and is empty for a tag.
+//
+// If the approval passes the checks, the reply contains a new decision that the file or tag
+// may be signed. If the log already has a signature on this approval, or one over the same
+// bytes by the certificate that would sign, the reply names that signature's decision
+// instead.
 func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
 	var reply bus.SignReply
 	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) (err error) {
@@ -27,6 +32,8 @@ func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, 
 	}
 	decision := reply.Approved.Decision
 	if decision != nil {
+		// The ledger, the signer's copy of the log, need not verify this signature when it
+		// reads it back.
 		s.ledger.Own(translog.OwnLeaf(decision, s.key.VerifierKey))
 		s.metrics.decisions.Inc()
 		s.logger.InfoContext(ctx, "approval decided", slog.Any("approval", approval.Digest()), slog.Any("decision", decision.Digest()))
@@ -38,8 +45,8 @@ func (s *Signer) refuseApproved(ctx context.Context, err error, about ...slog.At
 	return s.refuse(ctx, "approval", "approval refused", err, about...)
 }
 
-// decideApproved signs a decision about the approval in envelope. If the approved bytes
-// were already signed, it returns the digest of that signature's decision instead.
+// decideApproved signs a decision about the approval in envelope, or returns the digest of
+// an earlier decision, as [Signer.DecideApproved] describes.
 func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state attest.State) (*bus.ApprovedAnswer, error) {
 	c, err := s.openApprovedCase(v, envelope, state)
 	if err != nil {
@@ -64,7 +71,8 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	if d, signed := v.SignedByApproval(c.approval.SHA512, fingerprint); signed {
 		return &bus.ApprovedAnswer{Signed: d.Statement}, checkNamedDecision(v, d)
 	}
-	// The signer makes no decision that it could not sign afterwards.
+	// If the signer has bound these bytes to an earlier decision that can no longer be
+	// signed, a new decision could not be signed either.
 	if _, _, err := s.promisedApprovedDecision(v, fingerprint, c.approval); err != nil {
 		return nil, err
 	}
@@ -90,7 +98,7 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 type approvedCase struct {
 	envelope *attest.Envelope
 	approval attest.SigningApproval
-	state    attest.State // of the approved bytes
+	state    attest.State // hash state of the approved bytes
 	version  *policy.Version
 	suite    *policy.Suite
 	at       attest.Time
@@ -154,6 +162,7 @@ func (s *Signer) approvedCertificate(suite *policy.Suite, at attest.Time) (Certi
 	if len(listed) == 0 {
 		return Certificate{}, refusal(bus.KindDenied, "suite %s has no certificate with use %s", suite.Name, policy.UseApproved)
 	}
+	// An approved file or tag gets one signature, so several is false.
 	usable, err := s.usableCertificates(listed, false, at)
 	if err != nil {
 		return Certificate{}, err

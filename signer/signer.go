@@ -3,9 +3,10 @@
 //
 // The signer does not trust the coordinator that sends it requests. It has its own pinned
 // policy and its own verified copy of the log (package ledger). For each release it checks
-// the request, the opening and every vote, evaluates the policy, and signs a decision with
-// its statement key. It requests signatures from the device only after that decision is in
-// the log. So every signature has a public reason.
+// the publisher's request, the opening (the coordinator's signed start of the release) and
+// every vote, and evaluates the policy. It then signs a decision with its statement key,
+// which is separate from the device's keys. It requests signatures from the device only
+// after that decision is in the log. So every signature has a public reason.
 //
 // Repository indexes, and files and Git tags that enough people approved, take the same
 // steps.
@@ -13,11 +14,13 @@
 // docs/design/trusted-base.md lists the files in reading order. The steps of every
 // signature are in sign_execute.go.
 //
-// Open a ledger and a [promise.Book], then call [New].
+// Open a ledger and a [promise.Book], then call [New]. A promise is a record on disk of the
+// decision that a signature names, which prevents a second, different signature over the
+// same bytes.
 //
-// Two signers that have read the same log give the same replies. A new signer learns
-// everything from the log, except which signatures were made but not logged, and which form
-// the signature of an rpm header has: both are in the file of package promise.
+// A new signer learns the history from the log. The log does not show which signatures were
+// made but not logged, or which form the signature of an rpm header has: only the promises
+// record that.
 package signer
 
 import (
@@ -44,7 +47,7 @@ import (
 // be ahead of the signer's clock.
 const MaxClockSkew = 5 * time.Minute
 
-// MaxCases bounds the cases in one request for decisions.
+// MaxCases bounds the releases in one call of [Signer.Decide].
 const MaxCases = 256
 
 // Certificate is an OpenPGP certificate and the device's key that signs for it.
@@ -64,15 +67,16 @@ type Config struct {
 	Ledger Ledger
 	// Promises records which decision each of the signer's signatures names.
 	Promises *promise.Book
-	// State is the directory in which a restore records the file names that the log has
-	// lost. The signer treats these names as taken. If State is empty, it reads no such
-	// record.
+	// State is the directory in which a restore of the log from a backup records the file
+	// names of the entries that were lost. The signer treats these names as taken. If State
+	// is empty, it reads no such record.
 	State string
 	// Files provides the files of repositories whose indexes the signer signs. It is nil if there are none.
 	Files Files
 	// Key is the statement key. The signer decides only under policies that list it.
 	Key attest.SigningKey
-	// LinkKey signs attestations for rebuilderd's clients if the policy names it. It can be zero.
+	// LinkKey signs attestations for clients of rebuilderd, another rebuilder system, if
+	// the policy names the key. It can be zero.
 	LinkKey attest.SigningKey
 	// Certificates are the OpenPGP certificates that the signer signs with.
 	Certificates []Certificate
@@ -97,14 +101,15 @@ type Signer struct {
 	listings    listingCache
 	agreements  agreements
 	confirmed   confirmedEntries
-	// signedIndexes maps an [indexName] to the decision that this process has signed last. A publisher can
-	// request the next index before the published log reports that signature.
+	// signedIndexes maps an [indexName] to the digest of the decision on which this process
+	// last signed that index. A publisher can request the next index before the published
+	// log reports that signature.
 	signedIndexes sync.Map
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
 	certificates  sync.Map    // Certificate or secureBoot, by fingerprint
-	revokedInLog  sync.Map    // fingerprints of certificates and primary keys; a next log removes none
-	rsaKeys       sync.Map    // by RSA modulus, the first certificate that had this key
+	revokedInLog  sync.Map    // revoked fingerprints of certificates and primary keys; kept when a new log continues the old one
+	rsaKeys       sync.Map    // maps an RSA modulus to the fingerprint of its first certificate
 	shortFrom     attest.Time // see Config.ShortRPMSignaturesFrom
 	now           func() time.Time
 	logger        *slog.Logger
@@ -112,8 +117,8 @@ type Signer struct {
 	signatures    atomic.Uint64
 }
 
-// New returns a signer. It returns an error if the device's key is not the one in its
-// certificate, so that a wrong configuration is found at the start.
+// New returns a signer. It calls [Signer.Hold] for each of c.Certificates, so that a wrong
+// key in the device is found at the start.
 func New(c Config) (*Signer, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Key.Algorithm() != attest.ECDSAP256 {
@@ -144,11 +149,12 @@ func New(c Config) (*Signer, error) {
 	return s, nil
 }
 
-// Signatures returns how many signatures the device has made for this signer.
+// Signatures returns how many valid signatures the device has made for this signer.
 func (s *Signer) Signatures() uint64 { return s.signatures.Load() }
 
-// refuse logs the refusal of a request and returns the reply. It counts the refusal under
-// step, unless err is a deviceError, which it logs as a failure instead.
+// refuse logs the refusal of a request with message and about, and returns the reply. It
+// counts the refusal in the metrics, with step as its label. If err is a deviceError, it
+// logs a failure instead, and counts no refusal.
 func (s *Signer) refuse(ctx context.Context, step, message string, err error, about ...slog.Attr) bus.SignReply {
 	e := busError(err)
 	level := slog.LevelWarn
@@ -175,10 +181,12 @@ type kindError struct {
 func (e *kindError) Error() string { return e.err.Error() }
 func (e *kindError) Unwrap() error { return e.err }
 
-// busError converts err to the error that is sent to the coordinator. An error without a
-// kind comes from a check of the request, so it means that the request is denied, or
-// invalid if it is malformed. The reply becomes public, so for a device's error it contains
-// only the class of the fault, and none of the device's own text.
+// busError converts err to the error that is sent to the coordinator. If err has no kind,
+// the kind is invalid for malformed input, unavailable for a device fault that [key.Fault]
+// recognizes, and otherwise denied.
+//
+// The reply becomes public. So for a recognized fault it contains only a fixed sentence,
+// and none of the device's own text.
 func busError(err error) *bus.Error {
 	var k *kindError
 	kind := bus.KindDenied

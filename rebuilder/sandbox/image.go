@@ -41,7 +41,8 @@ const (
 	imageDir = "/image"
 	// imagePath is the PATH of an image that sets none, as in container engines.
 	imagePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-	// maxTopLevel bounds the entries in an image's top directory. Each is a mount.
+	// maxTopLevel bounds the entries in an image's top directory, because each can need a
+	// mount.
 	maxTopLevel = 256
 )
 
@@ -58,12 +59,12 @@ var shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 // The host's programs must not run inside the image while they have privileges, because its
 // /etc/ld.so.preload and nsswitch.conf would load its libraries into them. So they run
 // outside it. The last of them, unshare, changes the root directory and then the uid, which
-// drops all capabilities. Three stay in the bounding set, where they grant nothing because
-// no_new_privs is set. Only the image's shell sets environment variables, so none reaches
-// the host's programs.
+// drops all capabilities. The three that unshare needed stay in the bounding set, where
+// they grant nothing because no_new_privs is set. Only the image's shell sets the command's
+// environment variables, so none reaches the host's programs.
 //
-// A command with Spec.Uniform enters any root directory in this way, but drops its
-// privileges with [Slot.uniformArgs].
+// A command with Spec.Uniform enters its root directory in this way even if that is not an
+// image, but drops its privileges with [Slot.uniformArgs].
 func (s *Slot) enterImage(spec Spec) []string {
 	tools, id := s.box.tools, strconv.FormatUint(uint64(s.insideID()), 10)
 	argv := slices.Concat(
@@ -120,7 +121,8 @@ func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
 	if err != nil || b.level == attest.IsolationBwrap {
 		return err
 	}
-	// In a user namespace, the rebuilder's files would appear to belong to the build.
+	// In a user namespace, the rebuilder's files would appear to belong to the build. At
+	// the level bwrap the rebuilder is root, so they already have the right owner.
 	argv := bubblewrap.AsRoot("/bin/chown", "-hR", "0:0", "--", dir)
 	if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
 		return fmt.Errorf("changing the owner of %s: %w: %s", dir, err, out)
@@ -131,9 +133,10 @@ func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
 // imageTime is the time of an image's directories, and of the files that are added to it.
 var imageTime = time.Unix(0, 0)
 
-// completeImage adds the directories and files that the sandbox and builds expect, and
-// removes the image's ownDirs. It replaces symlinks at these paths, except that /etc and
-// /var must be real directories if they exist. It then checks the layout.
+// completeImage removes the directories that the sandbox provides itself (ownDirs), writes
+// /etc/hosts, and adds /etc, /var, /var/tmp, /etc/passwd and /etc/group if they are
+// missing. It replaces entries of another type at these paths, except that /etc and /var
+// must be real directories if they exist. It then checks the layout.
 func completeImage(dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -177,8 +180,8 @@ func completeImage(dir string) error {
 }
 
 // startFailure returns the error for a command that did not start. status is the exit
-// status of the programs that set up the sandbox, and symptom is the cause found in their
-// output, or "".
+// status of the programs that set up the sandbox. symptom is the fault of the machine that
+// their output shows, such as a full disk, or "".
 func startFailure(spec Spec, status int, symptom attest.Cause) error {
 	const notExecutable, notFound = 126, 127
 	if spec.Install && symptom == "" {
@@ -190,6 +193,8 @@ func startFailure(spec Spec, status int, symptom attest.Cause) error {
 			}
 		}
 	}
+	// Blame an image only if a program could not be executed, and the machine shows no
+	// fault.
 	if spec.Image == nil || symptom != "" || status != notExecutable && status != notFound {
 		return fmt.Errorf("setting up the sandbox ended with status %d before the command started; see the build log", status)
 	}

@@ -33,10 +33,13 @@ func (*LayoutError) Unwrap() error { return ErrLayout }
 // maxUserFile bounds /etc/passwd, /etc/group and /etc/hosts of a root directory, in bytes.
 const maxUserFile = 1 << 20
 
-// CheckLayout returns a [*LayoutError] if root has a symlink or a special file at a path
-// that the sandbox reads or mounts on, or at one of dirs. The sandbox accesses these paths
-// from outside, where a symlink from a package would lead to the host's files. Missing
-// entries are accepted. No command may modify root during the check.
+// CheckLayout returns a [*LayoutError] if the root directory root has an unsafe entry.
+// /etc, /var/tmp, the sandbox's fixed mount points such as /proc, and dirs must be real
+// directories. /etc/passwd, /etc/group and /etc/hosts must be regular files of at most 1
+// MiB. Missing entries are accepted.
+//
+// The sandbox accesses these paths from outside, where a symlink from a package would lead
+// to the host's files. No command may modify root during the check.
 func CheckLayout(root string, dirs ...string) error {
 	for _, dir := range slices.Concat(ownDirs, []string{"etc", "var/tmp"}, dirs) {
 		at := "/"
@@ -56,6 +59,8 @@ func CheckLayout(root string, dirs ...string) error {
 	return nil
 }
 
+// checkEntry returns a [*LayoutError] if the entry name exists in root and does not satisfy
+// is. kind describes what is expected.
 func checkEntry(root, name, kind string, is func(fs.FileInfo) bool) error {
 	info, err := os.Lstat(filepath.Join(root, name))
 	switch {

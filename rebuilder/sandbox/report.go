@@ -10,7 +10,7 @@ import (
 
 // Report is the result of probing the host for isolation levels.
 type Report struct {
-	// Level is the strongest level that works, or None.
+	// Level is the strongest of the levels tried that works, or [attest.IsolationNone].
 	Level attest.Isolation
 	// Refused holds the reason for each level that was tried and does not work, strongest first.
 	Refused []Refusal
@@ -42,8 +42,8 @@ func (r Report) Cause() string {
 	return strings.Join(causes, "; ")
 }
 
-// Advice returns instructions for getting a stronger level on this machine. It is empty if
-// nothing is known beyond [Report.Cause].
+// Advice returns instructions for getting a stronger level on this machine, from the first
+// refusal that carries advice. It is empty if there is none.
 func (r Report) Advice() string {
 	if advised, ok := errors.AsType[*advisedError](r.Err()); ok {
 		return advised.advice

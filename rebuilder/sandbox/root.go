@@ -21,12 +21,11 @@ var ErrNoRoots = errors.New("build environments cannot be installed on this mach
 // errNoNamespaces is an [ErrNoRoots].
 var errNoNamespaces = fmt.Errorf("%w: they require namespaces", ErrNoRoots)
 
-// rootTools are the paths of these programs inside a root directory, which are the same in
-// every distribution.
+// rootTools are the paths at which a root directory of installed packages must have the
+// programs that start a command.
 var rootTools = tools{setpriv: "/usr/bin/setpriv", prlimit: "/usr/bin/prlimit", env: "/usr/bin/env"}
 
-// ownDirs are the top-level directories that the sandbox does not take from a root
-// directory.
+// ownDirs are the top-level directories that a build does not get from its root directory.
 var ownDirs = []string{"dev", "proc", "run", "sys", "tmp"}
 
 // The capabilities with which bubblewrap starts the first program, for each kind of command
@@ -40,8 +39,13 @@ var (
 	installCaps = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, userCaps...)
 )
 
-// inRoot returns the start of the command line for a command in spec.Root: the part that
-// sets up namespaces, capabilities and mounts, before the command's resource limits.
+// inRoot returns the start of the command line for a command that has spec.Root as its root
+// directory: the part that sets up namespaces, capabilities and mounts, before the
+// command's resource limits.
+//
+// There are three cases. An installation gets spec.Root writable. An image or a uniform
+// build is mounted at imageDir, which programs of the host enter later ([Slot.enterImage]).
+// Other builds get it read-only at /, and drop privileges with its setpriv.
 func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	if !namespaces(s.box.level) {
 		return nil, fmt.Errorf("isolation level %v: %w", s.box.level, errNoNamespaces)
@@ -94,9 +98,10 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	return append(argv, s.dropArgs(rootTools, s.insideID())...), nil
 }
 
-// rootArgs returns the bubblewrap arguments that assemble spec.Root below top, with its
-// temporary directories and spec.Mounts. It mounts each top-level directory read-only and
-// separately, so that spec.Mounts can use paths that the root directory lacks.
+// rootArgs returns the bubblewrap arguments that assemble spec.Root below the path top,
+// with its temporary directories and spec.Mounts. It mounts the top-level directories
+// read-only and one by one, so that spec.Mounts can use paths that the root directory
+// lacks.
 func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 	entries, err := os.ReadDir(spec.Root)
 	if err != nil {
@@ -107,6 +112,8 @@ func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 		host, inside := filepath.Join(spec.Root, e.Name()), "/"+e.Name()
 		mounted := func(m Mount) bool { return m.Inside == inside || strings.HasPrefix(m.Inside, inside+"/") }
 		switch {
+		// Skip entries that the sandbox provides itself, and those that contain one of
+		// spec.Mounts.
 		case slices.Contains(ownDirs, e.Name()) || slices.ContainsFunc(spec.Mounts, mounted):
 		case e.IsDir():
 			args = append(args, "--ro-bind", host, top+inside)
@@ -156,9 +163,9 @@ func RemoveRoot(ctx context.Context, dir string) error {
 }
 
 // CheckRoots returns an error if commands cannot have their own root directory on this
-// machine. The error has one line. It wraps [ErrNoRoots], and an error whose Advice method
-// tells the operator what to do. If ctx ends during the check, CheckRoots may return the
-// context's cause instead.
+// machine. The error has one line, and wraps [ErrNoRoots]. If a remedy is known, it also
+// wraps an error whose Advice method tells the operator what to do. If ctx is done,
+// CheckRoots may return the context's cause instead.
 func (b *Sandbox) CheckRoots(ctx context.Context) error {
 	if !namespaces(b.level) {
 		if len(b.report.Refused) == 0 {

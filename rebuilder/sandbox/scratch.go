@@ -8,16 +8,17 @@ import (
 	"path/filepath"
 )
 
-// Limits on scratch directories, which are in memory. Directories beyond maxScratchDirs
-// stay read-only.
+// Limits on scratch directories: the empty, world-writable directories of a build's
+// read-only root directory, on which the sandbox mounts a tmpfs. Directories beyond
+// maxScratchDirs stay read-only.
 const (
 	maxScratchDirs = 16
-	scratchBytes   = 64 << 20 // of each
+	scratchBytes   = 64 << 20 // size of each tmpfs
 )
 
-// appendScratchDirs appends to dirs the empty, world-writable directories at and below
-// host, such as PHP's session directory. It appends their paths as builds see them, with
-// host at the path inside.
+// appendScratchDirs appends to dirs the scratch directories that a build can reach at and
+// below host, such as PHP's session directory, until dirs has maxScratchDirs entries. It
+// appends the paths that builds see. inside is that path for host itself.
 //
 // A build owns nothing in its root directory, so these are the places where an overlay
 // would let it create files. Mounting a tmpfs on each avoids overlayfs, which bubblewrap
@@ -29,7 +30,7 @@ func appendScratchDirs(dirs []string, host, inside string) ([]string, error) {
 		return dirs, err
 	}
 	entries, err := os.ReadDir(host)
-	if err != nil && !errors.Is(err, fs.ErrPermission) { // then a build cannot list it either
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // if permission is denied, a build cannot list it either
 		return nil, err
 	}
 	if len(entries) == 0 && info.Mode()&othersWrite != 0 {

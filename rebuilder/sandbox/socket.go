@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
-// checkSockets returns an error if a command could connect to one of Config.Sockets. It looks at
-// the directories, since a socket may be missing now and come back during the build. A read-only
-// mount does not prevent a connection.
+// checkSockets returns an error if a command could connect to one of Config.Sockets, the
+// Unix sockets through which keys can be used. It checks their directories, since a socket
+// may be missing now and come back during the build. A read-only mount does not prevent a
+// connection.
 func (b *Sandbox) checkSockets(spec Spec) error {
 	for _, socket := range b.cfg.Sockets {
 		if !filepath.IsAbs(socket) { // an abstract socket has no permissions
@@ -23,6 +24,8 @@ func (b *Sandbox) checkSockets(spec Spec) error {
 		switch {
 		case b.level == attest.IsolationNone:
 			return fmt.Errorf("without isolation a build could connect to the socket %s and sign with its keys", socket)
+		// The build sees the host's file system under a uid of its own, so only permissions
+		// stop it.
 		case !namespaces(b.level):
 			if !inPrivateDir(target) {
 				return fmt.Errorf("a build could connect to the socket %s; put it into a directory with mode 0700 that always exists", target)
@@ -74,8 +77,8 @@ func resolve(path string) string {
 	return follow(filepath.Clean(path))
 }
 
-// inPrivateDir reports whether path is below a directory that only its owner can enter.
-// That also covers ACLs, whose mask appears in the group bits.
+// inPrivateDir reports whether path is below a directory, other than /, that only its owner
+// can enter. That also covers ACLs, whose mask appears in the group bits.
 func inPrivateDir(path string) bool {
 	for dir := filepath.Dir(path); dir != "/"; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil && info.Mode()&0o011 == 0 {

@@ -6,8 +6,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// symptoms are the messages that programs print on a fault of the machine, in the locale
-// that all builds use. Most entries omit the first letter, because its case varies between
+// symptoms are the messages that programs print on a fault of the machine, in the sandbox's
+// default locale. Most entries omit the first letter, because its case varies between
 // programs.
 var symptoms = []struct {
 	words string
@@ -30,8 +30,8 @@ var symptoms = []struct {
 // longestSymptom is an upper bound on the length of a symptom, in bytes.
 const longestSymptom = 64
 
-// listener scans a command's output for the first symptom, even if it spans two writes.
-// heard is the cause of that symptom, or "" if none was found yet.
+// symptomScanner scans a command's output for a symptom, even if it spans two writes. The
+// field symptom is the cause of the first one that it finds, or "" until then.
 type listener struct {
 	heard attest.Cause
 	rest  []byte // the end of the earlier output, where a symptom may begin
@@ -53,9 +53,9 @@ func (l *listener) hear(p []byte) {
 	l.rest = bytes.Clone(edge[max(0, len(edge)-longestSymptom):])
 }
 
-// symptomIn returns the cause of a symptom in p, or "". It ignores a match that is followed
-// by a quotation mark or a backslash, which is probably a line of source code that a
-// compiler printed with an error.
+// symptomIn returns the cause of the first entry of symptoms that occurs in p, or "". It
+// ignores a match that is followed by a quotation mark or a backslash, which is probably a
+// line of source code that a compiler printed with an error.
 func symptomIn(p []byte) attest.Cause {
 	for _, s := range symptoms {
 		for rest, found := p, true; found; {

@@ -20,7 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
-// claimGrace is more than the kernel needs to end the process that holds a dead agent's claim.
+// claimGrace is how long to wait for the [uidClaim] of a dead rebuilder to end. The kernel
+// needs less than that to end the claim's marker process.
 const claimGrace = 2 * time.Second
 
 // errTaken means that another claim holds the uid.
@@ -36,7 +37,7 @@ type uidClaim struct {
 	uid         uint32
 	lock        *durable.Locked
 	holder      *exec.Cmd
-	holderStdin io.Closer // the holder's stdin; the holder exits when it closes, even if the rebuilder is killed
+	holderStdin io.Closer // the holder exits when this closes, even if the rebuilder is killed
 }
 
 // claimUID reserves uid, or returns errTaken if another claim holds it. It does not check
@@ -86,8 +87,9 @@ func (c *uidClaim) release() error {
 	return c.lock.Close()
 }
 
-// takeUID claims the first uid of the range that nothing on the host uses. The agent must not kill processes
-// that run under an unclaimed uid: it already ended the processes of its own builds when it started.
+// takeUID claims the first uid of the configured range that has no claim and no running
+// process. It skips a uid with processes instead of killing them, because they are somebody
+// else's: the rebuilder ended its own abandoned builds when it started.
 func (b *Sandbox) takeUID(ctx context.Context) (*uidClaim, error) {
 	first, count := b.cfg.UIDBase, b.cfg.UIDCount
 	for uid := first; uid < first+count; uid++ {
@@ -111,7 +113,8 @@ func (b *Sandbox) takeUID(ctx context.Context) (*uidClaim, error) {
 
 // endAbandoned kills the processes that a dead rebuilder left running for the build in dir,
 // and removes their files from the shared temporary directories. The group of dir is the
-// build's uid.
+// build's uid. It does nothing if the build had no uid of its own, or if that uid is
+// claimed again.
 func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	var stat unix.Stat_t
 	if err := unix.Stat(dir, &stat); err != nil {
@@ -120,7 +123,7 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	if id := (idRange{uint64(stat.Gid), 1}); os.Geteuid() != 0 || !id.forBuilds() || thisHost().checkUIDs(id) != nil {
 		return nil // the build had no uid of its own
 	}
-	// The dead agent's own claim may end a moment after it.
+	// The dead rebuilder's claim may end a moment after the rebuilder itself.
 	grace, cancel := context.WithTimeout(ctx, claimGrace)
 	defer cancel()
 	c, err := claimUID(lockDir, stat.Gid)

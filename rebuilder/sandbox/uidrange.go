@@ -20,7 +20,7 @@ var (
 )
 
 // parseRange parses the first id and the size of a range. It returns an empty range unless
-// both are numbers.
+// both are unsigned 32-bit numbers.
 func parseRange(first, count string) idRange {
 	f, firstErr := strconv.ParseUint(first, 10, 32)
 	c, countErr := strconv.ParseUint(count, 10, 32)
@@ -42,6 +42,8 @@ func (r idRange) overlap(other idRange) uint64 {
 
 func (r idRange) within(other idRange) bool { return r.overlap(other) == r.count }
 
+// forBuilds reports whether r lies within one of the ranges in which builds may have their
+// uids.
 func (r idRange) forBuilds() bool { return r.within(highUIDs) || r.within(spareUIDs) }
 
 func (cfg Config) uids() idRange { return idRange{uint64(cfg.UIDBase), uint64(cfg.UIDCount)} }
@@ -53,6 +55,8 @@ func (h host) maps(r idRange) bool {
 			continue // a kernel without user namespaces has all ids
 		}
 		var mapped uint64
+		// Each line has the first id inside the namespace, the first id outside, and a
+		// count.
 		for line := range strings.Lines(h.read(file)) {
 			if fields := strings.Fields(line); len(fields) == 3 {
 				mapped += r.overlap(parseRange(fields[0], fields[2]))
@@ -90,6 +94,8 @@ func (h host) checkUIDs(r idRange) error {
 	// build, and a build could read that account's files.
 	for _, file := range []string{"/etc/passwd", "/etc/group", "/etc/subuid", "/etc/subgid"} {
 		for _, row := range h.table(file) {
+			// passwd and group have the id in the third field. subuid and subgid have
+			// name:first:count.
 			given := parseRange(row[2], "1")
 			if strings.HasPrefix(file, "/etc/sub") {
 				given = parseRange(row[1], row[2])

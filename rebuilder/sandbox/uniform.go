@@ -6,8 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// uniformLimits are the soft limits that Linux starts with. The stack limit sets the maximum length
-// of command lines, by which xargs and libtool divide their work.
+// uniformLimits are the soft limits of a uniform command, one that gets the same uid and
+// limits on every rebuilder ([Spec].Uniform). They are the limits that Linux starts with.
+// The stack limit sets the maximum length of command lines, by which xargs and libtool
+// divide their work.
 var uniformLimits = []string{"--nofile=1024:", "--stack=8388608:"}
 
 // seenID returns the uid and gid that a command sees as its own.
@@ -15,6 +17,8 @@ func (s *Slot) seenID(spec Spec) uint32 {
 	switch {
 	case spec.Uniform && namespaces(s.box.level):
 		return unprivilegedUID
+	// An installation runs as root. RootInside takes effect only at the level userns, and
+	// without a root directory.
 	case spec.Install, spec.RootInside && spec.Root == "" && s.box.level == attest.IsolationUserns:
 		return 0
 	}
@@ -44,9 +48,10 @@ func (s *Slot) uniformArgs(options ...string) []string {
 	return append(append(args, options...), "--")
 }
 
-// Lend makes a file of the rebuilder appear to belong to the build, as it already does at
-// the level userns. Commands must see the file only through a read-only mount. At levels
-// without namespaces, Lend does nothing.
+// Lend makes a file of the rebuilder appear to belong to the build. That changes the file's
+// owner at the isolation level bwrap; at the level userns it appears so already. Commands
+// must see the file only through a read-only mount. At levels without namespaces, Lend does
+// nothing.
 func (s *Slot) Lend(file string) error {
 	if !namespaces(s.box.level) {
 		return nil
