@@ -87,7 +87,7 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.pendingTags.claim(v, c.approval, decision.Digest(), c.at); err != nil {
+	if err := s.pendingTags.reserve(v, c.approval, decision.Digest(), c.at); err != nil {
 		return nil, err
 	}
 	return &bus.ApprovedAnswer{Decision: decision}, nil

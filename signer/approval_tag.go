@@ -50,10 +50,10 @@ type pendingTag struct {
 	until          attest.Time
 }
 
-// claim reserves the name of the tag that a approves until the log has decision, for at
+// reserve reserves the name of the tag that a approves until the log has decision, for at
 // most pendingTime. It returns a refusal if the name is reserved for a different text. It
 // does nothing for an approved file.
-func (p *pendingTags) claim(v ledger.View, a attest.SigningApproval, decision attest.Digest, at attest.Time) error {
+func (p *pendingTags) reserve(v ledger.View, a attest.SigningApproval, decision attest.Digest, at attest.Time) error {
 	if a.Kind != attest.ApprovedTag {
 		return nil
 	}

@@ -79,7 +79,7 @@ func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 // does not delay the signature.
 func (s *Signer) usableCertificates(named []policy.Certificate, several bool, decided attest.Time) ([]Certificate, error) {
 	var signing []Certificate
-	var ended []string
+	var endedReasons []string
 	until := max(decided, attest.At(s.now()))
 	for _, n := range named {
 		c, usable := s.certificate(n.Fingerprint)
@@ -98,11 +98,11 @@ func (s *Signer) usableCertificates(named []policy.Certificate, several bool, de
 		case missing, errors.Is(err, errNotYetValid):
 			return nil, err
 		default:
-			ended = append(ended, err.Error())
+			endedReasons = append(endedReasons, err.Error())
 		}
 	}
 	if len(signing) == 0 {
-		return nil, refusal(bus.KindDenied, "%s", strings.Join(ended, "; and "))
+		return nil, refusal(bus.KindDenied, "%s", strings.Join(endedReasons, "; and "))
 	}
 	return signing, nil
 }

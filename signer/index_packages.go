@@ -122,8 +122,8 @@ func (c *indexCase) refuseRevoked(result coverage.Result, requested *repository)
 		return result
 	}
 	for file := range requested.listing.Files() {
-		at, _ := rpmname.ParsePath(file) // The reader has refused other paths.
-		if at.Certificate == "" || !c.isRevoked(at.Certificate) {
+		parsed, _ := rpmname.ParsePath(file) // The reader has refused other paths.
+		if parsed.Certificate == "" || !c.isRevoked(parsed.Certificate) {
 			continue
 		}
 		result.Refused++
