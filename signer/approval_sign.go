@@ -15,10 +15,13 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// SignApproved signs an approved file or Git tag whose decision is in the log. Repeating
-// the call returns the same signature. If the signer has promised an earlier decision about
-// the same bytes, the signature and the statement that reports it name that earlier
-// decision.
+// SignApproved signs a file or Git tag that people have approved, once the signer's
+// decision about the approval is in the log. state is the file's hash state. A repeated
+// call that succeeds returns the same signature.
+//
+// Before it signs, the signer stores a promise: a record on disk of the decision that its
+// signature over these bytes names. If it has promised an earlier decision, the signature
+// and the statement that reports it name that one, unless a restore of the log has lost it.
 func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) bus.SignReply {
 	w, err := s.approvedWarrant(ctx, decision, state)
 	if err != nil {
@@ -31,7 +34,8 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 		return s.refuseApproved(ctx, err, approval, named)
 	}
 	signature := signatures[0]
-	// Signing is deterministic, so another signature in the log can only be a forged report.
+	// Signing is deterministic, so if the log reports a different signature, that report is
+	// forged.
 	if w.named.Signed && attest.SHA256(signature) != w.named.Signature {
 		return s.refuseApproved(ctx, refusal(bus.KindDenied, "the log names another signature on the decision at entry %d; "+
 			"a signer's statement key may be stolen", w.named.Index))
@@ -47,7 +51,8 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 	return bus.SignReply{Signatures: signatures, Made: made, Certificate: w.certificate.encoded()}
 }
 
-// approvedWarrant permits the signature of one approved file or tag.
+// approvedWarrant is the [warrant], the verified permission to sign, for one approved file
+// or tag.
 type approvedWarrant struct {
 	warrant
 
@@ -56,9 +61,9 @@ type approvedWarrant struct {
 	state       attest.State
 }
 
-// approvedWarrant finds the decision sealed in the signer's copy of the log, checks its
-// approval again, and returns the warrant to sign. Since the decision, the approval may
-// have been withdrawn or may have expired.
+// approvedWarrant looks up the decision in the envelope sealed in the signer's copy of the
+// log, checks its approval again, and returns the warrant to sign. Since the decision, the
+// approval may have been withdrawn or may have expired.
 func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "decision missing")
@@ -110,10 +115,10 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 		return checkNamedDecision(v, w.named)
 	}
 
-	// The signer returns an existing signature again, so that the log can account for the
-	// device's signature count. It trusts the log's report of a signature only if it has
-	// promised this decision itself, because the statement key of any earlier policy can
-	// write such a report.
+	// A signature that exists already is returned again under relaxed checks (w.signed), so
+	// that the log can account for the device's signature count. The signer trusts the
+	// log's report of a signature only if it has promised this decision itself, because the
+	// statement key of any earlier policy can write such a report.
 	own, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
 	if own.Statement == d.Statement {
 		w.signed = d.Signed || s.cache.has(w.order().cacheKey())
@@ -153,9 +158,9 @@ func (w *approvedWarrant) order() order {
 }
 
 // checkNamedDecision returns a refusal if d, the decision that the signature over some
-// bytes names, is stopped or depends on a stolen key. A new approval cannot help: a
-// certificate signs the same bytes only once, and the evidence of that signature contains
-// only d.
+// bytes names, is about a withdrawn file or tag or depends on a stolen key. A new approval
+// cannot help: a certificate signs the same bytes only once, and the evidence of that
+// signature contains only d.
 func checkNamedDecision(v ledger.View, d translog.ApprovedState) error {
 	const advice = "a certificate signs the same bytes on only one decision, so approve other bytes, or rotate the key for approvals"
 	if err := stop.CheckApproval(v.Follower, d); err != nil {
@@ -206,8 +211,9 @@ func (s *Signer) certificateForNewSignature(v ledger.View, c *approvedCase, stat
 
 // promisedApprovedDecision returns the decision that the signer has promised for the
 // certificate's signature over the bytes that a approves. promised is false if there is no
-// promise, or if a restore has lost its decision. It returns a refusal if the promised
-// decision is not in the log, was logged late, or fails [checkNamedDecision].
+// promise, or if its decision was lost when the log was restored from a backup. It returns
+// a refusal if the promised decision is not in the log, was logged after its policy had
+// ended, or fails [checkNamedDecision].
 func (s *Signer) promisedApprovedDecision(v ledger.View, certificate string, a attest.SigningApproval) (d translog.ApprovedState, promised bool, _ error) {
 	p, promised := s.promises.Given(certificate, a.SHA512)
 	if !promised || v.Lost(p.Statement) {

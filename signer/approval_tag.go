@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// checkTag returns an error if a approves a tag whose name is already taken by a different
-// tag text.
+// checkTag returns an error if a approves a Git tag whose name is already taken by a tag
+// object with different text. It consults the log, the entries that were lost when the log
+// was restored from a backup, and the signer's own records.
 func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Time) error {
 	if err := v.CheckTag(a, at); err != nil {
 		return err
@@ -22,8 +23,10 @@ func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Tim
 	if err := v.CheckLostTag(a); err != nil {
 		return err
 	}
-	// The log frees the name of a tag that was never signed, but a coordinator can keep a signature out of
-	// the log. So the signer also treats a name as taken once it has promised a signature for it.
+	// The log frees the name of an unsigned tag when its approval expires, but a
+	// coordinator can keep a signature out of the log. So the signer also treats a name as
+	// taken once it has stored a promise for it, the record that it writes to disk before
+	// each signature.
 	for _, d := range v.DecisionsOnTag(a) {
 		_, promised := s.promises.Given(d.Decision.Certificate, d.Approval.SHA512)
 		_, withdrawn := v.WithdrawnApproval(d.Approval)
@@ -45,6 +48,8 @@ type pendingTags struct {
 
 type tagName struct{ suite, source, name string }
 
+// pendingTag is the reservation of one tag name: the SHA-256 of the tag's text, the digest
+// of its decision, and when the reservation expires.
 type pendingTag struct {
 	text, decision attest.Digest
 	until          attest.Time

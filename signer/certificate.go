@@ -11,9 +11,9 @@ import (
 )
 
 // Hold adds c to the signer's certificates. It may be called while the signer runs. It
-// returns an error if c.Key is not the certificate's key or also signs for Secure Boot, or
-// if the signer already holds the certificate. The policy alone determines what a
-// certificate may sign.
+// returns an error if the signer already holds the certificate. Unless c is revoked, it
+// also returns an error if c.Key is not the certificate's key or also signs for Secure
+// Boot. The policy alone determines what a certificate may sign.
 func (s *Signer) Hold(c Certificate) error {
 	if err := s.checkKeyOfCertificate(c); err != nil {
 		return err
@@ -35,7 +35,8 @@ func (s *Signer) Replace(c Certificate) error {
 	return nil
 }
 
-// checkKeyOfCertificate refuses a certificate whose key is not the key in the device, or also signs for Secure Boot.
+// checkKeyOfCertificate refuses a certificate whose key is not the key in the device, or
+// also signs for Secure Boot. It accepts a revoked certificate, which needs no key.
 func (s *Signer) checkKeyOfCertificate(c Certificate) error {
 	if c.Revoked {
 		return nil
@@ -57,7 +58,7 @@ func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 }
 
 // recordRevocations adds the log's revocations to s.revokedInLog. [Signer.readLog] calls it
-// every time, so it runs before and after each signature.
+// with each view of the log, so it runs before and after each signature.
 func (s *Signer) recordRevocations(v ledger.View) {
 	for _, r := range v.Revocations() {
 		s.revokedInLog.Store(r.Certificate, true)
@@ -65,7 +66,8 @@ func (s *Signer) recordRevocations(v ledger.View) {
 	}
 }
 
-// isRevoked reports whether the log or the signer's operator has revoked a certificate, or its primary key.
+// isRevoked reports whether the log or the signer's operator has revoked a certificate. For
+// a certificate that the signer holds, a revocation of its primary key counts too.
 func (s *Signer) isRevoked(fingerprint string) bool {
 	if _, revoked := s.revokedInLog.Load(fingerprint); revoked {
 		return true
@@ -90,7 +92,8 @@ func (s *Signer) refuseCertificate(fingerprint string) error {
 	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's configuration, or join again if another signer has it; if it is configured, `reprosign doctor` on the signer's machine says what is wrong", fingerprint)
 }
 
-// Held returns the certificates that the signer signs for, in no particular order.
+// Held returns the signer's OpenPGP certificates that are not revoked, in no particular
+// order.
 func (s *Signer) Held() []*openpgp.Certificate {
 	var held []*openpgp.Certificate
 	for key := range s.certificates.Range {

@@ -15,7 +15,8 @@ type signatory interface {
 	encoded() []byte
 }
 
-// signatory returns a certificate of either kind that is held and not revoked.
+// signatory returns the certificate of either kind with this fingerprint. It returns a
+// refusal if the signer does not hold it, or if it is a revoked OpenPGP certificate.
 func (s *Signer) signatory(fingerprint string) (signatory, error) {
 	if c, usable := s.certificate(fingerprint); usable {
 		return c, nil
@@ -27,8 +28,8 @@ func (s *Signer) signatory(fingerprint string) (signatory, error) {
 	return nil, s.refuseCertificate(fingerprint)
 }
 
-// Encoded returns a certificate in the binary form in which replies include it, or nil if
-// the signer does not hold it or it is revoked.
+// Encoded returns a certificate in the binary form in which replies include it. It returns
+// nil if the signer does not hold it, or if it is a revoked OpenPGP certificate.
 func (s *Signer) Encoded(fingerprint string) []byte {
 	held, err := s.signatory(fingerprint)
 	if err != nil {

@@ -43,14 +43,15 @@ func (s *Signer) validFrom(fingerprint string) attest.Time {
 	return 0
 }
 
-// checkValidForFiles returns a refusal if a release that is decided at the time at could
-// never be signed. Its signatures would carry that time, so the suite's certificates for
-// artifacts must be valid then.
+// checkValidForFiles returns a refusal if one of the suite's certificates for artifacts
+// could never sign a release that is decided at the time at. A signature carries the time
+// of its decision, so the certificate must be valid then.
 //
 // A fault that the operator can repair later does not prevent the decision, because
 // releases would miss their deadlines. The operator can add a missing certificate, and can
 // extend an expired primary key, because reprosign backdates that extension. An expired
-// subkey is refused: another program extends it, and does not backdate.
+// subkey is refused: another program extends it, and does not backdate. Revoked
+// certificates are skipped.
 func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 	for _, named := range suite.Certificates {
 		c, usable := s.certificate(named.Fingerprint)
@@ -73,10 +74,11 @@ func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 // made at the time decided. They keep their order. On success it returns at least one, and
 // more than one only if several is true.
 //
-// It skips certificates that have expired or are revoked. The first remaining certificate
-// is the one that all clients have, so if the signer does not hold it or it is not valid
-// yet, the result is a refusal and the signature waits. A problem with a later certificate
-// does not delay the signature.
+// A policy names more than one certificate while a key is replaced. usableCertificates
+// skips those that have expired or are revoked. The first remaining certificate is the one
+// that all clients have, so if the signer does not hold it or it is not valid yet, the
+// result is a refusal and the signature waits. A problem with a later certificate does not
+// delay the signature.
 func (s *Signer) usableCertificates(named []policy.Certificate, several bool, decided attest.Time) ([]Certificate, error) {
 	var signing []Certificate
 	var endedReasons []string
@@ -92,7 +94,7 @@ func (s *Signer) usableCertificates(named []policy.Certificate, several bool, de
 		case err == nil && (several || len(signing) == 0):
 			signing = append(signing, c)
 		case len(signing) > 0:
-			// The certificate that all clients have already signs.
+			// An earlier certificate signs, so this one can be left out.
 		case missing && len(named) > 1:
 			return nil, refusal(bus.KindUnavailable, "%w, or the admins remove it: reprosign policy edit --remove-certificate %s", err, n.Fingerprint)
 		case missing, errors.Is(err, errNotYetValid):

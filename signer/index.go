@@ -18,8 +18,8 @@ import (
 // little longer, so that they receive the refusal.
 const indexTimeout = 50 * time.Second
 
-// CheckIndex checks the repository index of a request as [Signer.DecideIndex] does, but
-// makes no decision.
+// CheckIndex is a dry run of [Signer.DecideIndex], which makes no decision. Unlike
+// DecideIndex, it also accepts the index that was decided last.
 func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
 	return s.handleIndexRequest(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
 		reply.Index, err = s.decideIndex(ctx, request, true)
@@ -27,8 +27,9 @@ func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.S
 	})
 }
 
-// DecideIndex checks the repository index of a request against its rule. If the index
-// passes, the reply contains the decision that it may be signed.
+// DecideIndex checks the repository index of a request against its rule in the policy,
+// which says which of the listed packages need a decision in the log. If the index passes,
+// the reply contains the decision that it may be signed.
 func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
 	return s.handleIndexRequest(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
 		reply.Index, err = s.decideIndex(ctx, request, false)
@@ -37,7 +38,8 @@ func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.
 }
 
 // SignIndex signs a repository index whose decision is in the log. The decision determines
-// everything that is signed, so repeating the call returns the same signatures.
+// everything that is signed, so a repeated call gets the same signatures from each
+// certificate.
 func (s *Signer) SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) bus.SignReply {
 	return s.handleIndexRequest(ctx, func(ctx context.Context) (bus.SignReply, error) { return s.signIndex(ctx, request, decision) })
 }
@@ -85,20 +87,23 @@ type indexCase struct {
 	newest  translog.IndexState
 	decided bool
 
-	// previous is the decision that the requested index follows, and before is the file of that decision.
-	// Both are zero for the first index.
+	// previous is the decision that the requested index follows, and before is the file of
+	// that decision. Both are zero for the first index. A decided file need not have been
+	// signed.
 	previous attest.Digest
 	before   *decidedIndex
-	// signed is the last signed file. It is the same pointer as before, if that file was signed.
+	// signed is the last file that was signed, or nil if there is none. It is the same
+	// pointer as before, if that file was signed.
 	signed *decidedIndex
 
 	signedIndexes *sync.Map // see [Signer].signedIndexes
 	isRevoked     func(fingerprint string) bool
 }
 
-// openIndexCase verifies the index request sealed against the newest log, and returns its
-// case. If check is not nil, it then calls check with the same view of the log, while the
-// ledger is locked. ready is passed to [Signer.readLog].
+// openIndexCase verifies the index request in the envelope sealed against the newest log,
+// and returns its case. If check is not nil, it then calls check with the same view of the
+// log, while the ledger (the signer's copy of the log) is locked. If ready is not nil, it
+// first waits briefly for ready to return true, see [Signer.readLog].
 func (s *Signer) openIndexCase(ctx context.Context, sealed *attest.Envelope, ready func(ledger.View) bool, check func(*indexCase, ledger.View) error) (*indexCase, error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "request missing")
@@ -195,6 +200,8 @@ func decidedIndexOf(v ledger.View, d attest.IndexDecision) (*decidedIndex, error
 // evaluate checks the packages of the requested index against the index's rule and the log
 // in v.
 func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earlierIndexes) coverage.Result {
+	// The packages of the last signed index may stay under the rule "new", and versions are
+	// compared with theirs. See [coverage.Question].
 	q := coverage.Question{
 		Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher,
 		At: c.at, Previous: c.previous, MayStay: earlier.signed.listing, RefuseFallbacks: true,

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// certificatesOfBothPolicies returns the certificates that the policy of a decision names for the
-// index, and that the newest policy still names.
+// certificatesOfBothPolicies returns the certificates that decidedUnder, the policy of a
+// decision, names for the index, and that the newest policy still names.
 func (c *indexCase) certificatesOfBothPolicies(decidedUnder *policy.Version) ([]policy.Certificate, error) {
 	suiteThen, err := decidedUnder.Suite(c.suite.Name)
 	if err != nil {
@@ -19,7 +19,9 @@ func (c *indexCase) certificatesOfBothPolicies(decidedUnder *policy.Version) ([]
 	return slices.DeleteFunc(suiteThen.IndexCertificates(c.rules.Name), wasRemoved), nil
 }
 
-// checkMaySign refuses a certificate unless the suite names it for this index.
+// checkMaySign refuses a certificate unless the suite names it for this index. The error
+// wraps [indexformat.ErrLaterDate], which tells the publisher to write the index again and
+// so get a decision under the newest policy.
 func (c *indexCase) checkMaySign(suite *policy.Suite, fingerprint string) error {
 	for _, named := range suite.IndexCertificates(c.request.Index) {
 		if named.Fingerprint == fingerprint {

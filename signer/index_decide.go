@@ -14,9 +14,10 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// decideIndex checks an index against its rule, and returns the verdict. If the index
-// passes and checkOnly is false, the result also contains the signed decision. Refused
-// packages are reported in the verdict, not as an error.
+// decideIndex checks an index against its rule, which says which of its packages need a
+// decision in the log, and returns the verdict. If the index passes and checkOnly is false,
+// the result also contains the signed decision. Packages that break the rule or depend on a
+// stolen key are reported in the verdict, not as an error.
 func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, checkOnly bool) (*bus.IndexAnswer, error) {
 	// Verify the request first, so that only a publisher of this index can make the signer
 	// download files.
@@ -71,6 +72,8 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	decision := attest.IndexDecision{
 		Signer: s.key.Name(), Request: c.digest, Policy: c.version.Digest, PolicySerial: c.version.Serial,
 		Suite: c.suite.Name, Index: c.rules.Name, File: c.request.File, Rule: c.rules.Rule,
+		// The times of an index's decisions never go backward, even if the signers' clocks
+		// differ.
 		Decided: max(c.at, c.newest.Decision.Decided), Previous: previous,
 		Counts: result.Counts, Removed: result.Removed, Barred: result.Barred,
 	}
@@ -85,6 +88,8 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	if err != nil {
 		return nil, err
 	}
+	// The ledger, the signer's copy of the log, need not verify this signature when it
+	// reads it back.
 	s.ledger.Own(translog.OwnLeaf(out.Decision, s.key.VerifierKey))
 	s.metrics.decisions.Inc()
 	s.logger.InfoContext(ctx, "index decided", slog.String("suite", c.suite.Name), slog.String("index", c.rules.Name),
@@ -95,11 +100,12 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 // isNewest reports whether the newest decision is about the requested file.
 func (c *indexCase) isNewest() bool { return c.decided && c.newest.Decision.File == c.request.File }
 
-// checkNotSignedBefore returns an error if the requested file can no longer be signed,
-// usually because the same bytes were signed on an earlier decision.
+// checkNotSignedBefore returns an error if the log reports a signature over the requested
+// file for this index.
 //
-// With checkOnly, it accepts a file that is currently published: the newest index, or the
-// pacman database that the newest index repeats with file lists.
+// With checkOnly, it accepts a file that is currently published: the newest index, or, if
+// that is pacman's NAME.files, the NAME.db that was signed before it. If the file is the
+// newest index and is not signed yet, it checks that its decision is still valid.
 func (c *indexCase) checkNotSignedBefore(v ledger.View, earlier earlierIndexes, checkOnly bool) error {
 	var published attest.Digest // the one decision on which the file may have been signed
 	if checkOnly {
@@ -120,7 +126,9 @@ func (c *indexCase) checkNotSignedBefore(v ledger.View, earlier earlierIndexes, 
 	return nil
 }
 
-// checkCanSign refuses an index that this signer could decide but not sign.
+// checkCanSign returns a refusal if the newest policy does not list this signer's statement
+// key, or if the signer has no usable certificate for the index. It avoids a decision that
+// could not be signed.
 func (s *Signer) checkCanSign(c *indexCase, format *indexformat.Format) error {
 	if err := checkStatementKey(s.key, c.version); err != nil {
 		return err

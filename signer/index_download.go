@@ -15,11 +15,12 @@ import (
 
 // Files fetches the data that the signer needs from the coordinators to check an index: the
 // files of repositories, and the votes of earlier releases. The signer does not trust the
-// results. It compares an index, a list or a vote with its digest before it decompresses or
-// parses any of it. The exception is the headers of a package, see [Signer.confirmEntry].
+// results. It compares an index or a list of packages with its digest before it
+// decompresses or parses any of it, and votes with the digests in their decision. The
+// headers of a package are parsed earlier, see [Signer.confirmEntry].
 type Files interface {
-	// Piece returns one piece of a file. If the file does not exist, the error must have
-	// the kind [bus.KindNotFound].
+	// Piece returns one piece of a file, which is split to fit into the messages of the
+	// bus. If the file does not exist, the error must have the kind [bus.KindNotFound].
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
 	// VotesOf returns the votes of the decisions at the log indexes in entries, in the same
 	// order. It may return results for just a prefix of entries, but must return at least
@@ -51,12 +52,13 @@ func downloadIndex(ctx context.Context, files Files, want attest.IndexFile) ([]b
 	return content, nil
 }
 
-// downloadList returns a reader of a list of packages, once the whole list has matched the digest in
-// the Release file. A coordinator therefore cannot choose the bytes that reach a decompressor. Only a
-// publisher can, whose signed request names the Release file.
+// downloadList returns a reader of a list of packages, once the whole list has matched
+// want, its size and digest in the index file (such as apt's Release file). A coordinator
+// therefore cannot choose the bytes that reach a decompressor. Only the publisher can,
+// whose signed request names the index file.
 //
-// A list can have 256 MiB, which is too much to keep. Beyond [maxKeptBytes] the signer keeps only the
-// digest of each piece, and the reader downloads these pieces a second time.
+// A list can have 256 MiB, which is too much to keep. Beyond [maxKeptBytes] the signer
+// keeps only the digest of each piece, and the reader downloads these pieces a second time.
 func downloadList(ctx context.Context, files Files, want repoindex.File) (*listReader, error) {
 	r := &listReader{ctx: ctx, files: files, file: bus.RepositoryFile{SHA256: want.SHA256, Size: want.Size}}
 	whole := sha256.New()

@@ -16,8 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Limits of the [listingCache]. The two newest listings stay whatever their size, because the signer
-// compares each index with the index before it.
+// Limits of the [listingCache]. A listing is the parsed set of packages that an index
+// lists. The two newest listings stay whatever their size, because the signer compares each
+// index with the index before it.
 const (
 	maxListings = 6
 	maxPackages = 128 << 10 // in all listings together; 60,000 packages take about 20 MiB
@@ -30,7 +31,9 @@ type repository struct {
 	listing *coverage.Listing
 }
 
-// earlierIndexes are the indexes that a new index is compared with. For the first index, both list no packages.
+// earlierIndexes are the indexes that a new index is compared with. They differ if the
+// previous index was decided but not signed. An index that does not exist lists no
+// packages.
 type earlierIndexes struct {
 	decided *repository // the index of the previous decision
 	signed  *repository // the last index that was signed
@@ -58,6 +61,8 @@ func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (requested *repo
 	return requested, earlier, s.confirmEntries(ctx, c, requested, earlier)
 }
 
+// readEarlierIndex is like readIndex for an index that was decided earlier. If index is
+// nil, it returns an empty repository. Its errors are retryable refusals.
 func (s *Signer) readEarlierIndex(ctx context.Context, index *decidedIndex, similar *coverage.Listing) (*repository, error) {
 	if index == nil {
 		return &repository{listing: &coverage.Listing{}}, nil
@@ -105,8 +110,8 @@ func (s *Signer) readIndex(ctx context.Context, rules *policy.Index, file attest
 	return r, nil
 }
 
-// refuseIndex turns an error of reading an index into a refusal. The refusal is final, unless a download
-// failed and the coordinator should retry.
+// refuseIndex turns an error of reading an index into a refusal. The refusal is final,
+// unless the coordinators were unavailable or the context ended.
 func refuseIndex(err error) error {
 	if bus.KindOf(err) == bus.KindUnavailable || isContextError(err) {
 		return refusal(bus.KindUnavailable, "%w", err)
@@ -114,9 +119,8 @@ func refuseIndex(err error) error {
 	return refusal(bus.KindDenied, "%w", err)
 }
 
-// listingCache holds the most recently parsed repositories. The signer needs each of them
-// three times: to decide it, to sign it, and to check its successor. The cache holds no
-// verdicts.
+// listingCache holds the most recently parsed repositories. The signer needs an index to
+// decide it, to sign it, and to check its successor. The cache holds no verdicts.
 type listingCache struct {
 	mu    sync.Mutex
 	known []cachedListing // the newest is last

@@ -21,8 +21,8 @@ func (c *indexCase) checkHeader(requested *repository, earlier earlierIndexes) e
 	return nil
 }
 
-// checkIsNextVersion runs the checks of [indexCase.checkHeader]. Each of them runs for
-// every format.
+// checkIsNextVersion runs the checks of [indexCase.checkHeader]. It calls all of them for
+// every format, and a check passes if it does not apply to the format.
 func (c *indexCase) checkIsNextVersion(requested *repository, earlier earlierIndexes) error {
 	index := requested.index
 	if err := index.CheckSignable(); err != nil {
@@ -37,6 +37,8 @@ func (c *indexCase) checkIsNextVersion(requested *repository, earlier earlierInd
 	if err := c.checkArchitecture(requested, earlier.signed); err != nil {
 		return err
 	}
+	// The date must be later than that of the newest decided index, unless that is the
+	// requested index itself.
 	var previousDate attest.Time
 	if c.decided && !c.isNewest() {
 		previousDate = c.newest.Decision.Date
@@ -44,7 +46,10 @@ func (c *indexCase) checkIsNextVersion(requested *repository, earlier earlierInd
 	return index.Format.CheckNewDates(index.Dates, c.rules, c.at, previousDate)
 }
 
-// checkFileLists refuses a database with file lists unless it repeats the packages of the database before it.
+// checkFileLists checks pacman's NAME.files, the database that also lists each package's
+// files. It must have the same packages as the previously decided database, its NAME.db. If
+// the policy checks relations (dependencies and similar fields), these must be the same
+// too.
 func (c *indexCase) checkFileLists(requested, decided *repository) error {
 	if !requested.listing.HasFileLists() {
 		return nil
@@ -58,8 +63,9 @@ func (c *indexCase) checkFileLists(requested, decided *repository) error {
 	return nil
 }
 
-// checkArchitecture refuses a database for another architecture than the policy names. If the policy
-// names none, the database must share an architecture with the last signed database.
+// checkArchitecture refuses a database with packages for another architecture than the
+// policy names. If the policy names none, the database must share an architecture with the
+// last signed database, unless either has no architecture-specific packages.
 func (c *indexCase) checkArchitecture(requested, signed *repository) error {
 	have := requested.listing.Architectures()
 	want := c.rules.Architecture

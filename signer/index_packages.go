@@ -26,8 +26,8 @@ const maxConfirmed = 4 * bus.MaxRepositoryFiles
 const logDelay = 10 * time.Minute
 
 // confirmedEntries caches the index entries that the signer has compared with their
-// packages. So it downloads a package once, although it checks the index both to decide it
-// and to sign it.
+// packages, by the digest of each entry's text. That saves a second download, because the
+// signer checks an index both to decide it and to sign it.
 type confirmedEntries struct {
 	mu    sync.Mutex
 	texts map[repoindex.TextID]bool
@@ -78,10 +78,12 @@ func (s *Signer) confirmEntry(ctx context.Context, c *indexCase, e repoindex.Ent
 	}
 	fingerprint := scanned.Path.Certificate
 	if fingerprint == "" {
-		return nil // Another program has signed the package. It is known by its own digest, so the rule judges it.
+		// Another program has signed the package. The index's rule evaluates it by the
+		// digest of the whole file.
+		return nil
 	}
 	if s.isRevoked(fingerprint) {
-		return nil // [indexCase.refuseRevoked] refuses the package whenever it is judged, and revocations are final.
+		return nil // [indexCase.refuseRevoked] keeps the index from passing, and revocations are final.
 	}
 	certificate, isHeld := s.certificate(fingerprint)
 	if !isHeld || !c.hasSignedArtifacts(fingerprint) {
@@ -92,8 +94,9 @@ func (s *Signer) confirmEntry(ctx context.Context, c *indexCase, e repoindex.Ent
 
 const howToSignAgain = "submit its source again, and publish the file again to give it the signature of the current key"
 
-// hasSignedArtifacts reports whether any policy has named a certificate for artifacts. An old package keeps
-// its signature when the key is replaced.
+// hasSignedArtifacts reports whether any policy in the log lets this certificate sign
+// artifacts. Earlier policies count, because an old package keeps its signature when the
+// key is replaced.
 func (c *indexCase) hasSignedArtifacts(fingerprint string) bool {
 	return slices.ContainsFunc(c.policies, func(v *policy.Version) bool {
 		suites, _ := v.Uses(fingerprint)
@@ -106,23 +109,25 @@ func (c *indexCase) refusePackage(e repoindex.Entry, err error) error {
 	if !errors.Is(err, repoindex.ErrMissing) {
 		return refuseIndex(fmt.Errorf("%s: %w", rpmname.Abbreviate(e.File), err))
 	}
-	// The coordinators delete a package once it is in a signed index, which another signer may have signed.
+	// The coordinators delete a package once it is in a signed index. If the previous index
+	// was decided recently and is not known to be signed, another signer may just have
+	// signed it, so the coordinator should retry.
 	if c.before != c.signed && c.at < c.newest.Decision.Decided.Add(logDelay) {
 		return refusal(bus.KindNotReady, "the published log does not show yet whether the previous index %s of %s was signed", c.rules.Name, c.suite.Name)
 	}
 	return refusal(bus.KindDenied, "the entry of %s is new, but the package was not uploaded with the index; run the command again", rpmname.Abbreviate(e.File))
 }
 
-// refuseRevoked returns result with a refusal added for each package that embeds the
+// refuseRevoked returns result with a refusal added for each rpm package that embeds the
 // signature of a revoked key. Clients must drop that key, and could then not install these
-// packages.
+// packages. It returns a result that already has refusals unchanged, so that no package is
+// counted twice.
 func (c *indexCase) refuseRevoked(result coverage.Result, requested *repository) coverage.Result {
-	// Skip a result that already has refusals, so that no package is counted twice.
 	if !requested.index.Format.SignerReadsPackages || result.Refused > 0 {
 		return result
 	}
 	for file := range requested.listing.Files() {
-		parsed, _ := rpmname.ParsePath(file) // The reader has refused other paths.
+		parsed, _ := rpmname.ParsePath(file) // Reading the index has refused paths that do not parse.
 		if parsed.Certificate == "" || !c.isRevoked(parsed.Certificate) {
 			continue
 		}
