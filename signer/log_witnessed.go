@@ -12,9 +12,9 @@ import (
 // witnessedTimes returns when the witnesses of the release's own policy saw its opening and its
 // decision. The coordinator chooses the checkpoints under which it proves both entries. An honest
 // coordinator chooses the earliest ones, whose times are closest to the events.
-func (v *logView) witnessedTimes(req bus.SignRequest, coordinator, signer string) (policy.Seen, error) {
+func (v *logView) witnessedTimes(req bus.SignRequest, coordinatorName, signerName string) (policy.Seen, error) {
 	var seen policy.Seen
-	opener, err := v.Policy.CoordinatorKey(coordinator)
+	opener, err := v.Policy.CoordinatorKey(coordinatorName)
 	if err != nil {
 		return seen, err
 	}
@@ -22,7 +22,7 @@ func (v *logView) witnessedTimes(req bus.SignRequest, coordinator, signer string
 	if err != nil {
 		return seen, err
 	}
-	decider, err := v.Policy.SignerKey(signer)
+	decider, err := v.Policy.SignerKey(signerName)
 	if err != nil {
 		return seen, err
 	}

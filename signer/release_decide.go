@@ -30,11 +30,11 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	}
 	// The signer reads the log once for all cases.
 	log := make([]*logView, len(req.Cases))
-	endClaims := func() {}
-	defer func() { endClaims() }()
+	endReservations := func() {}
+	defer func() { endReservations() }()
 	isPublished := func(v ledger.View) bool { return allOpened(v, req.Cases) }
 	err := s.readLog(ctx, isPublished, func(v ledger.View) {
-		endClaims = s.pending.begin(v)
+		endReservations = s.pending.begin(v)
 		for i, c := range req.Cases {
 			log[i] = s.viewLog(v, c.Opening, c.Artifacts)
 		}
@@ -143,7 +143,7 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 		return nil, err
 	}
 	// This is the last check, because it reserves the names.
-	if err := s.pending.claim(suite.Name, k.Request.Source, k.Request.Version, c.Artifacts, at); err != nil {
+	if err := s.pending.reserve(suite.Name, k.Request.Source, k.Request.Version, c.Artifacts, at); err != nil {
 		return nil, err
 	}
 	decision, err := attest.Decision{

@@ -25,7 +25,7 @@ const (
 type pending struct {
 	mu             sync.Mutex
 	names          map[suiteName]reservation
-	last           attest.Time // the time of the last claim
+	lastReserved   attest.Time // the time of the last claim
 	sweepAt        int         // the number of names that triggers the next sweep
 	activeRequests int         // how many requests are between begin and end
 
@@ -58,7 +58,7 @@ func (p *pending) begin(log decidedNames) (end func()) {
 	if len(p.names) >= p.sweepAt {
 		maps.DeleteFunc(p.names, func(n suiteName, c reservation) bool {
 			_, logged := log.DecidedFile(n.suite, n.name)
-			expired := c.until <= p.last
+			expired := c.until <= p.lastReserved
 			return expired || (logged && p.activeRequests == 0)
 		})
 		p.sweepSpellings()
@@ -72,9 +72,9 @@ func (p *pending) begin(log decidedNames) (end func()) {
 	}
 }
 
-// claim reserves the names of a release's artifacts for pendingTime, all or none. It
+// reserve reserves the names of a release's artifacts for pendingTime, all or none. It
 // returns a refusal if a name is reserved for different content or another source.
-func (p *pending) claim(suite, source, version string, artifacts attest.Artifacts, at attest.Time) error {
+func (p *pending) reserve(suite, source, version string, artifacts attest.Artifacts, at attest.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, a := range artifacts {
@@ -88,7 +88,7 @@ func (p *pending) claim(suite, source, version string, artifacts attest.Artifact
 			return err
 		}
 	}
-	p.last = at
+	p.lastReserved = at
 	for _, a := range artifacts {
 		p.names[suiteName{suite, a.Name}] = reservation{a.SHA256, source, version, at.Add(pendingTime)}
 		p.recordSpelling(suite, source, a.Name)

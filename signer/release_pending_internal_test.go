@@ -23,12 +23,12 @@ func TestLoggedNamesAreForgottenOnlyWhenNoEarlierViewOfTheLogIsInUse(t *testing.
 	for inUse, want := range map[bool]int{true: len(artifacts), false: 1} {
 		p := &pending{names: map[suiteName]reservation{}}
 		end := p.begin(allBut("0"))
-		testkit.Check(t, p.claim("stable", "source", "1.0", artifacts, 1))
+		testkit.Check(t, p.reserve("stable", "source", "1.0", artifacts, 1))
 		if !inUse {
 			end()
 		}
 		p.begin(allBut("0"))()
-		if len(p.names) != want || p.claim("stable", "another source", "1.0", artifacts[:1], 2) == nil {
+		if len(p.names) != want || p.reserve("stable", "another source", "1.0", artifacts[:1], 2) == nil {
 			t.Errorf("earlier view in use: %t; %d names are left, want %d with the one that is not logged", inUse, len(p.names), want)
 		}
 	}

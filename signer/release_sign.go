@@ -146,14 +146,14 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 // checkReleaseNotStopped returns a refusal if the release's quorum needs a stolen key, if
 // the log has stopped the release, or if the name of one of its files is taken. now is a
 // current view of the log.
-func (w *releaseWarrant) checkReleaseNotStopped(now *logView, k *policy.Case) error {
-	if err := w.Quorum(now.newest, *k, w.decision); err != nil {
+func (w *releaseWarrant) checkReleaseNotStopped(current *logView, k *policy.Case) error {
+	if err := w.Quorum(current.newest, *k, w.decision); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
 	}
-	if now.stopErr != nil {
-		return now.stopErr
+	if current.stopErr != nil {
+		return current.stopErr
 	}
-	return now.nameErr
+	return current.nameErr
 }
 
 // verifySignRequest verifies the opening, decision, votes, artifacts and hash states in

@@ -42,11 +42,11 @@ func newSignatureCache() *signatureCache {
 // signature returns the cached signature for subject, or calls sign and caches its result.
 // If another request is making the same signature, it waits for that result. Errors are not
 // cached.
-func (c *signatureCache) signature(ctx context.Context, subject string, sign func() ([]byte, error)) ([]byte, error) {
+func (c *signatureCache) signature(ctx context.Context, cacheKey string, sign func() ([]byte, error)) ([]byte, error) {
 	for {
-		s, isNew := c.findOrAdd(subject)
+		s, isNew := c.findOrAdd(cacheKey)
 		if isNew {
-			defer c.finish(subject, s)
+			defer c.finish(cacheKey, s)
 			s.signature, s.err = sign()
 			return s.signature, s.err
 		}
@@ -69,26 +69,26 @@ func isContextError(err error) bool {
 }
 
 // has reports whether the cache holds the finished signature with a subject.
-func (c *signatureCache) has(subject string) bool {
+func (c *signatureCache) has(cacheKey string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.isFinished(subject)
+	return c.isFinished(cacheKey)
 }
 
 // remove drops the finished signature with a subject, and reports whether there was one.
-func (c *signatureCache) remove(subject string) bool {
+func (c *signatureCache) remove(cacheKey string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.isFinished(subject) {
+	if !c.isFinished(cacheKey) {
 		return false
 	}
-	delete(c.signatures, subject)
+	delete(c.signatures, cacheKey)
 	return true
 }
 
 // isFinished is [signatureCache.has] for a caller that holds the lock.
-func (c *signatureCache) isFinished(subject string) bool {
-	s, known := c.signatures[subject]
+func (c *signatureCache) isFinished(cacheKey string) bool {
+	s, known := c.signatures[cacheKey]
 	if !known {
 		return false
 	}
@@ -102,28 +102,28 @@ func (c *signatureCache) isFinished(subject string) bool {
 
 // findOrAdd returns the entry of a subject. If the entry is new, the caller must make the signature
 // and call finish.
-func (c *signatureCache) findOrAdd(subject string) (s *cachedSignature, isNew bool) {
+func (c *signatureCache) findOrAdd(cacheKey string) (s *cachedSignature, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s, known := c.signatures[subject]; known {
+	if s, known := c.signatures[cacheKey]; known {
 		return s, false
 	}
 	s = &cachedSignature{done: make(chan struct{}), err: errUnfinished}
-	c.signatures[subject] = s
+	c.signatures[cacheKey] = s
 	return s, true
 }
 
 // finish wakes the requests that wait for s. If s succeeded, it evicts the oldest
 // signature. If s failed, it removes s, so that the next request calls the device again.
-func (c *signatureCache) finish(subject string, s *cachedSignature) {
+func (c *signatureCache) finish(cacheKey string, s *cachedSignature) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	close(s.done)
 	if s.err != nil {
-		delete(c.signatures, subject)
+		delete(c.signatures, cacheKey)
 		return
 	}
 	delete(c.signatures, c.ring[c.oldest])
-	c.ring[c.oldest] = subject
+	c.ring[c.oldest] = cacheKey
 	c.oldest = (c.oldest + 1) % maxCachedSignatures
 }
