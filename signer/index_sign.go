@@ -15,12 +15,13 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// indexWarrant permits the signatures of one repository index.
+// indexWarrant is the [warrant] for one repository index: the verified permission to sign
+// it, with an [order] that describes each signature.
 type indexWarrant struct {
 	warrant
 
 	decision     translog.IndexState
-	certificates []Certificate // two while a key is replaced, and otherwise one
+	certificates []Certificate // two while a key is replaced, if the format allows that; otherwise one
 }
 
 // signIndex returns the signatures of an index whose decision is in the log.
@@ -51,8 +52,8 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 }
 
 // sealIndexSignatures selects the signatures of the certificate c from signatures, which
-// parallels w.orders. It returns them with the signed statement that reports them to the
-// log.
+// has one element for each of w.orders. It returns them with the signed statement that
+// reports them to the log.
 func (s *Signer) sealIndexSignatures(w *indexWarrant, c Certificate, signatures [][]byte) (*bus.IndexSignatures, error) {
 	out := &bus.IndexSignatures{Certificate: c.encoded()}
 	made := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: c.fingerprint()}
@@ -72,8 +73,9 @@ func (s *Signer) sealIndexSignatures(w *indexWarrant, c Certificate, signatures 
 }
 
 // indexWarrant finds decision in the log, reads its index again, and returns the warrant to
-// sign the index. The decision alone is not enough, because a thief of the statement key
-// could have forged it. So the warrant's checkNotStopped evaluates all packages again.
+// sign the index. The decision alone is not enough, because a thief of the signer's
+// statement key could have forged it. So the warrant's checkNotStopped, which
+// [Signer.execute] calls before and after the device signs, evaluates all packages again.
 func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, decision attest.Digest) (*indexWarrant, error) {
 	w := &indexWarrant{}
 	isPublished := func(v ledger.View) bool {
@@ -104,9 +106,9 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	w.checkMaySign = c.checkMaySign
 	w.promisedOther = errSignedBefore
 
-	// The first call always evaluates the packages. The call after the device has signed
-	// does so only if the log has grown, because evaluating a large index locks the ledger
-	// for a quarter of a second.
+	// The first call always evaluates the packages. The second does so only if the log has
+	// grown, because evaluating a large index locks the signer's copy of the log for a
+	// quarter of a second.
 	var judgedLogSize int64
 	w.checkNotStopped = func(v ledger.View) error {
 		if v.Size() == judgedLogSize {
@@ -159,8 +161,9 @@ func (w *indexWarrant) addOrders(index *indexfile.Index) {
 }
 
 // findDecision looks up decision in the log, and checks that it is about this request, is
-// the newest decision about the index, and is still valid. It also resets c.before and
-// c.signed to the indexes that precede the decision.
+// the newest decision about the index, and is still valid, and that the file was not signed
+// on another decision. It also resets c.before and c.signed to the indexes that precede the
+// decision.
 func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (loggedDecision, error) {
 	state, found := v.IndexDecision(decision)
 	if !found {
@@ -184,8 +187,10 @@ func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (loggedD
 }
 
 // validDecision checks d, the newest decision about the index, and returns its description
-// for a warrant. It returns a refusal if d fails checkDecision, if its policy has expired,
-// or if the newest policy names none of its certificates.
+// for a warrant. It returns a refusal if d fails [loggedDecision.checkDecision], if its
+// policy is not in force any more, or if the newest policy names none of its certificates.
+// These refusals wrap [indexformat.ErrLaterDate], which tells the publisher to write the
+// index again.
 func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (loggedDecision, error) {
 	decidedUnder, known := v.Chain().ByDigest(d.Policy)
 	if !known {
@@ -230,7 +235,8 @@ func (c *indexCase) checkDecisionMatchesIndex(v ledger.View, requested *reposito
 	if d.Date != date || d.ValidUntil != validUntil {
 		return c.refuseFalseDecision("has other dates than the index")
 	}
-	// Packages can have been decided since, so the decision may count fewer covered packages, but not more.
+	// A package is covered if the log has a decision to sign it. More packages can have
+	// become covered since, so the decision may count fewer, but not more.
 	if d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered || result.Overstated(d.Counts) {
 		return c.refuseFalseDecision("counts other packages than the index has")
 	}

@@ -16,13 +16,16 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// readVotesTimeout limits how long one request about an index downloads votes. After the theft of a key, a
-// large index can need the votes of many thousand releases. The next request continues where this one ended.
+// readVotesTimeout limits how long one request about an index downloads votes. Once a
+// policy declares a rebuilder's key stolen, the signer must read the votes of earlier
+// releases, to learn which packages needed that key for their quorum. A large index can
+// need the votes of many thousand releases. The next request continues where this one
+// ended.
 const readVotesTimeout = 20 * time.Second
 
-// agreements caches, for each decision whose votes the signer has read, who agreed on the
-// release. A logged decision never changes, so the signer reads its votes only once after
-// each start.
+// agreements caches, for each decision whose votes the signer has read, which rebuilders
+// agreed on the release. A logged decision never changes, so entries stay until the process
+// ends.
 type agreements struct {
 	mu         sync.Mutex
 	byDecision map[attest.Digest]stop.Agreement
@@ -73,9 +76,10 @@ func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *reposito
 	return stolen, nil
 }
 
-// downloadSuspectVotes downloads the votes of each release that decided a package of an index and that may
-// have needed a stolen key. The log names votes only by their digests, and the coordinators store them.
-// A coordinator that withholds a vote gets no index signed.
+// downloadSuspectVotes downloads the votes that [Signer.findStolenPackages] lacks for the
+// requested index, and adds the results to s.agreements. The log names votes only by their
+// digests, and the coordinators store them. If a coordinator withholds a vote, the index is
+// not signed.
 func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, requested *repository) error {
 	if c.version.Stolen == nil {
 		return nil
@@ -115,6 +119,7 @@ func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, request
 // is the number of releases whose votes are still missing.
 func refuseWithoutVotes(releases int, err error) error {
 	const waits = "%d releases of the index may depend on a stolen key, and the signer must first read their votes"
+	// An older coordinator does not know the request for votes, and refuses it as invalid.
 	if bus.KindOf(err) == bus.KindInvalid {
 		return refusal(bus.KindUnavailable, waits+"; upgrade the coordinators, because an older coordinator cannot send votes", releases)
 	}

@@ -24,11 +24,11 @@ const readLogTimeout = 10 * time.Second
 
 // Ledger is the signer's verified copy of the log. [ledger.Ledger] implements it.
 type Ledger interface {
-	// Ask calls use with a view that includes everything that was published before the
-	// call. If ready is not nil, Ask first waits up to wait for it to return true, and then
-	// calls use either way. The view must not change while use runs. Ask returns the error
-	// from use, or an error without calling use if it has no verified view. See
-	// [ledger.Ledger.Ask].
+	// Ask catches up with the newest checkpoint that it can fetch, and calls use with a
+	// view of the log. If ready is not nil, Ask first waits up to wait for it to return
+	// true, and then calls use either way. The view must not change while use runs. Ask
+	// returns the error from use, or an error without calling use if it has no verified
+	// view. See [ledger.Ledger.Ask].
 	Ask(ctx context.Context, wait time.Duration, ready func(ledger.View) bool, use func(ledger.View) error) error
 	// Own records the leaf of a statement that this signer has signed, so that the ledger
 	// can skip verifying the signature when it reads that leaf in the log.
@@ -41,8 +41,8 @@ type logView struct {
 	translog.Release
 	logStatus
 
-	opened  bool  // the opening is in the log
-	stopErr error // not nil if the release is stopped or a later attempt was opened
+	opened  bool  // the log has the opening, the signed statement that starts the release
+	stopErr error // not nil if the release is stopped, as by a withdrawal, or a later attempt was opened
 	nameErr error // not nil if the name of an artifact is taken
 }
 
@@ -92,7 +92,8 @@ func (s *Signer) checkAgainstLog(ctx context.Context, ready func(ledger.View) bo
 	return refused
 }
 
-// viewLog copies from the log what concerns a release and its artifacts.
+// viewLog copies from the log what concerns the release that opening starts, and checks the
+// names of its artifacts. If opening is nil or not in the log, only the logStatus is set.
 func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *logView {
 	log := &logView{logStatus: statusOf(v)}
 	if opening == nil {
@@ -118,7 +119,8 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 }
 
 // checkName returns an error if the name of a is taken by different content or belongs to
-// another source, either in this log or in entries that a restore has lost.
+// another source, either in this log or in entries that were lost when the log was restored
+// from a backup.
 func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, a attest.Artifact) error {
 	if err := s.lost.CheckName(v.Follower, r.Suite, r.Source, a.Name, a.SHA256); err != nil {
 		return err
@@ -156,7 +158,8 @@ func (m logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {
 	return nil
 }
 
-// objections returns the log's objections to the release: equivocations and a withdrawal.
+// objections returns the log's objections to the release: each rebuilder that cast two
+// different votes (an equivocation), and a withdrawal.
 func (v *logView) objections() []policy.Objection {
 	var out []policy.Objection
 	for _, rebuilder := range v.Equivocators {

@@ -9,8 +9,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// witnessedTimes returns when the witnesses of the release's own policy saw its opening and its
-// decision. The coordinator chooses the checkpoints under which it proves both entries. An honest
+// witnessedTimes returns when the release's opening (the statement that starts it) and its
+// decision were seen by the witnesses, the independent parties that cosign the log's
+// checkpoints. It uses the witnesses of the release's own policy. coordinatorName and
+// signerName name the keys that signed the two entries.
+//
+// The coordinator chooses the checkpoints under which it proves both entries. An honest
 // coordinator chooses the earliest ones, whose times are closest to the events.
 func (v *logView) witnessedTimes(req bus.SignRequest, coordinatorName, signerName string) (policy.Seen, error) {
 	var seen policy.Seen
@@ -30,8 +34,8 @@ func (v *logView) witnessedTimes(req bus.SignRequest, coordinatorName, signerNam
 	return seen, err
 }
 
-// witnessedTime verifies that a leaf is in the log at an index, and returns the witnesses' time of the
-// checkpoint in the proof.
+// witnessedTime verifies that given proves leaf to be in the log at index, and returns the
+// witnesses' time of the checkpoint in the proof. what names the entry in errors.
 func (v *logView) witnessedTime(what string, leaf []byte, index int64, given bus.LogProof) (attest.Time, error) {
 	if given.Index != index {
 		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, given.Index)

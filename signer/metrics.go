@@ -13,12 +13,15 @@ import (
 type metrics struct {
 	*metric.Set
 
-	decisions  prometheus.Counter
-	refused    *prometheus.CounterVec
+	decisions prometheus.Counter
+	refused   *prometheus.CounterVec
+	// asked counts the signatures requested from the device, and signatures those that it
+	// made and that verified.
 	asked      prometheus.Counter
 	signatures prometheus.Counter
-	repeated   prometheus.Counter
-	failed     prometheus.Counter
+	// repeated counts signatures that can explain why the device's count exceeds the log's.
+	repeated prometheus.Counter
+	failed   prometheus.Counter
 }
 
 func newMetrics() *metrics {

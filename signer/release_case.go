@@ -8,12 +8,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// openCase makes the checks that a decision and a signature both need. The opening must be in the log,
-// the publisher must have signed the request, the policy must admit the request, and nothing may have
-// stopped the release. It returns the case, still without votes, and the rules of its suite.
+// openCase makes the checks that a decision and a signature both need, and returns the
+// rules of the release's suite and its [policy.Case]: the input for evaluating the policy,
+// still without votes. The opening must be in the log, the publisher must have signed the
+// request, the policy must admit the request, and nothing, such as a withdrawal, may have
+// stopped the release.
 //
-// The digest of the opening is the release's id. The ledger verified the opening's signature when it read
-// the entry.
+// opening is the coordinator's signed start of the release, and its digest is the release's
+// id. Its signature was verified when the signer read it in the log. claim describes the
+// files of the publisher's own build, and may be nil.
 func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Claim, at attest.Time) (*policy.Case, *policy.Suite, error) {
 	if request == nil || opening == nil {
 		return nil, nil, refusal(bus.KindInvalid, "request or opening missing")

@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// Decide evaluates each case, and signs a decision for each case in which enough operators
-// agree. The reply has one result per case, in the same order. The refusal of one case does
-// not affect the others.
+// Decide evaluates each case, which is one release with its votes. It signs a decision for
+// each case in which enough operators agree and the other checks pass. The reply has one
+// result per case, in the same order. The refusal of one case does not affect the others.
 func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideReply {
 	reply := bus.DecideReply{Results: make([]bus.DecideResult, len(req.Cases))}
 	fail := func(err error) bus.DecideReply {
@@ -34,6 +34,8 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	defer func() { endReservations() }()
 	isPublished := func(v ledger.View) bool { return allOpened(v, req.Cases) }
 	err := s.readLog(ctx, isPublished, func(v ledger.View) {
+		// The cases reserve their file names against this view of the log, until Decide
+		// returns.
 		endReservations = s.pending.begin(v)
 		for i, c := range req.Cases {
 			log[i] = s.viewLog(v, c.Opening, c.Artifacts)
@@ -88,8 +90,8 @@ func caseID(c bus.DecideCase) string {
 	return c.Opening.Digest().String()
 }
 
-// allOpened reports whether the log holds the openings of all cases. A case without an opening is
-// refused later, and nothing waits for it.
+// allOpened reports whether the log holds the openings of all cases, the statements that
+// start their releases. It ignores a case without an opening, which is refused later.
 func allOpened(v ledger.View, cases []bus.DecideCase) bool {
 	for _, c := range cases {
 		if c.Opening == nil {
@@ -102,7 +104,9 @@ func allOpened(v ledger.View, cases []bus.DecideCase) bool {
 	return true
 }
 
-// decide verifies the votes of a case and evaluates the policy. If enough operators agree, it seals the decision.
+// decide verifies the votes of a case and evaluates the policy. If enough operators agree
+// on the case's artifacts, their names are free, and the suite's certificates permit it,
+// decide returns the signed decision.
 func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error) {
 	at := attest.At(s.now())
 	k, suite, err := log.openCase(c.Request, c.Opening, c.Claim, at)
@@ -119,6 +123,7 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	if err != nil {
 		return nil, err
 	}
+	// Votes name a set of artifacts by its digest, so the evaluation needs the set itself.
 	k.Lists = map[attest.Digest]attest.Artifacts{set: c.Artifacts}
 	verdict := policy.Evaluate(*k, at)
 	switch verdict.Outcome {
@@ -157,6 +162,8 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	if err != nil {
 		return nil, err
 	}
+	// The ledger, the signer's copy of the log, need not verify this signature when it
+	// reads it back.
 	s.ledger.Own(translog.OwnLeaf(decision, s.key.VerifierKey))
 	return decision, nil
 }
@@ -170,8 +177,10 @@ func kindOf(v policy.Verdict) bus.Kind {
 	return bus.KindDenied
 }
 
-// checkMayDecide refuses a second decision about a release. It also refuses a decision under an older
-// policy, because the admins may since have removed a rebuilder or the publisher.
+// checkMayDecide returns a refusal if the log already has a decision about the release, or
+// if the newest policy does not list the statement key own. It also refuses a release that
+// was opened under an older policy, because the admins may since have removed a rebuilder
+// or the publisher.
 func (v *logView) checkMayDecide(own attest.SigningKey) error {
 	newest := v.newest
 	if newest.Digest != v.Policy.Digest {

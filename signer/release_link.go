@@ -8,13 +8,15 @@ import (
 	"github.com/reprosign/reprosign/attest/link"
 )
 
-// signLinks signs an attestation for rebuilderd's clients for each artifact of w, if the
-// policy names a link key. The result parallels w.artifacts, with nil for derived values.
-// The link key is in a file and not in the device. Call signLinks only after
-// [Signer.execute] has accepted the warrant.
+// signLinks signs an in-toto link for each artifact of w, the verified request. A link is
+// the attestation that clients of rebuilderd, another rebuilder system, check. The result
+// has one element for each of w.artifacts, which is nil for a derived value such as an rpm
+// header. The link key is in a file and not in the device. Call signLinks only after
+// [Signer.execute] has accepted w.
 //
-// If the signer lacks the key, it logs a warning and returns nil, so that the OpenPGP
-// signatures are not delayed.
+// signLinks returns nil unless the release's policy and the newest policy name the same
+// link key. If the signer lacks that key, it logs a warning and returns nil, so that the
+// OpenPGP signatures are not delayed.
 func (s *Signer) signLinks(ctx context.Context, w *releaseWarrant) ([][]byte, error) {
 	if w.linkKey.IsZero() {
 		return nil, nil

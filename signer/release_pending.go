@@ -25,11 +25,13 @@ const (
 type pending struct {
 	mu             sync.Mutex
 	names          map[suiteName]reservation
-	lastReserved   attest.Time // the time of the last claim
+	lastReserved   attest.Time // the time of the last reservation; sweeps use it as the current time
 	sweepAt        int         // the number of names that triggers the next sweep
 	activeRequests int         // how many requests are between begin and end
 
-	qualified map[spelling.Key][]string // the qualified names in names, for checkSpelling
+	// qualified indexes the keys of names that are qualified names, such as
+	// hello@1.2@amd64@SHA256SUMS, for checkSpelling.
+	qualified map[spelling.Key][]string
 }
 
 type suiteName struct{ suite, name string }
@@ -46,8 +48,8 @@ type decidedNames interface {
 	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
 }
 
-// begin registers a request that will reserve names based on the view log. The request must
-// call end after its last call of claim.
+// begin registers a request that will reserve names after checking them against log, its
+// view of the log. The request must call end after its last call of reserve.
 //
 // From time to time, begin deletes expired reservations. It also deletes the names that are
 // in the log, but only if no other request is active, because that request's older view may
@@ -73,7 +75,8 @@ func (p *pending) begin(log decidedNames) (end func()) {
 }
 
 // reserve reserves the names of a release's artifacts for pendingTime, all or none. It
-// returns a refusal if a name is reserved for different content or another source.
+// returns a refusal if a name is reserved for different content or another source, or fails
+// [pending.checkSpelling].
 func (p *pending) reserve(suite, source, version string, artifacts attest.Artifacts, at attest.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,11 +21,13 @@ import (
 const againAdvice = "the release must be built and decided again"
 
 // Sign signs the requested artifacts of a release whose decision is in the log. A signature
-// depends only on the artifact, the certificate, the decision that it names, and its form
-// (short or not). The signer stores the decision and the form before it signs (package
-// promise), so repeating the request returns the same signatures.
+// depends only on the artifact, the certificate, the decision that it names, and its form:
+// that of an rpm header can be short, for old versions of rpm. The signer stores the
+// decision and the form on disk before it signs (package promise), so a repeated request
+// that succeeds returns the same signatures.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
-	// Programs written for released versions pass indexes and approvals to this method too.
+	// For compatibility with callers of earlier versions of this package, Sign also accepts
+	// requests for indexes and approvals.
 	if req.Index != nil || req.Approved != nil {
 		return req.Dispatch(ctx, s)
 	}
@@ -50,7 +52,8 @@ func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	return bus.SignReply{Signatures: signatures, Links: links, Made: made, Certificate: w.certificate.encoded()}
 }
 
-// releaseWarrant permits one certificate to sign artifacts of a release.
+// releaseWarrant is the [warrant] for one certificate and one release: the verified
+// permission to sign, with an [order] that describes the signature of each artifact.
 type releaseWarrant struct {
 	warrant
 
@@ -62,8 +65,9 @@ type releaseWarrant struct {
 }
 
 // namedDecision is the decision that the signature over one artifact names, and whether the
-// signature has the short form. err is set if no decision can be named, and matters only if
-// the artifact is to be signed.
+// signature has the short form. It can be an older decision than the one in the request,
+// because the same bytes get only one signature. err is set if no decision can be named,
+// and matters only if the artifact is to be signed.
 type namedDecision struct {
 	decision translog.Decided
 	short    bool
@@ -144,8 +148,8 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 }
 
 // checkReleaseNotStopped returns a refusal if the release's quorum needs a stolen key, if
-// the log has stopped the release, or if the name of one of its files is taken. now is a
-// current view of the log.
+// the log has stopped the release, as by a withdrawal, or if the name of one of its files
+// is taken. current is a fresh view of the log.
 func (w *releaseWarrant) checkReleaseNotStopped(current *logView, k *policy.Case) error {
 	if err := w.Quorum(current.newest, *k, w.decision); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
@@ -177,8 +181,8 @@ func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *pol
 	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
 		return nil, d, err
 	}
-	// The signatures are computed from the hash states, so the states must belong to the
-	// decided artifacts.
+	// The signer never sees the files. It computes signatures from their unfinished hash
+	// states, so the states must belong to the decided artifacts.
 	if err := attest.CheckStates(req.Artifacts, req.States); err != nil {
 		return nil, d, err
 	}
@@ -202,10 +206,13 @@ func (v *logView) findDecision(req bus.SignRequest) (attest.Decision, error) {
 	return attest.ParseDecision(req.Decision.Payload)
 }
 
-// checkFollowsFromVotes verifies the votes and evaluates them again. They must lead to the same decision,
-// also with the objections that the log has gained since, and also by the witnesses' time.
+// checkFollowsFromVotes verifies the votes and evaluates them again, with the objections
+// that the log has gained since, such as a rebuilder's second vote. They must lead to the
+// decision d. If the policy has witnesses, the times at which they saw the release's
+// entries must confirm d too.
 //
-// A signer has sealed this decision, but a stolen statement key must not be enough for a signature.
+// A signer has sealed this decision, but a stolen statement key must not be enough for a
+// signature.
 func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, k *policy.Case) error {
 	if err := openVotes(k, req.Votes); err != nil {
 		return fmt.Errorf("decision does not follow from the votes: %w", err)
@@ -227,7 +234,9 @@ func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, 
 }
 
 // addOrders adds an order for each requested artifact that this kind of certificate signs,
-// in the order of the artifact set. An empty req.Only requests all artifacts.
+// in the sequence of the artifact set. An empty req.Only requests all artifacts.
+// signaturesLogged is true if the log already reports this certificate's signatures for the
+// release.
 func (w *releaseWarrant) addOrders(req bus.SignRequest, named map[attest.Digest512]namedDecision, signaturesLogged bool) error {
 	kind := attest.SignatureKindOf(req.Certificate)
 	for i, a := range req.Artifacts {
@@ -272,7 +281,8 @@ func artifactOrder(certificate string, a attest.Artifact, state attest.State, n 
 		o.file = &hashedFile{state: state, size: a.Size}
 		return o, nil
 	}
-	// This artifact is an Authenticode digest. It is so short that its hash state contains all of it.
+	// For Secure Boot, the artifact is the Authenticode digest of an EFI program. It is so
+	// short that its hash state contains all of it.
 	digest, err := state.Content(a)
 	if err != nil {
 		return order{}, err

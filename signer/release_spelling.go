@@ -9,8 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
-// checkSpelling returns a refusal if a pending decision has different content for file
-// under another spelling of its name, such as its qualified or its short name. The caller
+// checkSpelling returns a refusal if a pending decision, one that is not in the log yet,
+// has different content for file under another spelling of its name. A file has two
+// spellings: a short name such as SHA256SUMS, and a qualified name such as
+// hello@1.2@amd64@SHA256SUMS. [spelling.File.Contradicts] defines a conflict. The caller
 // holds p.mu.
 func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time) error {
 	qualified := p.qualified[spelling.KeyOf(suite, file.Source, file.Name)]

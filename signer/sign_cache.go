@@ -12,17 +12,17 @@ import (
 const maxCachedSignatures = 1 << 12
 
 // signatureCache holds the most recent signatures. A coordinator repeats a request if the
-// reply was lost or late, or after a restart. The device counts every signature that it
-// makes, but the log reports each only once, so signing again would look like a secret
-// signature to monitors.
+// reply was lost or late, or after a restart. The signing device counts every signature
+// that it makes, but the log reports each only once, so signing again would look like a
+// secret signature to monitors.
 //
-// A cached signature grants no permission. [Signer.execute] runs all guards before and
-// after it uses the cache.
+// A cached signature grants no permission. [Signer.execute] checks the request against the
+// log before and after it uses the cache.
 type signatureCache struct {
 	mu         sync.Mutex
 	signatures map[string]*cachedSignature // by [order.cacheKey]
-	ring       []string                    // the subjects of finished signatures
-	oldest     int                         // the place in ring that the next subject overwrites
+	ring       []string                    // the keys of recently finished signatures, for eviction
+	oldest     int                         // the index in ring that the next key overwrites
 }
 
 // cachedSignature is a signature that is finished, or that the device is making.
@@ -39,7 +39,7 @@ func newSignatureCache() *signatureCache {
 	return &signatureCache{signatures: map[string]*cachedSignature{}, ring: make([]string, maxCachedSignatures)}
 }
 
-// signature returns the cached signature for subject, or calls sign and caches its result.
+// signature returns the cached signature for cacheKey, or calls sign and caches its result.
 // If another request is making the same signature, it waits for that result. Errors are not
 // cached.
 func (c *signatureCache) signature(ctx context.Context, cacheKey string, sign func() ([]byte, error)) ([]byte, error) {
@@ -63,19 +63,19 @@ func (c *signatureCache) signature(ctx context.Context, cacheKey string, sign fu
 	}
 }
 
-// isContextError reports whether an error comes from a context that was cancelled or timed out.
+// isContextError reports whether err comes from a context that was canceled or timed out.
 func isContextError(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// has reports whether the cache holds the finished signature with a subject.
+// has reports whether the cache holds a finished signature for cacheKey.
 func (c *signatureCache) has(cacheKey string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.isFinished(cacheKey)
 }
 
-// remove drops the finished signature with a subject, and reports whether there was one.
+// remove drops the finished signature for cacheKey, and reports whether there was one.
 func (c *signatureCache) remove(cacheKey string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,8 +100,8 @@ func (c *signatureCache) isFinished(cacheKey string) bool {
 	}
 }
 
-// findOrAdd returns the entry of a subject. If the entry is new, the caller must make the signature
-// and call finish.
+// findOrAdd returns the entry for cacheKey. If the entry is new, the caller must make the
+// signature and call finish.
 func (c *signatureCache) findOrAdd(cacheKey string) (s *cachedSignature, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,8 +113,9 @@ func (c *signatureCache) findOrAdd(cacheKey string) (s *cachedSignature, isNew b
 	return s, true
 }
 
-// finish wakes the requests that wait for s. If s succeeded, it evicts the oldest
-// signature. If s failed, it removes s, so that the next request calls the device again.
+// finish wakes the requests that wait for s. If s succeeded, it takes the oldest place in
+// the ring, and evicts the signature that was recorded there. If s failed, it is removed,
+// so that the next request calls the device again.
 func (c *signatureCache) finish(cacheKey string, s *cachedSignature) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
