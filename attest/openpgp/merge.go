@@ -111,8 +111,13 @@ func (p *part) hasSignature(signature packet) bool {
 	})
 }
 
-// Sequoia's verifier sqv checks a signature against the self-signature that was the newest
-// when the signature was made.
+// CheckReplaces checks that p can replace earlier, a previous version of the certificate,
+// without invalidating signatures other than by a revocation. p must have the same keys, at
+// least the same period of validity, and all self-signatures and revocations of earlier.
+// The error wraps [ErrOtherKey] or [ErrInvalidates].
+//
+// The old self-signatures are needed because Sequoia's verifier sqv checks a signature
+// against the self-signature that was the newest when the signature was made.
 func (p *Published) CheckReplaces(earlier *Published) error {
 	c, was := p.certificate, earlier.certificate
 	if c.primary.fingerprint != was.primary.fingerprint || c.signing.fingerprint != was.signing.fingerprint {

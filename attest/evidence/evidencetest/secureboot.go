@@ -31,8 +31,8 @@ func SecureBoot(tb testing.TB, number int) (*authenticode.Certificate, *SecureBo
 	if err != nil {
 		tb.Fatal(err)
 	}
-	// Parse the PKCS #1 key by hand, because this module must not import crypto/x509, which
-	// depends on net.
+	// Parse the PKCS #1 key by hand. Packages under attest must not import crypto/x509,
+	// because it depends on net.
 	var pkcs1 struct{ Version, N, E, D, P, Q *big.Int }
 	if _, err := asn1.Unmarshal(private.Bytes, &pkcs1); err != nil {
 		tb.Fatal(err)

@@ -20,8 +20,8 @@ type Sound struct {
 	// Trust returns the verifier's trust file, and is called after the bundle was made. If
 	// it is nil, the verifier trusts the world's first policy.
 	Trust func(tb testing.TB, w *World) evidence.Trust
-	// Unwitnessed is true if the verifier's report must warn that no two independent
-	// witnesses have cosigned the log.
+	// Unwitnessed is true if the verifier's report must warn that too few independent
+	// witnesses are required to cosign the log.
 	Unwitnessed bool
 }
 
