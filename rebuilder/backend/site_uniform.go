@@ -49,7 +49,6 @@ func (s *Site) describe(env map[string]string, result sandbox.Result) {
 	env["uid"] = strconv.FormatUint(uint64(result.UID), 10)
 	env["cpus"] = strconv.Itoa(runtime.NumCPU())
 	env["directory"] = s.scratch
-	// Without namespaces the build runs under a path of the host.
 	// Without namespaces the build sees the host's path. Votes are public, so only the end
 	// of that path is recorded.
 	if s.path(s.scratch) != s.scratch {

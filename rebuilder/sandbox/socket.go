@@ -12,9 +12,9 @@ import (
 )
 
 // checkSockets returns an error if a command could connect to one of Config.Sockets, the
-// Unix sockets through which keys can be used. It checks their directories, since a socket
-// may be missing now and come back during the build. A read-only mount does not prevent a
-// connection.
+// Unix sockets that builds must not reach, such as that of an ssh-agent. It checks their
+// directories, since a socket may be missing now and come back during the build. A
+// read-only mount does not prevent a connection.
 func (b *Sandbox) checkSockets(spec Spec) error {
 	for _, socket := range b.cfg.Sockets {
 		if !filepath.IsAbs(socket) { // an abstract socket has no permissions

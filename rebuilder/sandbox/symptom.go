@@ -30,8 +30,8 @@ var symptoms = []struct {
 // longestSymptom is an upper bound on the length of a symptom, in bytes.
 const longestSymptom = 64
 
-// symptomScanner scans a command's output for a symptom, even if it spans two writes. The
-// field symptom is the cause of the first one that it finds, or "" until then.
+// listener scans a command's output for a symptom, even if it spans two writes. heard is
+// the cause of the first symptom that it finds, or "" until then.
 type listener struct {
 	heard attest.Cause
 	rest  []byte // the end of the earlier output, where a symptom may begin
