@@ -175,7 +175,7 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 	if err != nil {
 		return Submitted{}, err
 	}
-	with := r
+	withCopies := r
 	left := int64(maxUploads)
 	for _, f := range r.Files {
 		left -= f.Size
@@ -202,17 +202,17 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 			c.warnOfLocal(s, err)
 			continue
 		}
-		with.Files = append(slices.Clip(with.Files), f)
+		withCopies.Files = append(slices.Clip(withCopies.Files), f)
 		left -= s.Size
 	}
-	s, refusal := c.Submit(ctx, with)
-	if kind := bus.KindOf(refusal); len(with.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {
+	s, refusal := c.Submit(ctx, withCopies)
+	if kind := bus.KindOf(refusal); len(withCopies.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {
 		return s, refusal
 	}
 	s, err = c.Submit(ctx, r)
 	if err == nil {
 		c.Progress.Warnf("only rebuilders that can read %s can build it; for other rebuilders, provide a download URL. The upload was refused: %v",
-			filepath.Dir(with.Files[len(r.Files)].Path), refusal)
+			filepath.Dir(withCopies.Files[len(r.Files)].Path), refusal)
 	}
 	return s, err
 }

@@ -174,10 +174,10 @@ func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
-	to := &r.Statement.Recipe
-	r.Files = append(extractLocalSources(to), uploadsOf(e.Files)...)
-	to.Sources = slices.Concat(to.Sources, []attest.Source{e.Source()})
-	archive.SortSources(to.Sources)
+	ownRecipe := &r.Statement.Recipe
+	r.Files = append(extractLocalSources(ownRecipe), uploadsOf(e.Files)...)
+	ownRecipe.Sources = slices.Concat(ownRecipe.Sources, []attest.Source{e.Source()})
+	archive.SortSources(ownRecipe.Sources)
 	return nil
 }
 

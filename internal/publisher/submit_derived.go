@@ -19,8 +19,8 @@ func (c *Client) addDerivations(r *Request) (err error) {
 		q.Recipe = derive.Wanted(&c.Policy.Policy, *q).Apply(q.Recipe)
 	}
 	asked, _ := derive.Asked(q.Recipe) // CheckRecipe refuses a malformed list
-	gains := func(a attest.Artifact) bool { return mayGainDerived(a.Kind, asked) }
-	if len(r.claimedSet.Files()) < len(r.claimedSet) || !slices.ContainsFunc(r.claimedSet, gains) {
+	mayGain := func(a attest.Artifact) bool { return mayGainDerived(a.Kind, asked) }
+	if len(r.claimedSet.Files()) < len(r.claimedSet) || !slices.ContainsFunc(r.claimedSet, mayGain) {
 		return nil
 	}
 	// The derived values cannot be computed from digests, and without them no build would
@@ -69,11 +69,11 @@ func (c *Client) lacksSignature(ctx context.Context, e earlierRelease) (bool, er
 		return false, err
 	}
 	return slices.ContainsFunc(suite.SigningCertificates(b.Artifacts), func(certificate string) bool {
-		signs := func(a attest.Artifact) bool {
+		isSignable := func(a attest.Artifact) bool {
 			return attest.IsDerived(a.Name) && attest.SignatureKindOf(certificate).Signs(a.Name)
 		}
-		made := func(s evidence.Signature) bool { return s.Certificate == certificate }
-		return slices.ContainsFunc(b.Artifacts, signs) && !slices.ContainsFunc(b.Signatures, made)
+		isByCertificate := func(s evidence.Signature) bool { return s.Certificate == certificate }
+		return slices.ContainsFunc(b.Artifacts, isSignable) && !slices.ContainsFunc(b.Signatures, isByCertificate)
 	}), nil
 }
 
