@@ -13,8 +13,10 @@ import (
 // choose from, and keeps the site at a bounded size.
 const keepOnRemote = "5"
 
-// planRuns returns a run for each index that the changes concern. On a remote, it also finds what each
-// run continues, and leaves out the runs that have nothing to publish.
+// planRuns returns a run ([publishRun]), the publication of one index, for each index that
+// the changes concern. On a remote (a bucket or a Git branch), it also finds each run's
+// [continuation], the packages that the next index takes over, and leaves out the runs that
+// have nothing to publish.
 func (s *Site) planRuns(ctx context.Context, changes []Publication) ([]*publishRun, error) {
 	var runs []*publishRun
 	for _, p := range changes {
@@ -36,8 +38,8 @@ func (s *Site) planRuns(ctx context.Context, changes []Publication) ([]*publishR
 }
 
 // planChange returns the runs for p. On a remote, unless p names an index, it adds a run
-// for the sibling index (apt or rpm), so that a job with only debs also delivers the rpms
-// of a job that crashed.
+// for the sibling index (apt or rpm) that [Site.findSibling] finds, so that a job with only
+// debs also delivers the rpms of a job that crashed.
 func (s *Site) planChange(p Publication) ([]*publishRun, error) {
 	if !s.isRemote() || p.Name.Index != "" {
 		return s.client.planRuns(p)
@@ -85,9 +87,9 @@ func (run *publishRun) hasNothingToPublish() bool {
 	return !c.isServed && !p.Restore && len(c.carried)+len(p.Add)+len(p.Remove) == 0
 }
 
-// chooseKeep sets the number of versions to keep for each new index, unless the user has
-// passed --keep. It copies the number from the remote's other index if there is one, so
-// that all clients are offered the same versions.
+// chooseKeep sets the number of versions to keep for each new apt or rpm index, unless the
+// user has passed --keep. If one of runs continues a served index, it copies the number
+// from that index, so that all clients are offered the same versions.
 func chooseKeep(runs []*publishRun) {
 	keep := deb822.Field{Name: indexrecord.KeepField, Value: keepOnRemote}
 	for _, run := range runs {
@@ -106,7 +108,7 @@ func chooseKeep(runs []*publishRun) {
 
 // fetchSamePaths downloads the remote's files at the paths that the run's packages will
 // get. The repository compares them with the new files, because the bytes at a path must
-// never change. For a restore it downloads all packages.
+// never change. For a restore it downloads all packages. It does nothing for a directory.
 func (run *publishRun) fetchSamePaths(ctx context.Context) error {
 	site := run.request.site
 	if !site.isRemote() {

@@ -11,8 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// findWithdrawn sets the withdrawals in each run's continuation, and removes the withdrawn
-// files from its carried and ignored files.
+// findWithdrawn records the withdrawn files in the [continuation] of each run, which is
+// what the run's next index takes over from a remote. A continuation has the served files,
+// the carried files (which another job has uploaded but not published), and the ignored
+// files (which only an unserved index lists). findWithdrawn removes the withdrawn files
+// from the carried and ignored files.
 func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 	byPackage := map[string]map[attest.Digest]repoevidence.Withdrawn{}
 	for _, run := range runs {
@@ -49,11 +52,11 @@ func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 }
 
 // extendWithdrawal records e as withdrawn if its release is withdrawn and contains a file
-// in sameName. sameName holds the withdrawals of all files with e's package name, in all
-// indexes.
+// in sameName. sameName holds the withdrawals of the files with e's package name, in the
+// indexes of all runs.
 //
 // A rollback withdraws the release first, and then its files one by one. If it crashes in
-// between, the next job would otherwise remove the release for dnf but not for apt.
+// between, the next job could otherwise remove the release's rpm but keep its deb.
 func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, sameName map[attest.Digest]repoevidence.Withdrawn) error {
 	c := run.continuation
 	if len(sameName) == 0 || c.isWithdrawn(e) {
@@ -80,7 +83,8 @@ func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, 
 func (run *publishRun) missesWithdrawal(ctx context.Context) bool {
 	c := run.continuation
 	kept := slices.DeleteFunc(slices.Concat(c.served, c.carried), c.isWithdrawn)
-	// If the lookup fails, the signer's refusal is reported.
+	// If the lookup fails, the result is false, and the caller reports the signer's
+	// refusal.
 	withdrawn, _ := run.findWithdrawals(ctx, run.target.Name(), kept)
 	return len(withdrawn) > 0
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
-// Source describes what to build, and what the publisher claims about the result.
+// Source describes what to build. It may include the publisher's claim: the files of its
+// own build, which the rebuilders must reproduce.
 type Source struct {
 	// Name is the path of a recipe ("-" for standard input) or of a .dsc, a published
 	// package in the syntax of [formats.ParseTarget], or a Git tag in the syntax of
@@ -42,7 +43,7 @@ type Source struct {
 	// is nil, the request proceeds.
 	Confirm func(ctx context.Context, question string) (bool, error)
 
-	Inputs   string   // file that describes the build inputs
+	Inputs   string   // file that describes the build inputs; the request gets its digest
 	Claim    []string // files of the publisher's own build, patterns for them, or their directories
 	ClaimSet string   // file with the complete set of artifacts, in place of Claim
 }
@@ -53,8 +54,8 @@ type Prepared struct {
 	Claimed []string
 
 	source    Source
-	published *archive.Target   // if it is a published package
-	tag       *gitsource.Target // if it is a tag
+	published *archive.Target   // nil unless the source is a published package
+	tag       *gitsource.Target // nil unless the source is a tag
 	request   Request           // for a recipe or a .dsc
 }
 
@@ -68,6 +69,8 @@ func (p *Prepared) NeedsPolicy(hasTrust bool) bool {
 // IsTag reports whether the source is a Git tag. [Client.SubmitSource] then needs Client.Trust too.
 func (p *Prepared) IsTag() bool { return p.tag != nil }
 
+// takesEnvironment reports whether the source is a .dsc that is to be built with packages
+// pinned from the suite's archives.
 func (p *Prepared) takesEnvironment() bool {
 	return recipe.IsDSC(p.source.Name) && !p.source.NoEnvironment
 }
@@ -185,7 +188,8 @@ func (c *Client) addInputsAndClaim(r *Request, s Source) (err error) {
 type Batch struct {
 	Releases []Submitted
 	// Catalogs are the archives from which the releases were planned, if any. Template has
-	// the fields that the requests have in common. Further tries need both.
+	// the fields that the requests have in common. Both are needed to request a further
+	// try, a rebuild with other settings after a conflict.
 	Catalogs archive.Catalogs
 	Template attest.Request
 }
@@ -197,7 +201,8 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	if p.published != nil {
 		return c.submitPublished(ctx, p.source, *p.published)
 	}
-	if c.lacksClaim(p.source) && !p.source.Again { // Fail before anything is downloaded.
+	// Fail before anything is downloaded. With Again, an earlier claim may be reused.
+	if c.lacksClaim(p.source) && !p.source.Again {
 		return Batch{}, c.refuseUnclaimed(p.source)
 	}
 	if p.tag != nil {

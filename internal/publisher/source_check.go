@@ -38,9 +38,10 @@ type SourceCheck struct {
 	warned int
 }
 
-// checkSources refuses a new request if one of its sources is certainly missing. Any other
-// problem is only a warning, because the rebuilders' network may differ from this
-// machine's, and they retry. digest identifies the signed request.
+// checkSources refuses a new request if all URLs of one of its sources report that the file
+// is not found. Any other problem is only a warning, because the rebuilders' network may
+// differ from this machine's, and they retry. digest identifies the signed request.
+// checkSources does nothing if c.Sources is nil.
 func (c *Client) checkSources(ctx context.Context, digest attest.Digest, request attest.Request) error {
 	if c.Sources == nil {
 		return nil
@@ -49,7 +50,8 @@ func (c *Client) checkSources(ctx context.Context, digest attest.Digest, request
 	if err != nil || len(problems) == 0 {
 		return err
 	}
-	// A command that is run again must find its release, even if the sources are gone by now.
+	// Accept a request that the coordinator already has (err is nil), so that a repeated
+	// command finds its release even if the sources are gone by now.
 	if _, err := c.Conn.Status(ctx, bus.StatusRequest{Request: digest}); bus.KindOf(err) != bus.KindNotFound {
 		return submitFailed(err)
 	}
@@ -92,7 +94,8 @@ type sourceProblem struct {
 func (p sourceProblem) responses() string { return strings.ReplaceAll(p.err.Error(), "\n", "; ") }
 
 // probe checks the URLs of sources concurrently, and returns the problems in the order of
-// sources. It skips a source with a file URL, which refers to the rebuilders' file systems.
+// sources. It skips a source without URLs, which is uploaded, and a source with a file URL,
+// which refers to the rebuilders' file systems.
 func (s *SourceCheck) probe(ctx context.Context, sources []attest.Source, progress Progress) ([]sourceProblem, error) {
 	defer progress.Idle()
 	problems := make([]sourceProblem, len(sources))

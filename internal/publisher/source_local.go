@@ -24,7 +24,9 @@ const maxUploads = 1 << 30
 
 // sourcesBeside returns the files to upload for the sources of r that have no URL. It looks
 // for them in the directory of the file recipe. It also returns a file that is missing
-// there, because the coordinators may already have it.
+// there, because the coordinators may already have it. If a source is the list of the build
+// environment's packages, it adds the archive indexes that the list names, from the
+// directory cache.
 func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error) {
 	if r.Backend == "golang" { // rebuilders download the module from their proxy
 		return nil, nil
@@ -53,7 +55,8 @@ func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error)
 	return files, nil
 }
 
-// directoryOf returns the directory of a recipe or a .dsc. Only files in and below it are uploaded.
+// directoryOf returns the directory of a recipe or a .dsc, or "." if it is read from a
+// pipe.
 func directoryOf(recipe string) string {
 	if userfile.IsPiped(recipe) {
 		return "."
@@ -153,7 +156,7 @@ func indexesOf(list File, cache string) ([]File, error) {
 	return files, nil
 }
 
-// localPath returns the path of a source that has only file URLs, or "".
+// localPath returns the path in the first URL of a source that has only file URLs, or "".
 func localPath(s attest.Source) string {
 	path := ""
 	for _, from := range slices.Backward(s.URLs) {
@@ -167,9 +170,10 @@ func localPath(s attest.Source) string {
 }
 
 // submitWithCopies is like [Client.Submit], but also uploads the sources that have only
-// file URLs and are below dir, for rebuilders that cannot read these URLs. The sources keep
-// their URLs, because older rebuilders and coordinators support nothing else. If the
-// coordinator rejects the request with the copies, it is submitted again without them.
+// file URLs and are below dir, for rebuilders that cannot read these URLs. It warns about
+// such a source that it cannot upload. The sources keep their URLs, because older
+// rebuilders and coordinators support nothing else. If the coordinator rejects the request
+// with the copies, it is submitted again without them.
 func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (Submitted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -206,6 +210,8 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 		left -= s.Size
 	}
 	s, refusal := c.Submit(ctx, withCopies)
+	// Submit again only if copies were added, and the coordinator has rejected the request
+	// as invalid or denied.
 	if kind := bus.KindOf(refusal); len(withCopies.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {
 		return s, refusal
 	}

@@ -13,14 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// Request is a release that is ready to be requested.
+// Request is a release that is ready to be requested. It may have a claim, the digests of
+// the files that the rebuilders must reproduce. The signed statement contains only a salted
+// digest of the claim.
 type Request struct {
 	Statement attest.Request // without the digest of the claim, which [Client.Submit] adds
 	Claim     *attest.Claim  // nil if nothing is claimed
 	Files     []File         // sources that rebuilders get from the coordinators, not from a URL
-	Try       archive.Try    // zero unless other ways to build it may follow
+	Try       archive.Try    // for a published package, the build settings; others may be tried after a conflict
 
-	again      bool             // see [Source].Again
+	again      bool             // open a new release even if this request has ended before
 	claimedSet attest.Artifacts // the files behind a claim that was read from Source.ClaimSet
 }
 
@@ -31,8 +33,8 @@ type Submitted struct {
 	Release   attest.Digest // equal to Request while the request is queued
 	Attempt   int
 	Try       archive.Try // as in [Request]
-	Build     string      // as in [query.Target]
-	Earlier   bool        // an earlier release of the same commit was reused
+	Build     string      // any or all, if a Debian source was submitted in two parts
+	Earlier   bool        // an earlier release of the same commit, or an earlier retry, was reused
 }
 
 // Target returns the target for [Client.Wait], which then accepts evidence only for this request.
@@ -42,9 +44,10 @@ func (s Submitted) Target() query.Target {
 	return t
 }
 
-// Submit signs and submits a request, and uploads the files that the coordinators do not have. The
-// same request is always the same release, so it is safe to call Submit again after an error. The error
-// wraps [ErrSourceMissing] if [Client.Sources] finds that a source is missing.
+// Submit signs and submits a request, and uploads the files that the coordinators do not
+// have. A coordinator opens no second release for a request that it already has, so it is
+// safe to call Submit again after an error. The error wraps [ErrSourceMissing] if
+// [Client.Sources] finds that a source of a new request is missing.
 func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 	if err := c.addDerivations(&r); err != nil {
 		return Submitted{}, err
@@ -54,8 +57,9 @@ func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 	if bus.KindOf(err) != bus.KindInvalid || derives || r.Claim == nil || r.Claim.Files == nil {
 		return s, err
 	}
-	// Fall back to a claim on all files, because an older coordinator rejects partial
-	// claims.
+	// An older coordinator rejects a partial claim, which has Files and lets the rebuilders
+	// build further files. Fall back to a claim on all files. That is not done for a recipe
+	// that asks for derived values, because the claim would lack them.
 	if r.Claim, err = claimOf(c.Key, r.Statement, *r.Claim.Files, false); err != nil {
 		return Submitted{}, err
 	}
@@ -132,8 +136,8 @@ func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply
 
 const leftOutAdvice = "nothing was opened; the admins can allow it: reprosign suite add %s --publisher %s"
 
-// isLeftOutOf reports whether suite exists in the policy, but this publisher may not
-// request releases in it.
+// isLeftOutOf reports whether c.Policy has both suite and this publisher, but does not let
+// the publisher request releases in suite.
 func (c *Client) isLeftOutOf(suite string) bool {
 	if c.Policy == nil {
 		return false

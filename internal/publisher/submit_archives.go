@@ -65,7 +65,8 @@ func (o ArchiveOptions) Config(archives []policy.Archive, architecture string, p
 	}
 }
 
-// submitPublished requests the rebuild of the published package t.
+// submitPublished requests the rebuild of t, a package that a distribution has published in
+// its archives.
 func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target) (Batch, error) {
 	template := s.Statement
 	template.Architecture = t.Machine
@@ -98,6 +99,8 @@ func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target
 	return Batch{Releases: releases, Catalogs: archive.Catalogs{t.Format: catalog}, Template: template}, nil
 }
 
+// submitPlans submits a request for each of plans. There are two plans for a Debian source
+// whose architecture-dependent and independent packages were built separately.
 func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans []archive.Plan, again bool) ([]Submitted, error) {
 	requests, err := c.RequestsFor(ctx, template, plans...)
 	if err != nil {
@@ -118,7 +121,8 @@ func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans
 }
 
 // RequestsFor returns a request for each of plans. If a plan has published files, it
-// downloads and claims them. Fields that a plan does not set are taken from template.
+// downloads and claims them, which means that the rebuilders must reproduce them. Fields
+// that a plan does not set are taken from template.
 func (c *Client) RequestsFor(ctx context.Context, template attest.Request, plans ...archive.Plan) ([]Request, error) {
 	var requests []Request
 	for _, p := range plans {
@@ -156,8 +160,9 @@ func (c *Client) claimPublished(ctx context.Context, r attest.Request, p *archiv
 	return c.claimFiles(r, files)
 }
 
-// addEnvironment pins the packages that a .dsc is built with, if the policy names archives for
-// the suite. The files of the .dsc are then uploaded with the request.
+// addEnvironment pins the packages that a .dsc is built with, if the policy names archives
+// for the suite. The local files of the .dsc are then uploaded with the request, unless
+// they exceed maxLocalSources.
 func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error {
 	conf, err := c.ArchiveConfig(r.Statement, s.Archives)
 	if errors.Is(err, ErrNoArchives) {
@@ -189,9 +194,10 @@ func uploadsOf(files []archive.File) []File {
 	return uploads
 }
 
-// extractLocalSources returns the sources of r that have only file URLs, to be uploaded
-// with the request. It removes these URLs from r, because other machines cannot read them.
-// If the files exceed maxLocalSources in total, it returns nil and leaves r unchanged.
+// extractLocalSources removes the URLs from the sources of r that have only file URLs,
+// because other machines cannot read them. It returns the nonempty files among these
+// sources, to be uploaded with the request. If the files exceed maxLocalSources in total,
+// it returns nil and leaves r unchanged.
 func extractLocalSources(r *attest.Recipe) []File {
 	var files []File
 	sources := slices.Clone(r.Sources)

@@ -18,6 +18,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
+// A claim holds the digest of the files that the publisher expects a release to have,
+// usually those of its own build. The request contains only a salted digest of the claim,
+// so that rebuilders cannot copy the result.
+//
 // saltDomain is the domain separation prefix of the message that [saltOf] signs. It cannot
 // collide with a statement, whose signed bytes begin with "DSSEv1".
 const saltDomain = "reprosign claim salt v1"
@@ -52,6 +56,8 @@ func (c *Client) claimSet(r *Request, path string) error {
 func claimOf(key attest.SigningKey, r attest.Request, files attest.Artifacts, partial bool) (*attest.Claim, error) {
 	files = slices.Clone(files)
 	files.Sort()
+	// Use the names under which rebuilders vote on the files. Renaming can change the
+	// order.
 	files = outputname.DecidedSet(r, files)
 	files.Sort()
 	set, err := files.SetDigest()
@@ -65,6 +71,8 @@ func claimOf(key attest.SigningKey, r attest.Request, files attest.Artifacts, pa
 	claim := &attest.Claim{Salt: salt, Set: set}
 	if partial {
 		claim.Files = &files
+		// The request commits to the salt, so this prefix keeps anyone else from turning a
+		// complete claim into a partial one.
 		copy(claim.Salt[:], attest.PartialSalt)
 	}
 	return claim, nil
@@ -139,6 +147,8 @@ func claimedSet(files []string, r attest.Request) (attest.Artifacts, error) {
 	return set, set.Check()
 }
 
+// hashFile returns the artifact for the file at path, after checking its metadata against
+// r.
 func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 	f, err := userfile.Open(path)
 	if err != nil {
@@ -152,6 +162,7 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 	name := filepath.Base(path)
 	kind := outputname.Kind(r, name, f, info.Size())
 	if kind == packaging.Deb {
+		// Undo the changes that apt makes to the name of a downloaded package.
 		name = verify.ArchiveName(name)
 	}
 	if _, err := verify.Describe(f, info.Size(), name, r); err != nil {

@@ -10,9 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
-// addDerivations adds to r's recipe the derived values that the policy needs, unless the
-// recipe has its own list. If r claims a complete set of files that lacks these values, it
-// turns the claim into a partial claim.
+// addDerivations makes r's recipe ask for the derived values that the policy needs, unless
+// the recipe has its own list. A derived value is something that rebuilders compute from a
+// built file and vote on, such as an rpm header.
+//
+// r may claim the complete set of the release's files by their digests. If that set has no
+// derived values, although the rebuilders will add some, addDerivations turns the claim
+// into a partial claim, which allows further artifacts.
 func (c *Client) addDerivations(r *Request) (err error) {
 	q := &r.Statement
 	if _, given := q.Recipe.Parameters[attest.DeriveParameter]; !given && c.Policy != nil {
@@ -20,6 +24,8 @@ func (c *Client) addDerivations(r *Request) (err error) {
 	}
 	asked, _ := derive.Asked(q.Recipe) // CheckRecipe refuses a malformed list
 	mayGain := func(a attest.Artifact) bool { return mayGainDerived(a.Kind, asked) }
+	// Keep the claim if its set has derived values already, or if none of its files gets
+	// one.
 	if len(r.claimedSet.Files()) < len(r.claimedSet) || !slices.ContainsFunc(r.claimedSet, mayGain) {
 		return nil
 	}
@@ -31,9 +37,10 @@ func (c *Client) addDerivations(r *Request) (err error) {
 	return err
 }
 
-// splitOutdated splits all into current and outdated releases. An outdated release lacks a
-// derived value that the policy now needs, or a signature over one, and only a new release
-// can add that. The new release yields the same files, or ends in conflict.
+// splitOutdated splits all into current and outdated releases. An outdated release is not
+// withdrawn, and lacks a derived value that the policy now needs, or a signature over one.
+// Only a new release can add that. The new release yields the same files, or ends in
+// conflict.
 func (c *Client) splitOutdated(ctx context.Context, all []earlierRelease) (current, outdated []earlierRelease, err error) {
 	for _, e := range all {
 		lacks, err := c.lacksSignature(ctx, e)
@@ -49,9 +56,9 @@ func (c *Client) splitOutdated(ctx context.Context, all []earlierRelease) (curre
 	return current, outdated, nil
 }
 
-// lacksSignature reports whether the suite has gained a certificate for one of e's derived
-// values since e was signed. Machines that trust only the new certificate would refuse e's
-// files.
+// lacksSignature reports whether e is signed, and the suite has since gained a certificate
+// for one of e's derived values. Machines that trust only the new certificate would refuse
+// e's files.
 func (c *Client) lacksSignature(ctx context.Context, e earlierRelease) (bool, error) {
 	if _, derives := e.request.Recipe.Parameters[attest.DeriveParameter]; !derives || e.status.State != "signed" || e.status.Policy == c.Policy.Digest {
 		return false, nil
