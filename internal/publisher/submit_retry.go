@@ -205,10 +205,10 @@ func (e earlierRelease) fitsClaimOf(r *Request) bool {
 // produce different files. It returns nil if the caller must submit r, with today's
 // packages.
 func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlierRelease) (*Submitted, error) {
-	alike := func(e earlierRelease) bool {
+	isAlike := func(e earlierRelease) bool {
 		return e.request.Publisher == c.Name && e.hasEnvironment() == withPackages && e.fitsClaimOf(r)
 	}
-	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return alike(e) && e.mayProceed(c.Key) }); at >= 0 {
+	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return isAlike(e) && e.mayProceed(c.Key) }); at >= 0 {
 		return c.resume(ctx, all[at], r.Claim)
 	}
 	if len(all) == 0 || !withPackages || !r.Statement.Inputs.IsZero() {
@@ -216,7 +216,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	}
 	newest := all[0]
 	wasSigned := newest.status.State == "signed" || newest.status.State == "stolen"
-	if !wasSigned || !alike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {
+	if !wasSigned || !isAlike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {
 		return nil, nil
 	}
 	statement, err := openedRelease{newest.status, newest.envelope}.retryRequest(c.Key)

@@ -192,11 +192,11 @@ func (r WaitResult) NeedsNewerTrust() bool {
 	if r.Err != nil || r.Report == nil {
 		return false
 	}
-	own := r.Report.Policy
-	if own.Serial <= r.Report.Pinned.Serial {
+	releasePolicy := r.Report.Policy
+	if releasePolicy.Serial <= r.Report.Pinned.Serial {
 		return false
 	}
-	return r.Report.Insecure && !own.Insecure || r.Report.Unwitnessed && own.Witnessed()
+	return r.Report.Insecure && !releasePolicy.Insecure || r.Report.Unwitnessed && releasePolicy.Witnessed()
 }
 
 // saveSignature writes the detached signature beside the target's file, if that file is in

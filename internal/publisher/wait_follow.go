@@ -51,7 +51,7 @@ type follower struct {
 	// withWork adds the rebuilders' current work to each status request.
 	withWork   bool
 	last       *bus.ReleaseStatus
-	known      attest.Digest // the last attempt that was shown to the user
+	announced  attest.Digest // the last attempt that was shown to the user
 	stage      stage         // of the last [Waiting] event
 	stageBegan time.Time
 }
@@ -83,7 +83,7 @@ func (f *follower) find(ctx context.Context) error {
 		r, err := f.target.Find(ctx, f.client.Conn)
 		if err == nil {
 			f.last = r
-			f.known = r.Release
+			f.announced = r.Release
 			if r.Newest != r.Release {
 				return f.refresh(ctx, bus.StatusRequest{Request: r.Request})
 			}
@@ -116,7 +116,7 @@ func (f *follower) await(ctx context.Context) error {
 		}
 		return err
 	}
-	if f.known != f.last.Release {
+	if f.announced != f.last.Release {
 		f.announceAttempt(ctx)
 	}
 	if f.withdrawHeld && f.last.State == "held" {
@@ -150,14 +150,14 @@ func (f *follower) isRoutine() bool {
 // onlyLacksResults reports whether s is being built, no build has failed, and fewer
 // operators than the threshold have a result.
 func onlyLacksResults(s *bus.ReleaseStatus) bool {
-	answered := map[string]bool{}
+	hasResult := map[string]bool{}
 	for _, vote := range s.Votes {
 		if policy.View(vote.View) != policy.ViewPending {
-			answered[vote.Operator] = true
+			hasResult[vote.Operator] = true
 		}
 	}
 	hasFailure := reason.OfRelease(s.Reason, s.Code).Failure != ""
-	return s.State == "building" && !hasFailure && len(answered) < s.Threshold
+	return s.State == "building" && !hasFailure && len(hasResult) < s.Threshold
 }
 
 // endHeld withdraws the held release, and reads its status again. If the withdrawal fails, the wait goes on.
@@ -172,21 +172,21 @@ func (f *follower) endHeld(ctx context.Context) error {
 // announceAttempt notifies the user that the release has a new id, because it has left the
 // queue or a new attempt has begun.
 func (f *follower) announceAttempt(ctx context.Context) {
-	if f.known == f.last.Request {
-		f.client.Progress.Notef("request %v has left the queue, and is release %v", f.known, f.last.Release)
+	if f.announced == f.last.Request {
+		f.client.Progress.Notef("request %v has left the queue, and is release %v", f.announced, f.last.Release)
 	} else {
-		f.client.Progress.Notef("release %v %s; attempt %d is release %v", f.known, f.describeEnding(ctx), f.last.Attempt, f.last.Release)
+		f.client.Progress.Notef("release %v %s; attempt %d is release %v", f.announced, f.describeEnding(ctx), f.last.Attempt, f.last.Release)
 	}
-	if f.target.Digest == f.known {
+	if f.target.Digest == f.announced {
 		f.target = Submitted{Release: f.last.Release, Request: f.last.Request, Build: f.target.Build}.Target()
 	}
-	f.known = f.last.Release
+	f.announced = f.last.Release
 }
 
 // describeEnding describes why the attempt f.known has ended. If the lookup fails, it omits
 // the reason.
 func (f *follower) describeEnding(ctx context.Context) string {
-	old, err := query.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn)
+	old, err := query.Submitted(f.announced, f.last.Request).Find(ctx, f.client.Conn)
 	if err != nil || old.Reason == "" {
 		return "has ended"
 	}

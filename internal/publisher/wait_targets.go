@@ -45,7 +45,7 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 	}
 	for _, arg := range args {
 		var more []query.Target
-		skipped := len(t.Skipped)
+		skippedBefore := len(t.Skipped)
 		info, err := os.Stat(arg)
 		switch {
 		case err == nil && info.IsDir():
@@ -60,7 +60,7 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 		}
 		if len(more) == 0 {
 			err = failure.Usagef("%s contains no packages or programs", arg)
-			if len(t.Skipped) > skipped {
+			if len(t.Skipped) > skippedBefore {
 				err = failure.Advise(err, "--all waits for its other files")
 			}
 			return t, err
@@ -153,14 +153,14 @@ func listedIn(path string) ([]query.Target, error) {
 	}
 	var targets []query.Target
 	known := map[attest.Digest]bool{}
-	take := func(e repoindex.Entry) error {
+	addTarget := func(e repoindex.Entry) error {
 		if !known[e.SHA256] { // several lists may name a file
 			known[e.SHA256] = true
 			targets = append(targets, query.Target{Given: e.File, Digest: e.SHA256})
 		}
 		return nil
 	}
-	if err := x.Packages(take); err != nil {
+	if err := x.Packages(addTarget); err != nil {
 		return nil, err
 	}
 	return targets, nil
