@@ -25,12 +25,14 @@ func (v listedVersion) String() string { return v.source + " " + v.version + " "
 
 func compareVersions(a, b listedVersion) int { return cmp.Compare(a.String(), b.String()) }
 
-// SubmitListed requests a new release of each version of a Git project that a signed index lists, so
-// that new operators build it too. s.Name is the project, without a tag. Unless s.Again is set,
-// SubmitListed skips the versions that all operators have built. It requires c.Policy and c.Trust.
+// SubmitListed requests a new release of each version of a Git project that a signed index
+// lists, so that new operators build it too. s.Name is the project, without a tag. Unless
+// s.Again is set, SubmitListed skips the versions that all operators have built. It
+// requires c.Policy and c.Trust.
 //
-// A version that cannot be requested does not stop the others. The batch has the releases that were
-// requested, and failures has an error for each of the other versions.
+// A version that cannot be requested does not stop the others. The batch has the releases
+// that were requested, and failures has an error for each version that could not be
+// verified or requested.
 func (c *Client) SubmitListed(ctx context.Context, s Source) (batch Batch, failures []error) {
 	defer c.Progress.Idle()
 	s.Statement.Publisher = c.Name
@@ -83,11 +85,11 @@ func (c *Client) listedProject(ctx context.Context, s Source) (gitsource.Project
 	return project, suite, err
 }
 
-// listedVersions returns the listed versions of project, each with the decisions about its
-// files. If wanted.Source is set, only that source counts. Otherwise a source counts if it
-// has the project's name, or if one of its listed releases may come from the project. All
-// versions of such a source count, because earlier releases may name another copy of the
-// repository.
+// listedVersions returns the listed versions of project, each with one decision for each of
+// its releases. If wanted.Source is set, only that source counts. Otherwise a source counts
+// if it has the project's name, or if one of its listed releases may come from the project.
+// All versions of such a source that were built from Git count, because earlier releases
+// may name another copy of the repository.
 func (c *Client) listedVersions(ctx context.Context, wanted attest.Request, project gitsource.Project) (map[listedVersion][]bus.FileDecision, error) {
 	decisions, err := c.listedDecisions(ctx, wanted.Suite)
 	if err != nil {
@@ -133,7 +135,8 @@ func nothingListed(project, suite string, otherSources []string) error {
 	return failure.Advise(err, "if the repository has been renamed, name its source with --source %s", words.Or(otherSources))
 }
 
-// listedDecisions returns a decision for each release of suite that has a file in a last signed index.
+// listedDecisions looks up the decisions of suite about the files of [Client.listedFiles],
+// and returns one for each release.
 func (c *Client) listedDecisions(ctx context.Context, suite string) ([]bus.FileDecision, error) {
 	files, err := c.listedFiles(ctx, suite)
 	if err != nil {
@@ -156,7 +159,8 @@ func (c *Client) listedDecisions(ctx context.Context, suite string) ([]bus.FileD
 	return all, nil
 }
 
-// listedFiles returns the digests of the packages in all indexes that accept releases of suite.
+// listedFiles returns the digests of the packages in the last signed indexes that accept
+// releases of suite. It skips, with a warning, an index that the publisher may not request.
 func (c *Client) listedFiles(ctx context.Context, suite string) ([]attest.Digest, error) {
 	acceptsSuite := func(t IndexTarget) bool { return t.Suite.Name == suite || slices.Contains(t.Index.Also, suite) }
 	var files []attest.Digest
@@ -210,6 +214,8 @@ func (c *Client) submitTagAgain(ctx context.Context, s Source, project gitsource
 	origin, _ := earlier.Recipe.Git()
 	s.Again = true
 	s.Commit = origin.Commit
+	// If the earlier build had neither a container image nor pinned packages, build without
+	// them again.
 	s.NoEnvironment = origin.Image == "" && !earlierRelease{request: earlier}.hasEnvironment()
 	s.Statement.Source = earlier.Source
 	s.Statement.Version = earlier.Version

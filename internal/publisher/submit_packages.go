@@ -40,9 +40,10 @@ func AdviseFileName(err error) error {
 	return failure.Advise(err, "a package's file must be named after its content; have the build rename %s to %s", words.Plain(c.File), words.Plain(c.Found))
 }
 
-// checkClaimed checks the packages among claimed, the claimed files of q, as reprosign
-// build does, and returns the number of warnings that it has sent. It refuses a new rpm
-// with a misspelled dependency, before that package uses up its version.
+// checkClaimed checks the packages among claimed as reprosign build does, and returns the
+// number of warnings that it has sent. claimed holds the files of the publisher's own build
+// of q. checkClaimed refuses an rpm with a misspelled dependency, before that package uses
+// up its version, unless the file has been decided already.
 func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []string) (warnings int, _ error) {
 	for _, path := range claimed {
 		err := repository.CheckPackage(path)
@@ -58,9 +59,9 @@ func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []s
 	return warnings + c.Progress.PreviewPublication(q.Recipe, claimed), nil
 }
 
-// isDecided reports whether suite has a decision about the file at path. Such a file may
-// already be listed, and may need another release, for example to get a signature by a new
-// key. It returns false if the lookup fails.
+// isDecided reports whether suite has a logged decision to sign the file at path that is
+// not withdrawn. Such a file may already be listed, and may need another release, for
+// example to get a signature by a new key. isDecided returns false if the lookup fails.
 func (c *Client) isDecided(ctx context.Context, suite, path string) bool {
 	digest, err := userfile.Digest(path)
 	if err != nil {
@@ -76,8 +77,8 @@ func (c *Client) warnOfRefusal(path string, refusal error) {
 
 // ReviewFetched sends the warnings of reprosign build for the packages in results, which
 // were saved for the releases of b. A publisher who has not built these files sees them
-// here for the first time. It skips the files in claimed, which [Client.SubmitSource] has
-// already reviewed.
+// here for the first time. It skips the files with the same base name as a path in claimed,
+// which [Client.SubmitSource] has already reviewed.
 func (c *Client) ReviewFetched(b Batch, results []WaitResult, claimed []string) {
 	isClaimed := map[string]bool{}
 	for _, path := range claimed {

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// lacksClaim reports whether a source claims no files, although its suite signs only confirmed builds.
-// A publisher without the policy gets a refusal from the coordinator instead.
+// lacksClaim reports whether s has no claim (the files of the publisher's own build),
+// although its suite signs only confirmed builds, in which a rebuilder has reproduced a
+// claim. It returns false if c.Policy is nil; the coordinator then refuses such a request.
 func (c *Client) lacksClaim(s Source) bool {
 	if c.Policy == nil || len(s.Claim) > 0 || s.ClaimSet != "" {
 		return false
@@ -27,10 +28,10 @@ func (c *Client) refuseUnclaimed(s Source) error {
 		"nothing was requested; build it yourself, for example with `%s`, and submit it again with --claim built", c.Invocation.Here(build...))
 }
 
-// repeatClaim copies into q the claim of this publisher's earlier request for the same
-// source, if s has no claim although its suite requires one. The coordinator has stored
-// that claim, so the publisher no longer needs the files. If there is no such request,
-// repeatClaim returns an error.
+// repeatClaim copies into q the claim digest of this publisher's earlier request for the
+// same source, if [Client.lacksClaim] is true for s. The coordinator has stored that claim,
+// so the publisher no longer needs the files. If there is no suitable request, repeatClaim
+// returns an error.
 func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) error {
 	if !c.lacksClaim(s) {
 		return nil
@@ -54,8 +55,10 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 	return nil
 }
 
-// sameSource reports whether the request earlier builds the same part of the same source as
-// q. q must not have a build environment yet.
+// sameSource reports whether the request earlier builds the same source as q: the same
+// commit for Git, and otherwise the same files and the same part (any or all) of a Debian
+// source. Suite, source name and version must be equal too. q must not have a build
+// environment yet, because that would count as one of its files.
 func sameSource(earlier, q attest.Request) bool {
 	if q.Recipe.Backend == attest.GitBackend {
 		return sameCommit(earlier, q)

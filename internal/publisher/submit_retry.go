@@ -14,11 +14,12 @@ import (
 )
 
 // Retry submits a new request for a release that has ended without a signature, for example
-// because it expired or ended in conflict. The new request depends only on the newest
-// attempt of the old request, so a second call opens no further release.
+// because it expired or ended in conflict. The coordinator may have opened several
+// releases, called attempts, for the old request. The new request depends only on the
+// newest attempt, so a second call opens no further release.
 //
-// If the release is open, signed or withdrawn, Retry makes no new request, and returns the
-// release's newest attempt. If c.Urgent is set, a queued or open release becomes urgent.
+// If the newest attempt is open, signed or withdrawn, Retry makes no new request, and
+// returns that attempt. If c.Urgent is set, a queued or open release becomes urgent.
 func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, error) {
 	old, err := fetchOpened(ctx, c.Conn, release)
 	if err == nil && old.status.Newest != release {
@@ -122,7 +123,7 @@ func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (op
 	if reply.Release == nil || reply.Task == nil || reply.Task.Request == nil {
 		return openedRelease{}, errors.New("the coordinator answered without the release's request")
 	}
-	// The id is the request's digest, so it is or was queued.
+	// A queued request has no opening, and its own digest serves as the release id.
 	if reply.Release.Request == release && reply.Task.Request.Digest() == release {
 		return openedRelease{reply.Release, reply.Task.Request}, nil
 	}
@@ -139,9 +140,9 @@ func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (op
 	return openedRelease{reply.Release, reply.Task.Request}, nil
 }
 
-// retryRequest returns a copy of o's request with new Inputs, derived as
-// docs/spec/envelope-and-statements.md describes. It fails unless o's request is signed
-// with key.
+// retryRequest returns a copy of o's request with a new Inputs digest, which makes it a
+// different request. The digest is derived as docs/spec/envelope-and-statements.md
+// describes. retryRequest fails unless o's request is signed with key.
 func (o openedRelease) retryRequest(key attest.SigningKey) (attest.Request, error) {
 	r, err := attest.OpenRequest(o.request, func(name string) (attest.VerifierKey, error) {
 		if name != key.Name() {
@@ -190,8 +191,8 @@ func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Dig
 	return attest.Digest{}, fmt.Errorf("%s %s was requested %d times; submit a new version", q.Source, q.Version, maxRetries)
 }
 
-// fitsClaimOf reports whether e has the same claim as r, or r has no claim. r's claim may
-// be new, or copied by [Client.repeatClaim].
+// fitsClaimOf reports whether e has the same claim (the digests of the publisher's own
+// build) as r, or r has no claim. r's claim may be new, or copied by [Client.repeatClaim].
 func (e earlierRelease) fitsClaimOf(r *Request) bool {
 	if r.Claim != nil {
 		return e.request.Claim == r.Claim.Digest()
@@ -199,11 +200,14 @@ func (e earlierRelease) fitsClaimOf(r *Request) bool {
 	return r.Statement.Claim.IsZero() || e.request.Claim == r.Statement.Claim
 }
 
-// againGit implements [Client.continueGit] if Source.Again is set. It reuses only a release
-// that is still open. Otherwise, if the newest release was signed, it submits that
-// release's request again with the same build environment, because today's packages might
-// produce different files. It returns nil if the caller must submit r, with today's
-// packages.
+// againGit implements [Client.continueGit] if Source.Again is set. all holds the earlier
+// releases of the commit, newest first, and withPackages is true if r will get pinned
+// packages as its build environment.
+//
+// againGit reuses only a matching release that is still open. Otherwise, if the newest
+// release matches and was signed, and the user has given no inputs, it requests that
+// release again with the same pinned packages, because today's packages might produce
+// different files. It returns nil if the caller must submit r, with today's packages.
 func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlierRelease) (*Submitted, error) {
 	isAlike := func(e earlierRelease) bool {
 		return e.request.Publisher == c.Name && e.hasEnvironment() == withPackages && e.fitsClaimOf(r)
@@ -215,6 +219,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 		return nil, nil
 	}
 	newest := all[0]
+	// In the state "stolen", the release depends on a key that has been declared stolen.
 	wasSigned := newest.status.State == "signed" || newest.status.State == "stolen"
 	if !wasSigned || !isAlike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {
 		return nil, nil
@@ -246,9 +251,9 @@ func sameParameters(a, b attest.Recipe) bool {
 	return maps.Equal(withoutAddress(a), withoutAddress(b))
 }
 
-// hintAtNewCertificates sends a hint for each signing certificate of the suite that has not
-// signed the release s, for example because it was added later. It does nothing unless s is
-// signed.
+// hintAtNewCertificates sends a hint for each artifact certificate of the suite that has
+// not signed the first file of the release s, for example because it was added later. It
+// does nothing unless s is signed.
 func (c *Client) hintAtNewCertificates(s *bus.ReleaseStatus) {
 	suite, err := c.Policy.Suite(s.Suite)
 	if err != nil || s.State != "signed" || len(s.Artifacts) == 0 {

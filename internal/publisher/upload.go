@@ -18,8 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// piecesAtOnce is the number of pieces that are uploaded concurrently. Each takes about 2
-// MB of memory here, and as much at the coordinator.
+// piecesAtOnce is the number of pieces that are uploaded concurrently. A file is sent in
+// pieces of up to [bus.MaxPiece] bytes. Each piece takes about 2 MB of memory here, and as
+// much at the coordinator.
 const piecesAtOnce = 4
 
 // uploadAttempts is how often a publisher uploads the missing files of one request. Once is not
@@ -66,8 +67,9 @@ func distinct(files []File) []File {
 }
 
 // withFiles calls send, which sends a request to the coordinators and returns the digests
-// of the files that they lack. It uploads those of files and calls send again, until
-// nothing is missing. It fails after uploadAttempts uploads.
+// of the files that they lack. It uploads the matching elements of files and calls send
+// again, until nothing is missing. It fails if files are still missing after uploadAttempts
+// uploads.
 func (c *Client) withFiles(ctx context.Context, files []File, send func() (missing []attest.Digest, err error)) error {
 	for uploads := 0; ; uploads++ {
 		missing, err := send()

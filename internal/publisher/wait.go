@@ -32,12 +32,13 @@ const followedAtOnce = 128
 // WaitOptions say what [Client.Wait] waits for.
 type WaitOptions struct {
 	Until string // the state to wait for: agreed, logged or signed
-	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json, and also as
-	// RELEASE.rpm-evidence.json if it has short signatures. It is created if needed.
+	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. A bundle
+	// with rpm signatures in the short form, which older verifiers reject, has these only
+	// in a second file, RELEASE.rpm-evidence.json. The directory is created if needed.
 	EvidenceDir string
-	// Directories is [Targets].Directories. If EvidenceDir or OutDir is one of these
-	// directories, each verified file below it also gets its signature NAME.asc, as
-	// [verify.Directory] requires.
+	// Directories holds the directories that the user has named as targets
+	// ([Targets].Directories). If EvidenceDir or OutDir is one of them, the verified files
+	// below it also get their signatures NAME.asc, as [verify.Directory] requires.
 	Directories []string
 	// OutDir, if set, gets the artifacts of each verified release, their signatures, and its
 	// evidence. It is created if needed. The client must be connected as a publisher.
@@ -47,8 +48,9 @@ type WaitOptions struct {
 	// Local lists files that are copied to OutDir, instead of being downloaded, if they
 	// have the content of an artifact.
 	Local []string
-	// WithdrawHeld withdraws a release as soon as it is held because of dissent, so that
-	// the result can name the dissenters. The targets must be requests of this publisher.
+	// WithdrawHeld withdraws a release as soon as it is held, which means that too many
+	// operators have built different files. The withdrawal makes the votes public, so that
+	// the result can name these operators. The targets must be requests of this publisher.
 	WithdrawHeld bool
 }
 
@@ -70,9 +72,10 @@ type WaitResult struct {
 	Target  query.Target
 	Release *query.Release   // the last status seen; nil if the release was never found
 	Report  *evidence.Report // nil if nothing was verified
-	Err     error            // nil if the release has reached the requested state
-	Files   []string         // the paths of its artifacts in WaitOptions.OutDir, in the release's first result
+	Err     error            // why the release did not reach the state, or was not verified or saved
+	Files   []string         // the paths of its artifacts in WaitOptions.OutDir; set only in the first result for a release
 
+	// bundle is the encoded evidence.
 	bundle      []byte
 	preferred   []string // the certificates whose signatures go beside the files
 	revocations []string // warnings about the keys that signed the release
@@ -120,7 +123,8 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 }
 
 // prepareForUsers adapts each verified result to the newest policy: it chooses the
-// preferred certificates, and adds a proof to the evidence if users need one. It runs after
+// preferred certificates, and adds a proof to the evidence if users need one. The proof
+// shows that the decision was logged before its policy ended. prepareForUsers runs after
 // the wait, because the policy may have changed in the meantime.
 func (c *Client) prepareForUsers(ctx context.Context, results []WaitResult) {
 	newestTrust := sync.OnceValues(func() (*NewestTrust, error) { return c.NewestTrust(ctx) })
@@ -180,14 +184,17 @@ func (r WaitResult) Caveats() []string {
 		return []string{"nothing was verified: this is only what the coordinator reports"}
 	}
 	c := append(r.Report.Caveats(), r.revocations...)
+	// The target names neither this release, nor its request, nor one of its files. Only
+	// the coordinator's word links the two.
 	if t := r.Target; t.File == "" && t.Request.IsZero() && t.Digest != r.Report.Release && t.Digest != r.Report.Decision.Request && !hasArtifact(r.Report, t.Digest) {
 		c = append(c, fmt.Sprintf("the coordinator reports this as the next attempt at release %v; that was not verified", t.Digest))
 	}
 	return c
 }
 
-// NeedsNewerTrust reports whether the result is marked as insecure or unwitnessed although the policy
-// of the release is not, and the trust file is older than that policy.
+// NeedsNewerTrust reports whether the result is marked as insecure or unwitnessed although
+// the policy of the release is not, and the trust file is older than that policy. A newer
+// trust file may then remove the warning.
 func (r WaitResult) NeedsNewerTrust() bool {
 	if r.Err != nil || r.Report == nil {
 		return false
@@ -206,7 +213,8 @@ func (r WaitResult) saveSignature(o WaitOptions) error {
 	if o.sidecarDir(r.Target.File) == "" {
 		return nil
 	}
-	// The file has an embedded signature, so a detached one would not be valid for it.
+	// The file's digest is not in the decision, so a signature was embedded after the
+	// build. A detached signature would not be valid for it.
 	if !hasArtifact(r.Report, r.Target.Digest) {
 		return nil
 	}

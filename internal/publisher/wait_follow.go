@@ -24,17 +24,19 @@ const (
 	// reason is shown, because a coordinator responds early only when the release has
 	// reached the requested state.
 	maxLongPoll = 3 * time.Second
-	// usualBuild is how long a build may take before each new result of a rebuilder is
-	// worth a line in a log.
+	// usualBuild is how long a build may take before the user's log shows each new result
+	// of a rebuilder.
 	usualBuild = 15 * time.Minute
 )
 
 // Follow waits until the newest attempt at t's request has reached the state until (agreed,
-// logged or signed) or has ended, and returns its status. Nothing is verified.
+// logged or signed) or has ended, and returns its status. An attempt is one of the releases
+// that the coordinator opens for a request; if it expires, the next attempt may follow.
+// Nothing is verified.
 //
-// It queries the coordinator at least once, even after deadline. At the deadline the error
-// wraps [ErrPending], and also [query.ErrUnknown] if the release was never found. With an
-// error, the status is the last one seen, or nil.
+// Follow queries the coordinator at least once, even after deadline. At the deadline the
+// error wraps [ErrPending], and also [query.ErrUnknown] if the release was never found.
+// With an error, the status is the last one seen, or nil.
 func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
 	f := follower{client: c, target: t, until: until, deadline: deadline}
 	return f.follow(ctx)
@@ -46,7 +48,7 @@ type follower struct {
 	target       query.Target
 	until        string
 	deadline     time.Time
-	withdrawHeld bool // see [WaitOptions]
+	withdrawHeld bool // withdraw the release if it is held because operators disagree
 
 	// withWork adds the rebuilders' current work to each status request.
 	withWork   bool
@@ -56,7 +58,7 @@ type follower struct {
 	stageBegan time.Time
 }
 
-// stage is a part of the wait for a release.
+// stage is one state of one attempt.
 type stage struct {
 	release attest.Digest
 	state   string
@@ -131,9 +133,9 @@ func (f *follower) await(ctx context.Context) error {
 	return f.refresh(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
 }
 
-// isRoutine reports whether f.last is unsurprising, so that a log may omit it. That holds
-// for a new count of results, and for the steps after the agreement, unless they take
-// unusually long. It also updates f.stage.
+// isRoutine reports whether f.last is unsurprising, so that the user's log may omit it.
+// That holds while a build that was already reported only waits for more results, and for
+// the steps after the agreement, unless they take unusually long. It also updates f.stage.
 func (f *follower) isRoutine() bool {
 	current := stage{f.last.Release, f.last.State}
 	isNew := current != f.stage
@@ -183,8 +185,8 @@ func (f *follower) announceAttempt(ctx context.Context) {
 	f.announced = f.last.Release
 }
 
-// describeEnding describes why the attempt f.known has ended. If the lookup fails, it omits
-// the reason.
+// describeEnding describes why the attempt f.announced has ended. If the lookup fails, it
+// omits the reason.
 func (f *follower) describeEnding(ctx context.Context) string {
 	old, err := query.Submitted(f.announced, f.last.Request).Find(ctx, f.client.Conn)
 	if err != nil || old.Reason == "" {

@@ -10,12 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// withdrawHeld withdraws release, a held attempt at request. The withdrawal blocks none of
-// the release's files.
+// withdrawHeld withdraws release, an attempt at request that is held because too many
+// operators have built different files. The withdrawal blocks none of the release's files.
 //
-// A held release cannot be signed in this attempt, and its embargo hides the dissenters
-// until its last attempt has ended, which takes days. The withdrawal lifts that embargo at
-// once.
+// A held release normally waits until it expires, and the votes stay secret until the last
+// attempt at the request has ended, which takes days. The withdrawal reveals at once which
+// operators differ.
 func (c *Client) withdrawHeld(ctx context.Context, request, release attest.Digest) error {
 	// Verify that release belongs to request, or the coordinator could trick this publisher
 	// into withdrawing another release.

@@ -85,12 +85,14 @@ func expandPatterns(args []string) (expanded []string, err error) {
 	return expanded, nil
 }
 
-// addDirectory records dir in t, and returns a target for each file below it whose content
-// is a package or a program, or for every file if all is true. It adds the other files to
-// t.Skipped, and ignores signatures and evidence.
+// addDirectory records dir in t, and returns a target for each regular file below it whose
+// content is a package or a program. It adds the other files to t.Skipped. If all is true,
+// it returns a target for every file, and fails for one that is not regular. In both cases
+// it ignores signatures and evidence.
 func (t *Targets) addDirectory(dir string, all bool) ([]query.Target, error) {
 	t.Directories = append(t.Directories, dir)
 	var targets []query.Target
+	// The trailing separator makes WalkDir enter dir even if it is a symlink.
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || isSidecar(path) {
 			return err
