@@ -37,7 +37,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 	var open, complete, undecided sortedSet
 	for _, file := range next.Open {
 		switch {
-		case u.problems[file] != nil || decisions.waiting(file):
+		case u.problems[file] != nil || decisions.isWaiting(file):
 			open = append(open, file)
 		case u.dir.present[file]:
 			complete = append(complete, file)

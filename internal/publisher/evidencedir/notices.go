@@ -104,7 +104,7 @@ func (u *update) exemptions(index string) map[attest.Digest]error {
 	}
 	all := map[attest.Digest]error{}
 	for _, file := range newSortedSet(files) {
-		if u.inventory.Indexes[index].needs(file) && !u.acceptable(file) {
+		if u.inventory.Indexes[index].needs(file) && !u.hasAcceptableEvidence(file) {
 			_, all[file] = find(file, u.chain.Newest().Admins, now)
 		}
 	}

@@ -26,8 +26,8 @@ func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string
 	now := attest.At(time.Now())
 	// If the index cannot be read, only these warnings are missing.
 	_ = entries(func(e repoindex.Entry) error {
-		ofFile, hasOwn := exemptions[e.SHA256]
-		if !undecided.has(e.SHA256) || hasOwn && ofFile == nil {
+		ownErr, hasOwn := exemptions[e.SHA256]
+		if !undecided.has(e.SHA256) || hasOwn && ownErr == nil {
 			return nil
 		}
 		_, err := names.Exemption(e.Name, now)

@@ -19,8 +19,8 @@ const signingTimeout = 5 * time.Second
 // decisions maps each file to the decisions about it, best first.
 type decisions map[attest.Digest][]bus.FileDecision
 
-// waiting reports whether a release of file is decided, but not signed yet.
-func (d decisions) waiting(file attest.Digest) bool {
+// isWaiting reports whether a release of file is decided, but not signed yet.
+func (d decisions) isWaiting(file attest.Digest) bool {
 	return slices.ContainsFunc(d[file], func(d bus.FileDecision) bool { return d.Evidence == bus.EvidenceWaiting })
 }
 
@@ -58,7 +58,7 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 			return nil, err
 		}
 		maps.Copy(all, found)
-		files = slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool { return !all.waiting(file) || u.acceptable(file) })
+		files = slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool { return !all.isWaiting(file) || u.hasAcceptableEvidence(file) })
 		if len(files) == 0 || time.Now().After(end) {
 			return all, nil
 		}
@@ -82,7 +82,7 @@ func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
 	for rank := range bus.MaxDecisions {
 		releases := map[attest.Digest][]attest.Digest{}
 		for file, d := range all {
-			lacking := u.problems[file] != nil || !u.acceptable(file)
+			lacking := u.problems[file] != nil || !u.hasAcceptableEvidence(file)
 			if lacking && rank < len(d) && d[rank].Evidence == bus.EvidenceReady {
 				releases[d[rank].Release] = append(releases[d[rank].Release], file)
 			}
@@ -96,12 +96,12 @@ func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
 	}
 	for file, d := range all {
 		switch {
-		case u.valid(file), len(d) == 0 && !u.dir.present[file]:
+		case u.hasValidEvidence(file), len(d) == 0 && !u.dir.present[file]:
 			delete(u.problems, file)
 			delete(u.inventory.Invalid, file)
 		case len(d) == 0:
 			u.problems[file] = errInvalid
-		case all.waiting(file):
+		case all.isWaiting(file):
 			u.problems[file] = errWaiting
 		}
 	}
@@ -154,7 +154,7 @@ func (u *update) keepIfValid(files []attest.Digest) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, file := range files {
-		if !u.valid(file) {
+		if !u.hasValidEvidence(file) {
 			return false
 		}
 		delete(u.problems, file)
@@ -162,13 +162,13 @@ func (u *update) keepIfValid(files []attest.Digest) bool {
 	return true
 }
 
-// valid reports whether file has evidence that is not known to be invalid.
-func (u *update) valid(file attest.Digest) bool {
+// hasValidEvidence reports whether file has evidence that is not known to be invalid.
+func (u *update) hasValidEvidence(file attest.Digest) bool {
 	return u.dir.present[file] && !u.inventory.Invalid[file]
 }
 
-// acceptable reports whether clients accept the evidence of file: it must be valid, and
+// hasAcceptableEvidence reports whether clients accept the evidence of file: it must be valid, and
 // have enough operators.
-func (u *update) acceptable(file attest.Digest) bool {
-	return u.valid(file) && !u.inventory.BelowThreshold[file]
+func (u *update) hasAcceptableEvidence(file attest.Digest) bool {
+	return u.hasValidEvidence(file) && !u.inventory.BelowThreshold[file]
 }

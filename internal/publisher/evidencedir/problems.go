@@ -93,10 +93,10 @@ func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refus
 
 // adviceOn returns the advice for packages that clients refuse with the reason why.
 // ofExemption is the error of their exemption, or nil.
-func (u *update) adviceOn(why, ofExemption error) string {
+func (u *update) adviceOn(why, exemptionErr error) string {
 	submit := u.Invocation.Here("submit", "SOURCE", "--again", "--wait", "--suite", u.dir.suite)
 	switch {
-	case ofExemption != nil:
+	case exemptionErr != nil:
 		return "Have the admins run reprosign index exempt again or remove the packages"
 	case errors.Is(why, errWaiting):
 		return "Wait for the packages with " + u.Invocation.Here("wait", "FILE")

@@ -41,14 +41,14 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	replaced := files
+	toWrite := files
 	if found.belowThreshold {
-		replaced = slices.DeleteFunc(slices.Clone(files), u.valid)
+		toWrite = slices.DeleteFunc(slices.Clone(files), u.hasValidEvidence)
 	}
-	if err := u.writeForClients(f, verified, replaced, found.files); err != nil {
+	if err := u.writeForClients(f, verified, toWrite, found.files); err != nil {
 		return err
 	}
-	u.inventory.recordOperators(replaced, found.belowThreshold)
+	u.inventory.recordOperators(toWrite, found.belowThreshold)
 	for _, file := range files {
 		delete(u.problems, file)
 		delete(u.inventory.Invalid, file)
