@@ -16,8 +16,8 @@ import (
 )
 
 // verifyRelease downloads the evidence of the signed release with the given status, and
-// verifies it against c.Trust. It also checks that the evidence has all signatures, matches
-// status, and is about t. It returns the report and the encoded bundle.
+// verifies it against c.Trust. It also checks the evidence with [checkAllSigned],
+// [checkStatus] and [checkTarget]. It returns the report and the encoded bundle.
 func (c *Client) verifyRelease(ctx context.Context, t query.Target, status *bus.ReleaseStatus) (*evidence.Report, []byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: status.Release, Evidence: true})
 	if err != nil {
@@ -54,8 +54,9 @@ func unverified(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", evidence.ErrNotVerified, fmt.Errorf(format, args...))
 }
 
-// checkAllSigned returns an error if b lacks a signature for an artifact of the decision.
-// Relations are not signed, and are exempt.
+// checkAllSigned returns an error if b has no signature for an artifact of the decision.
+// The artifacts that hold a package's relations (its dependencies) are never signed, and
+// are exempt.
 func checkAllSigned(r *evidence.Report, b *evidence.Bundle) error {
 	for _, a := range r.Decision.Artifacts {
 		_, d := attest.SplitDerived(a.Name)
@@ -66,8 +67,9 @@ func checkAllSigned(r *evidence.Report, b *evidence.Bundle) error {
 	return nil
 }
 
-// checkStatus returns an error if the coordinator's status s contradicts the verified
-// evidence r. Callers print s as the description of a verified release, so it must be true.
+// checkStatus returns an error if the coordinator's status s names another release, source,
+// policy or other files than the verified evidence r. Callers print these fields of s as
+// the description of a verified release.
 func checkStatus(r *evidence.Report, s *bus.ReleaseStatus) error {
 	q := r.Request
 	if r.Release != s.Release || r.Decision.Request != s.Request || q.Suite != s.Suite || q.Source != s.Source ||
@@ -86,7 +88,7 @@ func checkStatus(r *evidence.Report, s *bus.ReleaseStatus) error {
 	return nil
 }
 
-// checkTarget returns an error if the verified evidence r is not about t.
+// checkTarget checks that the verified evidence r is about t. s is the release's status.
 func checkTarget(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error {
 	switch {
 	case t.File != "":
@@ -98,9 +100,9 @@ func checkTarget(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error
 	case hasArtifact(r, t.Digest) || s.Release == t.Digest || r.Decision.Request == t.Digest:
 		return nil
 	}
-	// t names a release that has expired, and the coordinator claims that this is a later
-	// attempt at the same request. That is not verified, and [WaitResult.Caveats] warns
-	// about it.
+	// t can only name an earlier release that has expired, and the coordinator claims that
+	// this is a later attempt at the same request. That is accepted without verification,
+	// and [WaitResult.Caveats] warns about it. Attempts are counted from 1.
 	if s.Attempt < 2 {
 		return unverified("it is about another release")
 	}
@@ -118,10 +120,11 @@ func hasArtifact(r *evidence.Report, digest attest.Digest) bool {
 	return slices.ContainsFunc(r.Decision.Files(), func(a attest.Agreed) bool { return a.SHA256 == digest })
 }
 
-// WithProof calls check, which must verify the evidence in data against c.Trust. If check
-// fails with [evidence.ErrNeedsProof], as evidence of an older policy can, WithProof
-// downloads the proof from the coordinator, adds it, and calls check again. It waits until
-// c.Deadline for the proof to be published. It returns the evidence that check accepted.
+// WithProof calls check, which must verify the evidence in data against c.Trust. Evidence
+// of an older policy can need a proof that its decision was logged before that policy
+// ended. If check fails with [evidence.ErrNeedsProof], WithProof downloads the proof from
+// the coordinator, adds it, and calls check again. It waits until c.Deadline for the proof
+// to be published. It returns the evidence that check accepted.
 func (c *Client) WithProof(ctx context.Context, data []byte, check func(data []byte) error) ([]byte, error) {
 	unproven := check(data)
 	if !errors.Is(unproven, evidence.ErrNeedsProof) {
@@ -149,6 +152,8 @@ func (c *Client) WithProof(ctx context.Context, data []byte, check func(data []b
 			return "", failure.New(failure.Unverified, err)
 		}
 		err = check(data)
+		// A later checkpoint may give a sufficient proof. Do not wait for one if the user
+		// requires witnesses of their own, who may never cosign it.
 		if errors.Is(err, evidence.ErrNeedsProof) && c.Trust.Witnesses.IsZero() {
 			return unpublished, nil
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Agreement returns a sentence that counts and names the operators that built the signed files, and names
-// those without a result. It marks the votes that the evidence lacks, because only the coordinator vouches
-// for them. r.Report must not be nil.
+// Agreement returns a sentence that counts and names the operators that built the signed
+// files, and names those without a result, such as "2 of 3 operators agree: a and b; no
+// result from c". It marks an agreeing operator whose vote is not in the evidence, because
+// only the coordinator vouches for that vote. r.Report must not be nil.
 func (r WaitResult) Agreement() string {
 	counted := r.Report.Operators
 	late := without(r.operatorsWith(policy.ViewAgrees), counted)
@@ -31,8 +32,9 @@ func (r WaitResult) Agreement() string {
 	return text
 }
 
-// Dissenters returns the sorted operators that built other files than the signed files, whether they voted
-// before or after the decision. r.Report must not be nil.
+// Dissenters returns the sorted operators that built other files than the signed files, or
+// cast two different votes. It includes the votes after the decision, for which only the
+// coordinator vouches. r.Report must not be nil.
 func (r WaitResult) Dissenters() []string {
 	verdict := r.Report.Verdict
 	operators := slices.Concat(verdict.Differ, verdict.Equivocated, r.operatorsWith(policy.ViewDiffers, policy.ViewEquivocated))
@@ -40,7 +42,8 @@ func (r WaitResult) Dissenters() []string {
 	return slices.Compact(operators)
 }
 
-// operatorsWith returns the sorted operators for whose rebuilders the coordinator reports one of views.
+// operatorsWith returns the sorted operators that have a rebuilder whose outcome, as the
+// coordinator reports it, is one of views.
 func (r WaitResult) operatorsWith(views ...policy.View) []string {
 	var operators []string
 	for _, vote := range r.Release.Votes {

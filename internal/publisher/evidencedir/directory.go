@@ -22,7 +22,8 @@ import (
 )
 
 // directory is the evidence directory of one suite. It stores the evidence of a package or
-// an index under that file's SHA-256. In its methods, a "file" is such a digest.
+// an index under that file's SHA-256, as ab/abcd….json. In its methods, a "file" is such a
+// digest.
 type directory struct {
 	root, suite string
 
@@ -57,8 +58,8 @@ func makeDirectory(path string) error {
 	return durable.SyncDirectory(filepath.Dir(path))
 }
 
-// repairModes makes the trust file, the notices, the inventory and the evidence of files
-// readable for the web server.
+// repairModes makes the evidence of files readable for the web server. It does the same for
+// the trust file, the notices (withdrawals and exemptions) and the [inventory].
 func (d *directory) repairModes(files []attest.Digest, warn webfile.Warn) {
 	names := []string{
 		repoevidence.TrustPath(d.suite), repoevidence.NoticesPath(d.suite), filepath.Join(repoevidence.Directory(d.suite), inventoryName),
@@ -135,8 +136,8 @@ func (d *directory) groupByInode(files []attest.Digest) [][]attest.Digest {
 }
 
 // write stores data as the evidence of each of files. It uses hard links if the file system
-// supports them, so that data is stored once. If one of siblings already has the same
-// evidence, it links to that.
+// supports them, so that data is stored once. siblings are the files of the same release;
+// if one of them already has the same evidence, write links to that.
 func (d *directory) write(data []byte, files, siblings []attest.Digest) error {
 	original := ""
 	for _, file := range siblings {

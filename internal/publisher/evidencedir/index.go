@@ -10,13 +10,14 @@ import (
 )
 
 // add writes the evidence of the index x and of its packages, and records x in the
-// inventory. It then warns about files that clients will refuse, and deletes expired
-// evidence.
+// [inventory], which caches the findings of earlier runs. It then warns about files that
+// clients will refuse, and deletes expired evidence.
 func (u *update) add(ctx context.Context, x Index) error {
 	if err := u.repair(ctx); err != nil {
 		return err
 	}
-	// Only the open packages, which are new or have changed, need a lookup.
+	// Only the open packages need a lookup: those that are new, have changed, or were left
+	// unfinished by the last run.
 	next, err := u.carryOver(ctx, x)
 	if err != nil {
 		return err
@@ -53,7 +54,9 @@ func (u *update) add(ctx context.Context, x Index) error {
 	}
 	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
 	delete(u.lost, x.Name)
-	if u.holdsTrust { // The trust file may have waited only for this index.
+	// The update of the trust file was held back for a lost index, which may have been this
+	// one.
+	if u.holdsTrust {
 		if err := u.advanceTrust(ctx); err != nil {
 			return err
 		}
@@ -70,8 +73,10 @@ func (u *update) add(ctx context.Context, x Index) error {
 	return u.inventory.prune(u.dir, time.Now())
 }
 
-// carryOver returns the listing for x. A package keeps its state from the previous listing,
-// unless the coordinator reports a change or its evidence is missing. All other packages
+// carryOver returns the [listing] for x, which sorts its packages into complete (with
+// evidence), undecided (without a decision) and open (to be looked up). A complete or
+// undecided package keeps its state from the previous listing, unless the coordinator
+// reports a change, or the evidence of a complete package is missing. All other packages
 // are open.
 func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	before := cmp.Or(u.inventory.Indexes[x.Name], &listing{})
@@ -86,6 +91,7 @@ func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	complete := before.Complete
 	undecided := before.Undecided
 	next := &listing{Index: x.SHA256, LogSize: changes.LogSize, Complete: make(sortedSet, 0, len(complete)), Undecided: make(sortedSet, 0, len(undecided))}
+	// All three sets are sorted, so skipTo can test membership in a single pass.
 	for _, file := range newSortedSet(slices.Clone(x.Packages)) {
 		switch same := !changes.All && !changed[file]; {
 		case same && complete.skipTo(file) && u.dir.present[file]:

@@ -22,16 +22,19 @@ const (
 	maxInventory  = 512 << 20 // bytes; each package takes 43
 )
 
-// inventory caches the findings of earlier runs, so that a run only examines what has
-// changed. If it is lost, all evidence is verified again. Evidence that the inventory does
-// not know is never deleted.
+// inventory is a file in the evidence directory that caches the findings of earlier runs,
+// so that a run only examines what has changed. If it is lost, all evidence is verified
+// again. Evidence that the inventory does not know is never deleted. Packages and indexes,
+// together called files, are identified by their SHA-256.
 type inventory struct {
-	// Policy is the policy with which all evidence verifies, except the evidence for the files in Invalid.
+	// Policy is the digest of the policy with which the evidence was verified, or zero if
+	// it must be verified again. Invalid has the files whose evidence has failed.
 	Policy  attest.Digest `json:"policy,omitzero"`
 	Invalid set           `json:"invalid"`
 	// BelowThreshold has the files whose evidence verifies, but has fewer operators than Policy requires.
-	BelowThreshold set                 `json:"belowThreshold"`
-	Indexes        map[string]*listing `json:"indexes"`
+	BelowThreshold set `json:"belowThreshold"`
+	// Indexes has the listing of each index, by name.
+	Indexes map[string]*listing `json:"indexes"`
 	// Unlisted maps each file that has evidence, but is in no index, to the time at which
 	// it became unlisted.
 	Unlisted map[attest.Digest]time.Time `json:"unlisted"`
@@ -63,7 +66,8 @@ func (v *inventory) needs(file attest.Digest) bool {
 	return false
 }
 
-// meetsThreshold reports whether an earlier run has seen enough operators in the evidence of a file.
+// meetsThreshold reports whether an index lists file as complete, and its evidence is not
+// recorded as having too few operators.
 func (v *inventory) meetsThreshold(file attest.Digest) bool {
 	for _, l := range v.Indexes {
 		if l.Complete.has(file) {

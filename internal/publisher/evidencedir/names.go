@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// Entries iterates over an index: it calls each for every entry.
+// Entries iterates over an index, and calls the function each for every entry.
 type Entries func(each func(repoindex.Entry) error) error
 
 // namesOf returns a name for each of files, for use in a message. It looks in the evidence

@@ -52,10 +52,11 @@ func (u *update) downloadNotices(ctx context.Context) error {
 	}
 }
 
-// dropOldExemptions removes expired exemptions if the notices are too large for clients,
-// because withdrawals matter more. That is safe: an approval older than
-// [attest.MaxExemption] has ended, and so has every approval that it has shortened. path is
-// only used in the warning.
+// dropOldExemptions removes the exemptions that are older than [attest.MaxExemption] if the
+// notices are too large for clients, because withdrawals matter more. An exemption is the
+// admins' temporary approval to list a file that was not rebuilt, and a later approval can
+// shorten it. The removal revives no exemption: an approval of that age has ended, and so
+// has every approval that it has shortened. path is only used in the warning.
 func (u *update) dropOldExemptions(path string) {
 	if _, err := u.notices.Encode(); err == nil {
 		return
@@ -78,14 +79,16 @@ func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) 
 		if err == nil || len(n.Withdrawals) == 0 {
 			return data, omitted, err
 		}
+		// Drop a tenth at a time, so that few encodings are needed.
 		oldest := 1 + len(n.Withdrawals)/10
 		n.Withdrawals = n.Withdrawals[oldest:]
 		omitted += oldest
 	}
 }
 
-// exemptions returns an entry for each file of index that depends on an exemption. The
-// value is nil if clients accept the exemption, and otherwise the reason why they do not.
+// exemptions returns an entry for each file of index that an exemption names by its digest,
+// and that lacks evidence which clients accept. The value is nil if clients accept the
+// exemption, and otherwise the reason why they do not.
 func (u *update) exemptions(index string) map[attest.Digest]error {
 	var known repoevidence.Known
 	var files []attest.Digest
@@ -99,6 +102,7 @@ func (u *update) exemptions(index string) map[attest.Digest]error {
 	}
 	now := attest.At(time.Now())
 	find := known.Exemption
+	// Such an index lets clients accept a file after its exemption has expired.
 	if rules := u.rulesOf(index); rules != nil && rules.KeepExempted {
 		find = known.KeptExemption
 	}

@@ -31,9 +31,10 @@ func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
 }
 
 // listsFileFreedBy reports whether an index lists a file whose withdrawal was ended by
-// lift, and that no admin has withdrawn again.
+// lift, and that no admin has withdrawn again (in which case its item is Over).
 func (u *update) listsFileFreedBy(ctx context.Context, lift query.OutdatedLift) (bool, error) {
-	// A search by the lift's ID would return only the first files.
+	// Search by one of the lift's signers, because a search by the lift's ID would return
+	// only the first files.
 	q := bus.ItemsRequest{Kind: bus.ItemLift, Keys: &bus.ItemKeys{Parties: []string{lift.By[0].String()}}}
 	for {
 		page, err := u.Conn.Items(ctx, q)

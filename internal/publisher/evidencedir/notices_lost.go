@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// keepServedNotices copies into u.notices those notices of the existing file at path that
-// the coordinator has lost in a restore from backup. Clients and the next restore can get
-// them only from this file.
+// keepServedNotices copies into u.notices the withdrawals and lifts of the existing notices
+// file at path that the coordinator has lost in a restore from backup. A lift is the
+// admins' approval that ends a withdrawal. Clients and the next restore can get these
+// notices only from this file.
 func (u *update) keepServedNotices(ctx context.Context, path string) error {
 	// A file that is missing or damaged has nothing to keep.
 	data, _ := userfile.ReadFile(path, repoevidence.MaxNotices)
@@ -41,14 +42,16 @@ func (u *update) keepLifts(served []*attest.Envelope) {
 	}
 }
 
-// keepWithdrawals adds to u.notices the withdrawals in served that the coordinator no
-// longer returns, unless the admins have lifted them. It warns about each kept withdrawal
-// that the log does not record as lost either.
+// keepWithdrawals adds to u.notices the valid withdrawals in served that the coordinator no
+// longer returns, unless the admins have lifted them. After a restore, the log can record a
+// withdrawal as lost, so that signers obey it again. keepWithdrawals warns about each kept
+// withdrawal without such a record.
 func (u *update) keepWithdrawals(ctx context.Context, path string, served []repoevidence.Withdrawal) error {
 	current := map[attest.Digest]bool{}
 	for _, w := range u.notices.Withdrawals {
-		// The withdrawal of a release names its files through the decisions, which may be
-		// lost too. Without them, prefer the served copy.
+		// The withdrawal of a release has an Opening, and names its files through the
+		// release's decisions. If these are lost too, the coordinator's copy does not count
+		// as current, and the served copy is kept.
 		current[w.Statement.Digest()] = len(w.Decisions) > 0 || w.Opening == nil
 	}
 	lifted := liftedBy(u.notices.Approvals)

@@ -12,9 +12,12 @@ import (
 
 var errNameNotExempt = errors.New("it was not rebuilt, and the exemption of its name has ended")
 
-// addExemptNames adds to exemptions, the result of [update.exemptions], the undecided files
-// of index that depend on an exemption by name. It needs entries for their package names,
-// and does nothing if entries is nil.
+// addExemptNames adds to exemptions, the result of [update.exemptions], the files of index
+// that have no decision and depend on an exemption by name. Such an exemption is the
+// admins' temporary permission to list any version of a package without a rebuild. The
+// value for a file is nil if clients accept the exemption, and otherwise the reason why
+// they do not. addExemptNames needs entries for the package names, and does nothing if
+// entries is nil.
 func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string, entries Entries) {
 	rules := u.rulesOf(index)
 	undecided := u.inventory.Indexes[index].Undecided
@@ -27,6 +30,7 @@ func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string
 	// If the index cannot be read, only these warnings are missing.
 	_ = entries(func(e repoindex.Entry) error {
 		ownErr, hasOwn := exemptions[e.SHA256]
+		// Skip a file that has a decision, or a valid exemption for its own digest.
 		if !undecided.has(e.SHA256) || hasOwn && ownErr == nil {
 			return nil
 		}
@@ -35,8 +39,9 @@ func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string
 		case !errors.Is(err, repoevidence.ErrNotExempt):
 			exemptions[e.SHA256] = err
 		case !hasOwn && rules.Rule == attest.IndexAll:
-			// The coordinator does not return expired exemptions by name, but nothing else
-			// explains why the file is listed.
+			// This index must cover all packages, so only an exemption by name can explain
+			// why the file is listed. The coordinator does not return such exemptions once
+			// they have expired.
 			exemptions[e.SHA256] = errNameNotExempt
 		}
 		return nil

@@ -11,12 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signingTimeout is how long an update waits for the signatures of an index's packages. The
-// signer accepts an index as soon as its packages are decided, which is usually a moment
-// before they are signed.
+// signingTimeout is how long an update of the evidence directory waits for the signatures
+// of an index's packages. The signer accepts an index as soon as its packages are decided
+// (the log has a decision to sign them), which is usually a moment before they are signed.
 const signingTimeout = 5 * time.Second
 
-// decisions maps each file to the decisions about it, best first.
+// decisions maps the SHA-256 of each file to the decisions about it, best first: signed
+// releases, then those that wait for their signatures, then those that have ended.
 type decisions map[attest.Digest][]bus.FileDecision
 
 // isWaiting reports whether a release of file is decided, but not signed yet.
@@ -24,8 +25,8 @@ func (d decisions) isWaiting(file attest.Digest) bool {
 	return slices.ContainsFunc(d[file], func(d bus.FileDecision) bool { return d.Evidence == bus.EvidenceWaiting })
 }
 
-// lookUpDecisions returns the decisions of suites about files. The result has a key for
-// every file, with a nil value if there is no decision.
+// lookUpDecisions returns the decisions of suites about files, except those that are
+// withdrawn. The result has a key for every file, with a nil value if there is no decision.
 func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := make(decisions, len(files))
 	for some := range slices.Chunk(files, bus.MaxListed) {
@@ -47,7 +48,8 @@ func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []a
 }
 
 // awaitDecisions is like lookUpDecisions, but waits up to signingTimeout for releases that
-// are decided and not signed yet.
+// are decided and not signed yet, unless their files already have evidence that clients
+// accept.
 func (u *update) awaitDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := decisions{}
 	end := time.Now().Add(min(signingTimeout, time.Until(u.Deadline)))
@@ -135,9 +137,9 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 	return u.store(ctx, reply.Evidence, lacking)
 }
 
-// recount verifies the evidence that files share again, unless the inventory shows that it
-// has enough operators. A run that was killed may have written evidence that the inventory
-// does not describe.
+// recount verifies the evidence that files share again, unless the [inventory], the record
+// of earlier runs, shows that it has enough operators. A run that was killed may have
+// written evidence that the inventory does not describe.
 func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	u.mu.Lock()
 	inDoubt := slices.ContainsFunc(files, func(file attest.Digest) bool { return !u.inventory.meetsThreshold(file) })
@@ -148,8 +150,8 @@ func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	return u.reverify(ctx, files)
 }
 
-// keepIfValid reports whether all files have valid evidence. It clears their problems, up
-// to the first file that has none.
+// keepIfValid reports whether all files have valid evidence. It removes them from
+// u.problems, and stops at the first file without valid evidence.
 func (u *update) keepIfValid(files []attest.Digest) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -167,8 +169,8 @@ func (u *update) hasValidEvidence(file attest.Digest) bool {
 	return u.dir.present[file] && !u.inventory.Invalid[file]
 }
 
-// hasAcceptableEvidence reports whether clients accept the evidence of file: it must be valid, and
-// have enough operators.
+// hasAcceptableEvidence reports whether file has evidence that is known neither to be
+// invalid nor to have too few operators, so that clients should accept it.
 func (u *update) hasAcceptableEvidence(file attest.Digest) bool {
 	return u.hasValidEvidence(file) && !u.inventory.BelowThreshold[file]
 }

@@ -18,7 +18,8 @@ import (
 // maxNamed is the maximum number of packages that one warning names.
 const maxNamed = 20
 
-// Reasons why clients refuse a file, in addition to verification errors.
+// Reasons why clients that check evidence at install time (with reprosign-verify) refuse a
+// file, in addition to verification errors.
 var (
 	errWaiting = errors.New("its release is decided, but not signed yet")
 	errStopped = errors.New("its release ended before it was signed")
@@ -51,7 +52,8 @@ func (u *update) checkedIndexes() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.inventory.Indexes)), isRPM)
 }
 
-// warnOfRefusedIndex warns if clients will refuse the evidence of an index itself.
+// warnOfRefusedIndex warns if clients will refuse the evidence of an index itself. It is
+// silent while the new trust file is held back, because clients still use the old one.
 func (u *update) warnOfRefusedIndex(index string) {
 	if why := u.problems[u.inventory.Indexes[index].Index]; why != nil && !u.holdsTrust {
 		u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
@@ -79,7 +81,10 @@ func (u *update) warnOfRefusedPackages(index string, entries Entries) {
 // refusals maps packages to the reasons why clients refuse them.
 type refusals map[attest.Digest]error
 
-// refusedIn returns the packages of an index that clients refuse for their evidence or their exemption.
+// refusedIn returns the packages of the index listing l that clients refuse for their
+// evidence or their exemption, the admins' permission to list a file that was not rebuilt.
+// exemptions maps a file to the error of its exemption, or to nil if the exemption is
+// valid.
 func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refusals {
 	refused := refusals{}
 	for file := range u.inventory.BelowThreshold {
@@ -92,7 +97,7 @@ func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refus
 }
 
 // adviceOn returns the advice for packages that clients refuse with the reason why.
-// ofExemption is the error of their exemption, or nil.
+// exemptionErr is the error of their exemption, or nil.
 func (u *update) adviceOn(why, exemptionErr error) string {
 	submit := u.Invocation.Here("submit", "SOURCE", "--again", "--wait", "--suite", u.dir.suite)
 	switch {

@@ -13,8 +13,8 @@ import (
 )
 
 // sortedSet is a set of SHA-256 digests, stored as a sorted slice. For all packages of an
-// index it is much faster to load, compare and store than a map. In JSON it is a single
-// byte string.
+// index it is much faster to load, compare and store than a map. In JSON it is one base64
+// string of the concatenated digests.
 type sortedSet []attest.Digest
 
 func compare(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }

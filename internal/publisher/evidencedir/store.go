@@ -22,9 +22,10 @@ type verifiedEvidence struct {
 	belowThreshold bool            // it has fewer operators than clients require
 }
 
-// store verifies data, and writes it as the evidence of files. If data does not verify,
-// store records the reason with [update.recordFailure]. Evidence that is below the
-// threshold never replaces valid evidence, because clients would gain nothing.
+// store verifies the evidence in data, and writes it as the evidence of files, which are
+// identified by their SHA-256. If data does not verify, store records the reason with
+// [update.recordFailure]. Evidence with fewer operators than the newest policy requires
+// does not replace valid evidence, because clients would gain nothing.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
 	var found verifiedEvidence
 	var f *evidencefile.File
@@ -57,8 +58,9 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 }
 
 // writeForClients calls [directory.write] for the evidence f, whose encoding is data. If f
-// has short rpm signatures, only the rpm packages get f in full. The other files get it
-// without these signatures, because older install-time checks would reject it otherwise.
+// has rpm signatures in the short form, only these rpm packages get f in full. The other
+// files get it without these signatures, because older install-time checks reject that
+// form.
 func (u *update) writeForClients(f *evidencefile.File, data []byte, files, siblings []attest.Digest) error {
 	if f.Release == nil {
 		return u.dir.write(data, files, siblings)
@@ -88,9 +90,10 @@ func (u *update) writeForClients(f *evidencefile.File, data []byte, files, sibli
 	return u.dir.write(reduced, others, siblings)
 }
 
-// withShortProof parses the evidence in data, and drops the later policies from a release's
-// proof. It returns the result and its encoding. The trust file has these policies, and
-// clients would otherwise download them again for each package.
+// withShortProof parses the evidence in data, and returns the result and its encoding. If a
+// release has a proof that it was decided before its policy ended, withShortProof keeps
+// only the first policy of that proof. The trust file has the later policies, and clients
+// would otherwise download them again for each package.
 func withShortProof(data []byte) (*evidencefile.File, []byte, error) {
 	f, err := evidencefile.Parse(data)
 	if err != nil || f.Release == nil || f.Release.Proof == nil {
