@@ -83,17 +83,17 @@ func (u *update) repair(ctx context.Context) error {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(u.inventory.Indexes))
-	left := maps.Clone(u.inventory.Invalid)
+	unassigned := maps.Clone(u.inventory.Invalid)
 	for _, name := range names {
 		l := u.inventory.Indexes[name]
 		l.LogSize = 0 // other suites may count now, and a restore rewrites the end of the log
-		own := slices.DeleteFunc(left.sorted(), func(file attest.Digest) bool { return !l.needs(file) })
-		maps.DeleteFunc(left, func(file attest.Digest, _ bool) bool { return l.needs(file) })
-		if err := u.fetchAgain(ctx, u.suites(name), own); err != nil {
+		ofIndex := slices.DeleteFunc(unassigned.sorted(), func(file attest.Digest) bool { return !l.needs(file) })
+		maps.DeleteFunc(unassigned, func(file attest.Digest, _ bool) bool { return l.needs(file) })
+		if err := u.fetchAgain(ctx, u.suites(name), ofIndex); err != nil {
 			return err
 		}
 	}
-	if err := u.fetchAgain(ctx, u.suites(""), left.sorted()); err != nil {
+	if err := u.fetchAgain(ctx, u.suites(""), unassigned.sorted()); err != nil {
 		return err
 	}
 	u.inventory.Policy = newest

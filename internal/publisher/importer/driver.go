@@ -127,15 +127,15 @@ func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attes
 // disagree with each other, a person must investigate, and another try would hide that.
 // Other settings also cannot fix a differing date.
 func worthAnotherTry(d *bus.Differences) bool {
-	if d == nil || slices.ContainsFunc(d.Files, disputed) || reason.DateDiffers(d) {
+	if d == nil || slices.ContainsFunc(d.Files, isDisputed) || reason.DateDiffers(d) {
 		return false
 	}
 	return len(d.Files) > 0 || slices.ContainsFunc(d.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed })
 }
 
-// disputed reports whether the rebuilders disagree about f. Not building the file counts as
+// isDisputed reports whether the rebuilders disagree about f. Not building the file counts as
 // a result.
-func disputed(f bus.DifferingFile) bool {
+func isDisputed(f bus.DifferingFile) bool {
 	results := min(len(f.Absent), 1)
 	for _, v := range f.Versions {
 		results += min(len(v.Rebuilders), 1)

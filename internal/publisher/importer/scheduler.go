@@ -97,11 +97,11 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 // package does not fail every later run. A mistyped name, an outage and a fault of this
 // machine are not recorded, because they can be fixed.
 func (r *scheduler) recordFailure(s source, err error) {
-	_, ofSystem := errors.AsType[syscall.Errno](err)
-	ofMachine := ofSystem && !errors.Is(err, fs.ErrNotExist)
-	outage := fetch.Temporary(err) || errors.Is(err, apt.ErrUnavailable)
-	unlisted := s.Archive == ""
-	if unlisted || ofMachine || outage {
+	_, isErrno := errors.AsType[syscall.Errno](err)
+	isMachineFault := isErrno && !errors.Is(err, fs.ErrNotExist)
+	isOutage := fetch.Temporary(err) || errors.Is(err, apt.ErrUnavailable)
+	isUnlisted := s.Archive == ""
+	if isUnlisted || isMachineFault || isOutage {
 		return
 	}
 	r.faulty = append(r.faulty, s)
