@@ -16,13 +16,15 @@ import (
 )
 
 // followPolicies downloads the coordinator's policies, verifies their chain from u.Trust,
-// and sets u.newest, u.chain and u.batch.
+// and sets u.newest, u.chain and u.batch. u.newest is the content of the next trust file,
+// from which the repository's clients learn the policy.
 func (u *update) followPolicies(ctx context.Context) error {
 	reply, err := u.Conn.Policies(ctx, bus.PolicyRequest{})
 	if err != nil {
 		return err
 	}
-	// The publisher's clients do not use the witnesses that the publisher chose for itself.
+	// Leave out u.Trust.Witnesses. The publisher chose these for itself, and its clients do
+	// not use them.
 	u.newest, err = verify.Follow(evidence.Trust{Policy: u.Trust.Policy, History: u.Trust.History}, reply.Policies)
 	if err != nil {
 		return fmt.Errorf("following the coordinator's policies: %w", err)
@@ -32,9 +34,10 @@ func (u *update) followPolicies(ctx context.Context) error {
 	return err
 }
 
-// advanceTrust updates the served trust file to u.newest. It first repairs the evidence, so
-// that this verifies with the new file. It changes neither of them if the new file does not
-// follow from the served file, or if [update.mustHoldTrust] holds it back.
+// advanceTrust updates the served trust file to u.newest. It first repairs the stored
+// evidence, so that the evidence verifies with the new trust file. It changes neither the
+// evidence nor the trust file if the new file does not follow from the served file, or if
+// [update.mustHoldTrust] holds it back.
 func (u *update) advanceTrust(ctx context.Context) error {
 	path := u.dir.local(repoevidence.TrustPath(u.dir.suite))
 	data, err := u.newest.Encode()
@@ -62,14 +65,17 @@ func (u *update) advanceTrust(ctx context.Context) error {
 func (u *update) supersedes(path string) bool {
 	served, err := verify.ReadTrust(path)
 	if err != nil {
-		return !errors.Is(err, policy.ErrUnreadable) // A newer version of the program wrote the file.
+		// Replace a missing or damaged file, but not one that a newer version of the
+		// program wrote.
+		return !errors.Is(err, policy.ErrUnreadable)
 	}
 	followed, err := verify.Follow(served, append(slices.Clone(u.newest.History), u.newest.Policy))
 	return err == nil && followed.Policy.Digest() == u.newest.Policy.Digest()
 }
 
-// repair loads the inventory. If the policy has changed since the inventory was written, it
-// verifies all evidence again, and tries to replace the evidence that no longer verifies.
+// repair loads the [inventory], the record of what earlier runs have verified. If the
+// policy has changed since the inventory was written, it verifies all evidence again, and
+// tries to replace the evidence that no longer verifies.
 func (u *update) repair(ctx context.Context) error {
 	newest := u.chain.Newest().Digest
 	if err := u.load(); err != nil || u.inventory.Policy == newest {
@@ -82,11 +88,15 @@ func (u *update) repair(ctx context.Context) error {
 	if err := forEachConcurrently(ctx, u, "verifying evidence with the newest policy", u.dir.groupByInode(u.dir.present.sorted()), u.reverify); err != nil {
 		return err
 	}
+	// Look up each invalid file in the suites of the first index that lists it, and the
+	// remaining files in all suites.
 	names := slices.Sorted(maps.Keys(u.inventory.Indexes))
 	unassigned := maps.Clone(u.inventory.Invalid)
 	for _, name := range names {
 		l := u.inventory.Indexes[name]
-		l.LogSize = 0 // other suites may count now, and a restore rewrites the end of the log
+		// Look up all packages again: other suites may count now, and a restore from backup
+		// rewrites the end of the log.
+		l.LogSize = 0
 		ofIndex := slices.DeleteFunc(unassigned.sorted(), func(file attest.Digest) bool { return !l.needs(file) })
 		maps.DeleteFunc(unassigned, func(file attest.Digest, _ bool) bool { return l.needs(file) })
 		if err := u.fetchAgain(ctx, u.suites(name), ofIndex); err != nil {
@@ -101,8 +111,8 @@ func (u *update) repair(ctx context.Context) error {
 }
 
 // reverify verifies the stored evidence that files share, and records in the inventory
-// whether it is valid and has enough operators. It replaces invalid evidence of an index at
-// once.
+// whether it is valid and has enough operators. If the evidence of an index is invalid, it
+// tries to replace it at once.
 func (u *update) reverify(ctx context.Context, files []attest.Digest) error {
 	f, unreadable := u.dir.read(files[0])
 	if unreadable == nil {

@@ -14,13 +14,14 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// mustHoldTrust reports whether the trust file at path must not be updated yet, because a
-// restore from backup has lost a published index. It records the messages for
-// [Writer.WarnOfLostIndexes].
+// mustHoldTrust reports whether the served trust file at path must not be updated yet,
+// because the coordinator has lost a published index in a restore from backup. It records
+// the messages for [Writer.WarnOfLostIndexes].
 //
-// The next log cannot prove such an index. With the new trust file, clients would refuse
-// the index, and so all of its packages. The update is only delayed while
-// [update.checkStillSuffices] finds that harmless.
+// After such a restore, a new log continues the old one, and it cannot prove the lost
+// index. With the new trust file, clients would refuse the index, and so all of its
+// packages. The update is only delayed while [update.checkStillSuffices] finds that
+// harmless.
 func (u *update) mustHoldTrust(ctx context.Context, path string) (bool, error) {
 	served, err := verify.ReadTrust(path)
 	if err != nil {
@@ -52,8 +53,9 @@ func (w *Writer) WarnOfLostIndexes() {
 	}
 }
 
-// lostIndexes returns the names of the indexes that verify only with the served trust file, and for
-// which the coordinator has no evidence.
+// lostIndexes returns the names of the policy's indexes whose stored evidence verifies with
+// the served trust file but not with the newest, and for which the coordinator has no
+// evidence.
 func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]string, error) {
 	if err := u.load(); err != nil {
 		return nil, err
@@ -101,15 +103,16 @@ func (u *update) checkStillSuffices(served evidence.Trust) error {
 }
 
 // canWait reports whether clients can safely do without the policy later for a while. That
-// is so if, compared with served, it only begins another log, extends validity, or adds
-// rebuilders. Any other change may revoke trust, for example in a stolen key or a removed
-// admin.
+// is so if, compared with served, it only begins another log, has other dates of issue and
+// expiry, adds rebuilders, or extends their validity. Any other change may revoke trust,
+// for example in a stolen key or a removed admin.
 func canWait(served, later policy.Policy) bool {
 	for _, r := range served.Rebuilders {
 		if !keepsRebuilder(later, r) {
 			return false
 		}
 	}
+	// Copy the fields that may change, and compare the rest.
 	served.Rebuilders = later.Rebuilders
 	served.Serial = later.Serial
 	served.Previous = later.Previous

@@ -11,8 +11,9 @@ import (
 )
 
 // Withdrawn returns the withdrawals that bar any of files from the given index, keyed by
-// file. It verifies each withdrawal, so that the coordinator alone cannot take a package
-// out of a repository. It writes nothing.
+// the file's SHA-256. A withdrawal is a signed statement of an admin or a publisher that
+// stops a release or a file. Withdrawn verifies each withdrawal, so that the coordinator
+// alone cannot take a package out of a repository. It writes nothing.
 func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []attest.Digest) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	u := &update{Writer: w, began: time.Now(), dir: &directory{root: w.Root, suite: suite}}
 	if err := u.followPolicies(ctx); err != nil {
@@ -25,12 +26,14 @@ func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []att
 	known.Learn(u.notices, u.chain)
 	withdrawn := map[attest.Digest]repoevidence.Withdrawn{}
 	for _, file := range files {
+		// With "", the withdrawal of any publisher counts.
 		withdrawal, found := known.Withdrawal(file, "")
 		if found {
 			withdrawn[file] = withdrawal
 		}
 	}
-	// A publisher's withdrawal does not count if another publisher's release has the same file.
+	// A publisher's withdrawal does not count if the file still has a decision that is not
+	// withdrawn, as when another publisher's release has the same file.
 	decided, err := u.lookUpDecisions(ctx, u.suites(index), slices.Collect(maps.Keys(withdrawn)))
 	if err != nil {
 		return nil, err

@@ -1,11 +1,12 @@
 // Package evidencedir maintains the directory of a repository from which users' machines
-// download evidence, the trust file and notices. Package repoevidence defines these files.
+// download evidence, the trust file (the policies), and notices (withdrawals and the
+// admins' approvals). Package repoevidence defines these files.
 //
 // Call [Writer.Add] after an index is signed, and before clients can see it.
 // [Writer.Refresh] needs no index. Both can be repeated after an interruption, and wait for
 // other writers of the suite.
 //
-// An error means that the directory is not ready, and that a later call can succeed.
+// An error means that the directory is not ready, and that the call should be repeated.
 // Evidence that does not exist, does not verify or has too few operators causes only a
 // warning, so that one package cannot block a repository.
 package evidencedir
@@ -45,8 +46,9 @@ type Writer struct {
 	Root  string // the directory at the repository's base URL
 	Conn  *bus.Conn
 	Trust evidence.Trust // the newest policy must follow from this one
-	// Prove calls check on the evidence in data, adds a proof if check needs one, and
-	// returns the evidence that check accepted.
+	// Prove calls check on the evidence in data, and returns the evidence that check
+	// accepted. If check needs it, Prove adds the proof that the decision was logged before
+	// its policy ended.
 	Prove    func(ctx context.Context, data []byte, check func([]byte) error) ([]byte, error)
 	Deadline time.Time // limits all waiting
 	Progress Progress
@@ -64,7 +66,7 @@ type Index struct {
 	SHA256      attest.Digest
 	Evidence    []byte
 	Packages    []attest.Digest // in any order; sorted is quickest
-	Entries     Entries         // read only to name refused packages that have no evidence
+	Entries     Entries         // read only for warnings, which need the names of packages
 }
 
 // update holds the state of one change to the directory of a suite.
@@ -74,14 +76,14 @@ type update struct {
 	began   time.Time
 	dir     *directory
 	newest  evidence.Trust
-	chain   *policy.Chain   // of newest
-	batch   *evidence.Batch // of newest
+	chain   *policy.Chain   // the verified policies of newest
+	batch   *evidence.Batch // verifies releases against newest
 	notices repoevidence.Notices
 
-	holdsTrust bool // see [update.mustHoldTrust]
+	holdsTrust bool // the trust file is held back, because a restore from backup has lost an index
 
-	// mu guards inventory and problems, which [update.load] sets, and also dir, while
-	// [forEachConcurrently] runs.
+	// mu guards inventory, problems and dir while [forEachConcurrently] runs. [update.load]
+	// sets inventory, the record of earlier runs, and problems.
 	mu        sync.Mutex
 	inventory *inventory
 	problems  map[attest.Digest]error // why files have no valid evidence
@@ -171,7 +173,7 @@ func (w *Writer) RepairModes(suite string, files []attest.Digest) {
 }
 
 // change locks dir, loads the newest policy, writes the notices, and calls do. It then
-// saves the inventory, even after an error, and repairs file modes.
+// saves the inventory, even if do has failed. After a success it repairs file modes.
 func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) error) error {
 	defer w.Progress.Idle()
 	lock, err := w.lock(ctx, dir.path())

@@ -20,8 +20,8 @@ import (
 )
 
 // driver follows the releases of published packages, and requests a further try with other
-// build settings after a conflict. Each try claims the published files, so no try can lead
-// to a signature on different bytes.
+// build settings after a conflict. Each try claims the published files, which means that
+// the rebuilders must reproduce them, so no try can lead to a signature on different bytes.
 type driver struct {
 	client   *publisher.Client
 	catalogs archive.Catalogs
@@ -40,10 +40,11 @@ type tryError struct{ error }
 // Unwrap implements errors.Unwrap.
 func (e tryError) Unwrap() error { return e.error }
 
-// drive follows the release *s and, while it ends in conflict, replaces *s with its next
-// try. It returns nil when there is nothing left to wait for. A failure to request a try is
-// a [tryError]; other errors come from [publisher.Client.Follow] or ctx. With a zero
-// deadline, drive checks the status without waiting.
+// drive follows the release *s and, while it ends in a conflict that is worth another try,
+// replaces *s with that try. It returns nil when there is nothing left to wait for. A
+// failure to request a try is a [tryError]; other errors come from
+// [publisher.Client.Follow] or ctx. With a zero deadline, drive does not wait, and returns
+// [publisher.ErrPending] for an open release.
 func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline time.Time) error {
 	for {
 		if !deadline.IsZero() {
@@ -71,6 +72,7 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 // next submits the try that follows last, whose release is r. It returns
 // [archive.ErrLastTry] if r needs no further try, or if none is left.
 func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, deadline time.Time) (publisher.Submitted, error) {
+	// last.Name is empty if the release does not rebuild a published package.
 	if r.State != "conflict" || last.Name == "" {
 		return publisher.Submitted{}, archive.ErrLastTry
 	}
@@ -95,8 +97,9 @@ func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, d
 }
 
 // awaitCause fills in r.Differences. It waits for the comparison of the differing files,
-// which is usually faster than a useless build. It uses at most a tenth of the time until
-// deadline, to leave the rest for that build.
+// which shows whether another build is worthwhile, and usually takes less time than that
+// build. It waits at most a tenth of the time until deadline, to leave the rest for the
+// build.
 func (d *driver) awaitCause(ctx context.Context, r *query.Release, deadline time.Time) error {
 	const divisor = 10
 	timeout := max(0, min(query.ComparisonWait, time.Until(deadline)/divisor))
@@ -122,10 +125,10 @@ func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attes
 	return s, nil
 }
 
-// worthAnotherTry reports whether other build settings might resolve the conflict d: the
-// builds failed, or agreed on files that differ from the published files. If the rebuilders
-// disagree with each other, a person must investigate, and another try would hide that.
-// Other settings also cannot fix a differing date.
+// worthAnotherTry reports whether other build settings might resolve the conflict d: a
+// build has failed, or the builds agree on files that differ from the published files. If
+// the rebuilders disagree with each other, a person must investigate, and another try would
+// hide that. Other settings also cannot fix a differing date.
 func worthAnotherTry(d *bus.Differences) bool {
 	if d == nil || slices.ContainsFunc(d.Files, isDisputed) || reason.DateDiffers(d) {
 		return false
@@ -136,6 +139,7 @@ func worthAnotherTry(d *bus.Differences) bool {
 // isDisputed reports whether the rebuilders disagree about f. Not building the file counts as
 // a result.
 func isDisputed(f bus.DifferingFile) bool {
+	// Count the distinct results that at least one rebuilder has.
 	results := min(len(f.Absent), 1)
 	for _, v := range f.Versions {
 		results += min(len(v.Rebuilders), 1)
@@ -144,9 +148,9 @@ func isDisputed(f bus.DifferingFile) bool {
 }
 
 // Wait is like [publisher.Client.Wait], for the releases of b. If a published package ends
-// in conflict, Wait requests further tries, and returns the result of the last try. It
-// withdraws the release of a tag that is held because of dissent. An error means that a try
-// could not be requested.
+// in conflict, Wait requests further tries while they may help, and returns the result of
+// the last try. If all releases are from Git tags, it withdraws a release that is held
+// because operators disagree. An error means that a try could not be requested.
 func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publisher.WaitOptions) ([]publisher.WaitResult, error) {
 	defer c.Progress.Idle()
 	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}
@@ -155,6 +159,8 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	// waits for another build.
 	all, driving := errgroup.WithContext(ctx)
 	for i, s := range b.Releases {
+		// Only a published package has a Try.Name, and can get further tries. While a
+		// request is queued, its digest stands in for the release id.
 		switch {
 		case s.Earlier:
 			c.Progress.Hintf("if this is interrupted, continue with reprosign wait %v", s.Release)
@@ -181,7 +187,8 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	for _, s := range releases {
 		targets = append(targets, s.Target())
 	}
-	// Only for a tag does the same command request a new release after such a withdrawal.
+	// Withdraw a held release only for Git tags. For a tag, repeating the command requests
+	// a new release; for any other source it would find the withdrawn release again.
 	o.WithdrawHeld = !slices.ContainsFunc(releases, func(s publisher.Submitted) bool { return s.Statement.Recipe.Backend != attest.GitBackend })
 	return c.Wait(ctx, targets, o), nil
 }

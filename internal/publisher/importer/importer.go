@@ -1,7 +1,7 @@
 // Package importer requests rebuilds of packages that a distribution has published. If a
-// release ends in conflict, it requests further tries with other build settings. [Run] does
-// this for whole archives, and records its requests in a state file. [Wait] does it for the
-// releases of one package.
+// release ends in conflict because the rebuild does not match, it may request a further
+// try: a new request with other build settings. [Run] does this for whole archives, and
+// records its requests in a state file. [Wait] does it for the releases of one package.
 package importer
 
 import (
@@ -38,7 +38,8 @@ type Options struct {
 	// runs then request what has changed.
 	Changed bool
 
-	// MaxOpen is how many releases may be open at one time, including the releases of earlier runs.
+	// MaxOpen is how many releases may be open at one time, including the releases of
+	// earlier runs. It does not limit urgent requests.
 	MaxOpen int
 	// State is the file that records what was requested. The default is import-SUITE in the cache.
 	State string
@@ -89,8 +90,9 @@ func (o Options) rank(s source) int {
 	return len(o.First)
 }
 
-// Result summarizes a run. Its counts are numbers of sources.
+// Result summarizes a run.
 type Result struct {
+	// Requested and Failed are numbers of sources.
 	Requested int
 	Failed    int         // the next run retries them
 	Releases  []Requested // further tries included
@@ -116,13 +118,14 @@ func (r *Result) Tries() (n int) {
 	return n
 }
 
-// Run requests the sources that no earlier run has requested, and the next try of each
-// earlier release that has ended in conflict. It waits while o.MaxOpen releases are open,
+// Run requests the sources that no earlier run has requested, and the further tries that
+// the conflicts of earlier releases call for. It waits while o.MaxOpen releases are open,
 // but does not wait for the last releases to end. c.Policy must be set.
 //
-// A source that cannot be requested causes a warning. It causes an error only if the run
-// has requested nothing, and a malformed source does so only in the first run that meets
-// it. Run may return both a result and an error.
+// A problem that concerns only one source causes a warning. It causes an error too if the
+// run has requested nothing, unless the state file already records that source as faulty.
+// An unavailable coordinator, a denied request or a failure to write the state file ends
+// the run. Run may return both a result and an error.
 func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -158,6 +161,8 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 		return nil, err
 	}
 	defer sf.Close()
+	// Record the starting point of the first run. Without any sources, that lets a later
+	// run with o.Changed treat every source as new.
 	if fresh && (o.Changed || len(sources) == 0) {
 		if err := sf.start(sources); err != nil {
 			return nil, err

@@ -25,7 +25,10 @@ import (
 // pollInterval is the pause between two status checks of the open releases.
 const pollInterval = 5 * time.Second
 
-// scheduler requests sources, and keeps the number of open releases within a limit.
+// scheduler requests rebuilds of source packages, and keeps the number of open releases
+// within a limit. When a release ends in conflict, its [driver] may replace it with a
+// further try, a request with other build settings. The state file records the requests for
+// later runs.
 type scheduler struct {
 	driver
 
@@ -36,7 +39,7 @@ type scheduler struct {
 	open        []publisher.Submitted // releases of this run and earlier ones that may still be open
 	postponed   []publisher.Submitted // conflicts whose next try could not be requested
 	faulty      []source              // sources that have failed because of their own files
-	knownFaulty int                   // how many of the faulty sources an earlier run has reported
+	knownFaulty int                   // how many of the faulty sources an earlier run has recorded; they cause no error
 	done, all   int                   // progress, in sources
 }
 
@@ -94,8 +97,8 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 }
 
 // recordFailure adds s to r.faulty if err is due to the package itself, so that a malformed
-// package does not fail every later run. A mistyped name, an outage and a fault of this
-// machine are not recorded, because they can be fixed.
+// package does not fail every later run. It does not record a source that no archive lists
+// (a mistyped name), an outage, or a fault of this machine, because these can be fixed.
 func (r *scheduler) recordFailure(s source, err error) {
 	_, isErrno := errors.AsType[syscall.Errno](err)
 	isMachineFault := isErrno && !errors.Is(err, fs.ErrNotExist)
@@ -116,6 +119,7 @@ func (r *scheduler) recordFailure(s source, err error) {
 func (r *scheduler) passOver(s source, why error, result *Result) error {
 	result.PassedOver = append(result.PassedOver, PassedOver{Source: s.Name, Version: s.Version, Reason: why.Error()})
 	r.client.Progress.Warnf("passed over %v", why)
+	// Together stands for all builds of the source.
 	return r.state.add(s, archive.Together)
 }
 
@@ -126,9 +130,10 @@ type stateError struct{ error }
 // Unwrap implements errors.Unwrap.
 func (e stateError) Unwrap() error { return e.error }
 
-// request requests the builds of s that were not requested before. It records each build at
-// once, because the next one may wait a long time until fewer than maxOpen releases are
-// open.
+// request requests the builds of s that were not requested before. A Debian source can have
+// two builds, for its architecture-dependent and its independent packages. request records
+// each build at once, because the next one may wait a long time until fewer than maxOpen
+// releases are open.
 func (r *scheduler) request(ctx context.Context, s source) error {
 	build := archive.Build{Packages: s.only, Options: r.buildOptions}
 	if missing := r.state.missing(s); len(missing) == 1 {
@@ -169,12 +174,14 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 			return err
 		}
 	}
+	// Record the whole source as requested, including any build for which there was no
+	// separate plan.
 	return r.state.add(s, append(r.state.missing(s), requested...)...)
 }
 
 // checkAllowed checks the request for p against the policy, if the publisher is limited to
-// certain sources. A refusal by the coordinator would end this run, and every later run at
-// the same source.
+// certain sources. A local refusal skips only this source. A refusal by the coordinator
+// would end this run, and every later run at the same source.
 func (r *scheduler) checkAllowed(p archive.Plan) error {
 	own, err := r.client.Policy.Publisher(r.template.Publisher)
 	if err != nil || slices.Contains(own.Sources, "*") {
@@ -209,8 +216,8 @@ func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
 }
 
 // poll checks the open releases once. It drops those that have ended, and replaces a
-// conflict with its next try. It saves the list even after an error, so that a later run
-// knows the new tries.
+// conflict with its next try if there is one. It saves the list even after an error, so
+// that a later run knows the new tries.
 func (r *scheduler) poll(ctx context.Context) (err error) {
 	var open []publisher.Submitted
 	for _, s := range r.open {

@@ -20,8 +20,9 @@ import (
 type source struct {
 	archive.Available
 
+	// from is the catalog of the archives in the source's format.
 	from archive.Catalog
-	only archive.Packages // empty: all builds
+	only archive.Packages // limits the builds to architecture-dependent or independent packages; empty for all builds
 }
 
 // builds returns the builds that are to be imported and whose packages are published.
@@ -94,7 +95,8 @@ func checkArchive(catalogs archive.Catalogs, archives []policy.Archive, name, co
 	return failure.Advise(failure.Usagef("unknown archive; the suite has %s", strings.Join(names, ", ")), "a list of package URLs is read with: reprosign import - < FILE")
 }
 
-// sourcesOfURLs reads package URLs, one on each line, and returns each of their sources once.
+// sourcesOfURLs reads package URLs, one on each line, and returns their sources. It omits a
+// URL that selects the same builds of the same source as an earlier URL.
 func sourcesOfURLs(catalogs archive.Catalogs, architecture string, urls io.Reader) ([]source, error) {
 	seen := map[source]bool{}
 	var sources []source
@@ -136,7 +138,8 @@ func sourceOfURL(catalogs archive.Catalogs, architecture, url string) (source, e
 	s, found := from.Find(p.Name, p.Version)
 	if !found || p.Version != "" {
 		// Keep the version as the URL names it, so that the state file still matches after
-		// the archives have removed it.
+		// the archives have removed it. Rebuild, the suffix of a binary-only rebuild such
+		// as +b1, applies only to the version that was found.
 		if s.Name != p.Name || s.Version != p.Version {
 			s.Rebuild = ""
 		}
