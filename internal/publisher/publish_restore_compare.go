@@ -37,6 +37,7 @@ type restoreComparison struct {
 	setFields deb822.Paragraph  // the fields that the run sets
 	added     []repoindex.Entry // the packages that the run adds; only name, version and architecture are set
 	removed   []string          // the files that the run removes
+	// withdrawn holds the withdrawals of the files in both indexes, by file digest.
 	withdrawn map[attest.Digest]repoevidence.Withdrawn
 }
 

@@ -162,6 +162,7 @@ func (r *restoreReview) readServed(ctx context.Context) (path string, pending at
 		return "", pending, nil
 	}
 	if found.Note != nil {
+		// The note is the payload of the stored request.
 		pending = attest.SHA256(found.Note)
 	}
 	// Opening the repository repairs the lists of a copy whose upload was interrupted.

@@ -105,6 +105,7 @@ func adviseOtherIndexAlone(refusal error, passed []*publishRun) error {
 // with one version for each package.
 func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refusedRun) error {
 	blockers := map[string]string{} // versions by package name
+	// isServed is true if the remote serves one of the blockers.
 	isServed := false
 	withdrawnBy := "" // a publisher who has withdrawn one of them
 	for _, r := range refused {

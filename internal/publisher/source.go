@@ -93,7 +93,8 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	}
 	s.Statement.Publisher = c.Name
 	p := &Prepared{source: s}
-	// A directory with a PKGBUILD is often a checkout too.
+	// A directory with a PKGBUILD counts as a published package even if it is a checkout
+	// too, unless the name begins with git+.
 	published := formats.IsTarget(s.Name) && !strings.HasPrefix(s.Name, "git+")
 	tag := !published && gitsource.IsTarget(s.Name)
 	var err error
