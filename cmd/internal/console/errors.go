@@ -29,9 +29,9 @@ type errorWithLines interface {
 
 // Report prints err to standard error, followed by its advice as hints.
 func (c *Console) Report(err error) {
-	repair, repairable := errors.AsType[errorWithCommands](err)
+	withCommands, hasCommands := errors.AsType[errorWithCommands](err)
 	for line := range strings.Lines(err.Error()) {
-		if command := strings.TrimSpace(line); repairable && repair.IsCommand(command) {
+		if command := strings.TrimSpace(line); hasCommands && withCommands.IsCommand(command) {
 			fmt.Fprintln(c.Stderr, "  "+command) // without a label, so that it can be pasted
 			continue
 		}
@@ -40,8 +40,8 @@ func (c *Console) Report(err error) {
 	for _, advice := range failure.Advice(err) {
 		c.Say("hint", advice)
 	}
-	if lacking, ok := errors.AsType[errorWithLines](err); ok {
-		for _, line := range lacking.LinesToPaste() {
+	if withLines, ok := errors.AsType[errorWithLines](err); ok {
+		for _, line := range withLines.LinesToPaste() {
 			fmt.Fprintln(c.Stderr, words.Plain(line))
 		}
 	}

@@ -45,8 +45,8 @@ func adviseUsage(cmd *cobra.Command, err error) error {
 // that an argument is missing.
 func wrongArguments(cmd *cobra.Command) error {
 	args := cmd.Flags().Args()
-	for accepted, arg := range slices.Backward(args) {
-		if cmd.ValidateArgs(args[:accepted]) == nil {
+	for n, arg := range slices.Backward(args) {
+		if cmd.ValidateArgs(args[:n]) == nil {
 			return fmt.Errorf("%w %q", ErrUnexpectedArgument, arg)
 		}
 	}

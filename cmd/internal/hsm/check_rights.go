@@ -59,17 +59,17 @@ func (c *checker) examineKeyAccess(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var own, others []deviceKey
+	var signerKeys, others []deviceKey
 	for _, k := range keys {
 		if c.Wanted.hasKey(k.id) {
-			own = append(own, k)
+			signerKeys = append(signerKeys, k)
 			c.examineMechanisms(k)
 		} else {
 			others = append(others, k)
 		}
 	}
-	c.reportCopies(own, others, "")
-	return errors.Join(c.reportNeedlessKeys(ctx, others), c.examineOtherUsers(ctx, own), c.reportCopiesOutsideNamespace(ctx, own))
+	c.reportCopies(signerKeys, others, "")
+	return errors.Join(c.reportNeedlessKeys(ctx, others), c.examineOtherUsers(ctx, signerKeys), c.reportCopiesOutsideNamespace(ctx, signerKeys))
 }
 
 // examineMechanisms reports if k lacks the signing mechanism for its type, or allows
@@ -123,10 +123,10 @@ func (w Wanted) describeNeedlessKey(k deviceKey) (problem, advice string) {
 // reportCopies reports each key in others that has the same public key as a key in own.
 // Such a copy makes the same signatures, but has its own tags and signature counter. where
 // is appended to the copy's name in the message.
-func (c *checker) reportCopies(own, others []deviceKey, where string) {
+func (c *checker) reportCopies(signerKeys, others []deviceKey, where string) {
 	for _, other := range others {
-		if i := slices.IndexFunc(own, other.isCopyOf); i >= 0 {
-			c.add(health.Problem, health.Security, fmt.Sprintf("key %s%s is a copy of key %s, and the monitor does not count its signatures", other.id, where, own[i].id),
+		if i := slices.IndexFunc(signerKeys, other.isCopyOf); i >= 0 {
+			c.add(health.Problem, health.Security, fmt.Sprintf("key %s%s is a copy of key %s, and the monitor does not count its signatures", other.id, where, signerKeys[i].id),
 				"find out who could use it, and delete the copy with the HSM's own tools; if in doubt, rotate the key (docs/operate/signing-key.md)")
 		}
 	}
@@ -134,7 +134,7 @@ func (c *checker) reportCopies(own, others []deviceKey, where string) {
 
 // reportCopiesOutsideNamespace looks for copies of own outside the namespace. Firmware
 // before 3.0 creates such a copy when a tag is removed from a key.
-func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, own []deviceKey) error {
+func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, signerKeys []deviceKey) error {
 	if !c.asAdmin || c.Wanted.Namespace == "" {
 		return nil
 	}
@@ -143,14 +143,14 @@ func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, own []device
 		return err
 	}
 	outside, err := readKeys(ctx, admin)
-	c.reportCopies(own, outside, " outside of the namespace")
+	c.reportCopies(signerKeys, outside, " outside of the namespace")
 	return err
 }
 
 // examineOtherUsers reports other users who can use or delete the keys in own. Without
 // asAdmin, it logs in as the namespace's administrator if that passphrase is in a file, and
 // otherwise skips the check.
-func (c *checker) examineOtherUsers(ctx context.Context, own []deviceKey) error {
+func (c *checker) examineOtherUsers(ctx context.Context, signerKeys []deviceKey) error {
 	logIn := c.Admin
 	if !c.asAdmin {
 		if c.isSealed() || c.Wanted.Namespace == "" || c.sourceOf(NamespaceAdmin).file == "" {
@@ -174,7 +174,7 @@ func (c *checker) examineOtherUsers(ctx context.Context, own []deviceKey) error 
 		if ours || namespace != "" && namespace != c.Wanted.Namespace {
 			continue
 		}
-		if err := c.examineOtherUser(ctx, admin, user, own); err != nil {
+		if err := c.examineOtherUser(ctx, admin, user, signerKeys); err != nil {
 			return err
 		}
 	}
@@ -183,7 +183,7 @@ func (c *checker) examineOtherUsers(ctx context.Context, own []deviceKey) error 
 
 // examineOtherUser reports the access that user has to the keys in own. user is in the
 // signer's namespace, or in none.
-func (c *checker) examineOtherUser(ctx context.Context, admin *nethsm.Admin, user string, own []deviceKey) error {
+func (c *checker) examineOtherUser(ctx context.Context, admin *nethsm.Admin, user string, signerKeys []deviceKey) error {
 	role, err := admin.UserRole(ctx, user)
 	if err != nil {
 		return err
@@ -199,7 +199,7 @@ func (c *checker) examineOtherUser(ctx context.Context, admin *nethsm.Admin, use
 		if err != nil {
 			return err
 		}
-		for _, k := range own {
+		for _, k := range signerKeys {
 			if k.usableWith(tags) {
 				c.add(health.Problem, health.Security, fmt.Sprintf("operator %s can sign anything with key %s", user, k.id), advice)
 			}

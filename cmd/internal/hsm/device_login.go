@@ -95,10 +95,10 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 
 // tryEach calls try with each passphrase in list until the result is not the error wrong.
 // It returns the last passphrase that it tried, and that call's error.
-func tryEach(ctx context.Context, list []string, wrong error, try func(passphrase string) error) (passphrase string, err error) {
+func tryEach(ctx context.Context, list []string, errWrong error, try func(passphrase string) error) (passphrase string, err error) {
 	for _, passphrase = range list {
 		err = retryThrottled(ctx, func() error { return try(passphrase) })
-		if !errors.Is(err, wrong) {
+		if !errors.Is(err, errWrong) {
 			break
 		}
 	}

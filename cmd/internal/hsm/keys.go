@@ -53,13 +53,13 @@ func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held,
 	if err != nil {
 		return nil, err
 	}
-	inside, err := d.NamespaceAdmin(ctx)
+	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
 		return nil, err
 	}
 	// Detect old firmware by requesting the key, because this user may not read the
 	// firmware version.
-	if _, err := inside.Key(ctx, id); errors.Is(err, nethsm.ErrOldFirmware) {
+	if _, err := admin.Key(ctx, id); errors.Is(err, nethsm.ErrOldFirmware) {
 		return nil, failure.Advise(fmt.Errorf("the HSM cannot have a key %s: %w", id, nethsm.ErrOldFirmware),
 			"this key was not created; run reprosign hsm backup before the update, and this command again after it")
 	}
@@ -97,11 +97,11 @@ func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.
 // checkCreatable returns an error if creating k would replace a key that was lost, or if
 // the device already has a key with k's ID and another type.
 func (d *Device) checkCreatable(ctx context.Context, k setup.SigningKey) error {
-	inside, err := d.NamespaceAdmin(ctx)
+	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
 		return err
 	}
-	ids, err := inside.ListKeys(ctx)
+	ids, err := admin.ListKeys(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (d *Device) checkCreatable(ctx context.Context, k setup.SigningKey) error {
 		}
 		return nil
 	}
-	info, err := inside.Key(ctx, k.ID)
+	info, err := admin.Key(ctx, k.ID)
 	if err == nil && k.Type != "" && typeOf(info) != k.Type {
 		return failure.Usagef("the HSM has key %s already, of the type %s and not %s; choose another id", k.ID, typeOf(info), k.Type)
 	}
