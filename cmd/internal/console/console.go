@@ -18,7 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// Console prints results on standard output, and all else on standard error.
+// Console prints a command's results on standard output, and its diagnostics on standard
+// error. A message is a line of the form "word: text", with a label such as error or hint,
+// which [Console.Say] or [Console.PrintStep] writes.
 type Console struct {
 	Stdout, Stderr io.Writer
 
@@ -31,8 +33,9 @@ type Console struct {
 	Above func(write func())
 	// RewordHint, if set, rewrites each hint for the current program.
 	RewordHint func(string) string
-	// Program, if set, is prefixed to each message that does not already begin with it. A
-	// hook needs this, because its messages appear among those of another program.
+	// Program, if set, is printed before a message's label, unless the label equals it or
+	// the text begins with it. A package manager's hook needs this, because its messages
+	// appear among those of another program.
 	Program string
 
 	writing sync.Mutex // serializes messages from concurrent goroutines
@@ -109,7 +112,8 @@ func (c *Console) PrintStep(word, text string) {
 	c.writeLine(c.Stdout, word, text)
 }
 
-// PrintNotes writes the caveats of a result.
+// PrintNotes writes caveats, the warnings that accompany a verification result, to standard
+// output as notes. It omits those that [level.Shorten] finds redundant.
 func (c *Console) PrintNotes(caveats []string) {
 	for _, caveat := range level.Shorten(caveats) {
 		c.PrintStep("note", caveat)
@@ -126,9 +130,10 @@ func (c *Console) PrintJSON(v any) error {
 	return err
 }
 
-// releaseID matches a release ID in a message, but not a digest in a file name, path or
-// URL. Its groups capture the text to keep, with the first 12 digits of the ID, which
-// commands also accept.
+// releaseID matches a 64-digit release ID at the start of a message, after the word
+// "release" or as the argument of certain commands, so that it leaves digests in paths and
+// URLs alone. Its groups capture the text to keep, with the first 12 digits of the ID,
+// which commands also accept.
 var releaseID = regexp.MustCompile("((?:^|release |reprosign (?:wait|status|explain|retry) )[0-9a-f]{12})[0-9a-f]{52}($|[ :;,`])")
 
 func (c *Console) writeLine(w io.Writer, word, text string) {
@@ -149,7 +154,8 @@ func (c *Console) writeLine(w io.Writer, word, text string) {
 	}
 }
 
-// Paint returns the word with its colon, colored if w shows colors.
+// Paint returns word followed by a colon, in color if word has one and colors are enabled
+// for w.
 func (c *Console) Paint(w io.Writer, word string) string {
 	if code := colors[word]; code != "" && c.colored(w) {
 		return "\x1b[" + code + "m" + word + ":\x1b[0m"

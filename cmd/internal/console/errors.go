@@ -27,7 +27,8 @@ type errorWithLines interface {
 	LinesToPaste() []string
 }
 
-// Report prints err to standard error, followed by its advice as hints.
+// Report prints err to standard error, followed by hints with the advice that
+// [failure.Advise] attached to it.
 func (c *Console) Report(err error) {
 	withCommands, hasCommands := errors.AsType[errorWithCommands](err)
 	for line := range strings.Lines(err.Error()) {

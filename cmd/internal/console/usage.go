@@ -15,9 +15,9 @@ import (
 // ErrUnexpectedArgument indicates that a command received too many arguments.
 var ErrUnexpectedArgument = errors.New("unexpected argument")
 
-// ExplainUsage rewords cobra's errors about arguments and flags, and adds advice on how to
-// use the command. It returns other errors unchanged. cobra's errors have no types, so it
-// matches their texts.
+// ExplainUsage adds advice to cobra's errors about an unknown flag, a missing required flag
+// or a wrong number of arguments, and rewords the last kind. It returns other errors
+// unchanged. Most of these errors have no type, so it matches their texts.
 func ExplainUsage(cmd *cobra.Command, err error) error {
 	if err == nil {
 		return nil
@@ -45,6 +45,8 @@ func adviseUsage(cmd *cobra.Command, err error) error {
 // that an argument is missing.
 func wrongArguments(cmd *cobra.Command) error {
 	args := cmd.Flags().Args()
+	// Find the longest prefix of args that cmd accepts. The argument after it is the first
+	// surplus one.
 	for n, arg := range slices.Backward(args) {
 		if cmd.ValidateArgs(args[:n]) == nil {
 			return fmt.Errorf("%w %q", ErrUnexpectedArgument, arg)

@@ -16,19 +16,21 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// BackupOptions configures [Device.Backup].
+// BackupOptions configures [Device.Backup], which backs up the signer's NetHSM.
 type BackupOptions struct {
-	// Passphrase is the file with the backup user's passphrase. If it is empty, the file
-	// that setup wrote is used.
+	// Passphrase is the file with the passphrase of the backup user, the NetHSM account
+	// that may download backups. If it is empty, the file that setup wrote is used.
 	Passphrase string
-	// Keep is how many backups to retain, in addition to those made after a change of the
-	// device. Zero retains all.
+	// Keep is how many routine backups to retain. Zero retains all. Backups that complete a
+	// change of the device are counted separately, and Keep does not apply to them.
 	Keep int
 }
 
-// Backup downloads and stores a backup of the device. It needs no administrator login, and
-// no root-only file other than the passphrase. If an interrupted change has left a backup
-// due, this backup counts as the backup after that change.
+// Backup downloads and stores a backup of the device. It needs no administrator login.
+//
+// A command that changes the device leaves a marker file until the change is backed up. If
+// Backup can see that file, its backup completes the change, and it removes the file.
+// Otherwise it makes a routine backup.
 func (d *Device) Backup(ctx context.Context, o BackupOptions) (hsmbackup.Stored, error) {
 	if o.Keep < 0 {
 		return hsmbackup.Stored{}, failure.Usagef("--keep is %d, expected 0 or more", o.Keep)
@@ -127,8 +129,8 @@ func (d *Device) describeBackup(ctx context.Context) (hsmbackup.Description, err
 	return b, nil
 }
 
-// certifiedKeyIDs returns the IDs of the configured keys whose certificate files exist. The
-// other keys have yet to be created.
+// certifiedKeyIDs returns the IDs of the configured keys whose certificate files exist, and
+// which the device should therefore have.
 func (d *Device) certifiedKeyIDs() []string {
 	var ids []string
 	for _, k := range keysOf(d.Settings) {

@@ -20,15 +20,16 @@ import (
 
 // Report is the result of [Device.Check].
 type Report struct {
-	// Findings is never empty. A difference from the settings, or an unnecessary
-	// permission, is at least a [health.Problem].
+	// Findings has at least one entry if Check succeeds. A [Difference] from the settings
+	// is at least a [health.Problem].
 	Findings []health.Finding `json:"findings"`
 	// Unchecked lists what could not be checked, and why.
 	Unchecked []string `json:"unchecked"`
 }
 
-// checker extends a [survey] with the checks that setup does not make: key permissions,
-// firmware, the TLS key and backups.
+// checker holds the state of [Device.Check]. It embeds a [survey], the comparison of the
+// NetHSM with the signer's settings that setup also makes, and adds checks of key
+// permissions, firmware, the TLS key and backups.
 type checker struct {
 	*survey
 
@@ -36,9 +37,10 @@ type checker struct {
 	about  string // the device's ID and firmware version for messages; empty if unknown
 }
 
-// Check examines the device and its backups. It changes nothing and makes no signature. If
-// asAdmin is true, it logs in as the administrator and checks more, for which it may prompt
-// for shares or passphrases.
+// Check examines the signer's NetHSM and, if this signer is responsible for them, its
+// backups. It changes nothing and makes no signature. If asAdmin is true, it logs in as the
+// administrator and checks more. For that it may prompt for passphrases, or for the shares
+// of the key that encrypts them.
 //
 // Problems are returned as findings. An error means that the device could not be examined,
 // for example because it is unavailable or a share is wrong.
@@ -135,9 +137,10 @@ func (c *checker) flushDifferences() {
 	c.found = nil
 }
 
-// examineTLSKey compares the device's TLS certificate with the pinned fingerprints, and
-// sends no passphrase. trusted is false if it does not match or cannot be fetched. Without
-// TLS or pins there is nothing to compare, and trusted is true.
+// examineTLSKey compares the device's TLS certificate with the fingerprints that the
+// setting nethsm.trust pins, and sends no passphrase. trusted is false if the certificate
+// does not match or cannot be fetched. Without TLS or pins there is nothing to compare, and
+// trusted is true.
 func (c *checker) examineTLSKey(ctx context.Context) (trusted bool, err error) {
 	address, trust := c.Settings.NetHSM.URL, c.trust.String()
 	if u, err := url.Parse(address); err == nil && u.Scheme == "http" {
@@ -177,7 +180,7 @@ func (r firmwareVersion) before(other firmwareVersion) bool {
 
 func (r firmwareVersion) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
 
-// newestKnown is the last version that [knownFaults] was compared with.
+// newestKnown is the newest firmware version whose bugs [knownFaults] covers.
 var newestKnown = firmwareVersion{5, 0}
 
 // knownFaults lists the firmware bugs from the vendor's CHANGES.md that affect a signer.
@@ -208,6 +211,7 @@ func (c *checker) examineFirmware(ctx context.Context) error {
 		return err
 	}
 	c.about = fmt.Sprintf(" (device %.40s, firmware %.40s)", info.DeviceID, info.SoftwareVersion)
+	// The software NetHSM reports this hardware version.
 	if info.HardwareVersion == "N/A" {
 		c.add(health.Note, health.Security, "the HSM is software, so whoever controls its machine can copy the keys", "")
 	}
@@ -234,12 +238,15 @@ func (c *checker) examineBackups() {
 			findings = append(findings, health.Finding{Level: health.Warning, Topic: health.Backup, Text: fault, Advice: "run reprosign hsm backup"})
 		}
 	}
+	// Drop the finding that the backup's age is fine if the backup has faults.
 	if len(findings) > 1 && findings[0].Level == health.OK {
 		findings = findings[1:]
 	}
 	c.report.Findings = append(c.report.Findings, findings...)
 }
 
+// backupFaults returns a message if the backup in file cannot be read, or else one for each
+// key that has a certificate but is missing from the backup's description.
 func (c *checker) backupFaults(file string) []string {
 	backup, err := hsmbackup.Read(file)
 	if err != nil {

@@ -13,7 +13,11 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// deviceKey is a key that is stored in the device.
+// deviceKey is a key that is stored in the NetHSM.
+//
+// A NetHSM user with the role Operator can sign, and the signer is such a user. A namespace
+// is a separate group of users and keys. Within it, tags on operators and keys determine
+// who may use which key.
 type deviceKey struct {
 	nethsm.KeyInfo
 
@@ -49,6 +53,8 @@ func readKeys(ctx context.Context, c *nethsm.Admin) ([]deviceKey, error) {
 // examineKeyAccess reports keys that the signer can use but does not need, copies of its
 // keys, and other users who can use its keys.
 func (c *checker) examineKeyAccess(ctx context.Context) error {
+	// c.reader, the client that lists keys, is nil if the namespace is missing or no login
+	// worked.
 	if c.reader == nil {
 		if c.hasNamespace {
 			c.addUnchecked("keys and tags, because no login to the signer's namespace worked")
@@ -88,6 +94,7 @@ func (c *checker) examineMechanisms(k deviceKey) {
 	}
 }
 
+// reportNeedlessKeys reports the keys in others that the signer's operator can use.
 func (c *checker) reportNeedlessKeys(ctx context.Context, others []deviceKey) error {
 	operator := c.Wanted.Operator
 	if !c.hasUser(operator) {
@@ -120,9 +127,9 @@ func (w Wanted) describeNeedlessKey(k deviceKey) (problem, advice string) {
 	return problem, advice
 }
 
-// reportCopies reports each key in others that has the same public key as a key in own.
-// Such a copy makes the same signatures, but has its own tags and signature counter. where
-// is appended to the copy's name in the message.
+// reportCopies reports each key in others that has the same public key as one of
+// signerKeys. Such a copy makes the same signatures, but has its own tags and signature
+// counter. where is appended to the copy's name in the message.
 func (c *checker) reportCopies(signerKeys, others []deviceKey, where string) {
 	for _, other := range others {
 		if i := slices.IndexFunc(signerKeys, other.isCopyOf); i >= 0 {
@@ -132,8 +139,9 @@ func (c *checker) reportCopies(signerKeys, others []deviceKey, where string) {
 	}
 }
 
-// reportCopiesOutsideNamespace looks for copies of own outside the namespace. Firmware
-// before 3.0 creates such a copy when a tag is removed from a key.
+// reportCopiesOutsideNamespace looks for copies of signerKeys among the keys that are in no
+// namespace, which requires the device's administrator. Firmware before 3.0 creates such a
+// copy when a tag is removed from a key.
 func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, signerKeys []deviceKey) error {
 	if !c.asAdmin || c.Wanted.Namespace == "" {
 		return nil
@@ -147,9 +155,10 @@ func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, signerKeys [
 	return err
 }
 
-// examineOtherUsers reports other users who can use or delete the keys in own. Without
-// asAdmin, it logs in as the namespace's administrator if that passphrase is in a file, and
-// otherwise skips the check.
+// examineOtherUsers reports other users who can use or delete signerKeys. Listing users
+// requires an administrator. Without asAdmin, it logs in as the namespace's administrator
+// if that passphrase is in a plain file and there is no sealed (encrypted) passphrase file,
+// and otherwise skips the check.
 func (c *checker) examineOtherUsers(ctx context.Context, signerKeys []deviceKey) error {
 	logIn := c.Admin
 	if !c.asAdmin {
@@ -181,8 +190,8 @@ func (c *checker) examineOtherUsers(ctx context.Context, signerKeys []deviceKey)
 	return nil
 }
 
-// examineOtherUser reports the access that user has to the keys in own. user is in the
-// signer's namespace, or in none.
+// examineOtherUser reports the access that user has to signerKeys. user is in the signer's
+// namespace, or in none.
 func (c *checker) examineOtherUser(ctx context.Context, admin *nethsm.Admin, user string, signerKeys []deviceKey) error {
 	role, err := admin.UserRole(ctx, user)
 	if err != nil {

@@ -1,11 +1,16 @@
-// Package hsm implements the reprosign hsm commands: it compares a NetHSM with the signer's
-// settings, makes it match them, changes its passphrases, backs it up and restores it.
+// Package hsm implements the reprosign hsm commands: it compares a NetHSM, a hardware
+// security module on the network, with the signer's settings, makes it match them, changes
+// its passphrases, backs it up and restores it.
+//
+// The signer logs in as an operator, the NetHSM's role for users who sign. Its user and
+// keys usually live in a namespace, which has its own administrator. The administrative
+// passphrases may be stored in a sealed file: an encrypted file whose key is split into
+// shares, which several holders keep.
 //
 // Call [Open] first, and [Device.Close] at the end.
 //
-// An interrupted command can be run again, because each change begins by reading the
-// device's state, and a generated passphrase is stored on disk before it is set on the
-// device.
+// An interrupted command can be run again, because commands begin by reading the device's
+// state, and a generated passphrase is stored on disk before it is set on the device.
 package hsm
 
 import (
@@ -46,7 +51,7 @@ type Wanted struct {
 	Operator       string // the signer's user
 	NamespaceAdmin string // the user who adds keys; without a namespace, the device's administrator
 	BackupUser     string
-	Tag            string // the tag of the operator and its keys
+	Tag            string // the tag that the operator and its keys share, which lets it use them
 	Keys           []settings.Certificate
 }
 
@@ -57,15 +62,14 @@ func (w Wanted) hasKey(id string) bool {
 // Access holds the input and the callbacks through which a [Device] interacts with the user
 // of the command. All functions except Holders are required.
 type Access struct {
-	// Files are the passphrase files that the user named. They hold the passphrases that
-	// the device has now.
+	// Files maps a kind of passphrase to the file that the user named for it.
 	Files map[Kind]string
-	// Shares open the sealed file.
+	// Shares specifies where to get the shares that open the sealed file.
 	Shares sealed.Shares
 	// Holders returns the new holders of shares, given the current holders. It is nil if
 	// the user named no holders.
 	Holders func(old sealed.Group) (sealed.Group, error)
-	// NewSignerPassphrase lets [Device.Finish] give the signer a new passphrase.
+	// NewSignerPassphrase makes [Device.Finish] give the signer a new passphrase.
 	NewSignerPassphrase bool
 	// Read reads a passphrase from file, or prompts for it with question if file is empty.
 	// flag is the command-line flag that would name the file. If isNew is true, the user
@@ -74,8 +78,8 @@ type Access struct {
 
 	// Sealed is called after the sealed file at path was written with new shares.
 	Sealed func(path string, f *sealed.File)
-	// Step reports each change of the device. Note reports other information, Hint suggests
-	// a next step, and Warn reports a problem.
+	// Step reports progress, such as a change of the device. Note reports other
+	// information, Hint suggests a next step, and Warn reports a problem.
 	Step, Note, Hint, Warn func(format string, args ...any)
 }
 
@@ -84,12 +88,14 @@ type Device struct {
 	Settings *setup.Signer
 	Wanted   Wanted
 
-	access  Access
-	place   setup.Place
-	trust   nethsm.Trust
+	access Access
+	// place locates the installation's files.
+	place setup.Place
+	trust nethsm.Trust
+	// public is a client without credentials, for requests that need no login.
 	public  *nethsm.Admin
 	clients []*nethsm.Admin  // to be closed
-	held    []*ceremony.Held // to be closed
+	held    []*ceremony.Held // logins for adding keys, to be closed
 	lock    *durable.Locked  // nil until Lock
 
 	vault     *vault            // nil until the sealed file is opened
@@ -97,7 +103,7 @@ type Device struct {
 	typed     string            // the operator's passphrase as typed, if it has no file
 	typedNext string            // the operator's next passphrase as typed, during a renewal
 	accepted  map[string]string // by user: the passphrase with which an administrator has logged in
-	exposure  exposure          // zero unless Prepare was called
+	exposure  exposure          // which server has seen the passphrases; zero unless Prepare was called
 }
 
 // Open prepares access to the device of a signer. It sends nothing, and reads no secret.

@@ -12,10 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
-// Lock prevents other commands from changing the device or its passphrases until
-// [Device.Close]. If another command holds the lock, Lock prints a note and waits. It
-// returns an error if that command has replaced the device. Calling Lock again does
-// nothing.
+// Lock takes a file lock that keeps other reprosign commands of this installation from
+// changing the NetHSM or its passphrases until [Device.Close]. If another command holds the
+// lock, Lock prints a note and waits. It then returns an error if the device's URL or TLS
+// trust in the settings has changed in the meantime. Calling Lock again does nothing.
 func (d *Device) Lock(ctx context.Context) error {
 	if d.lock != nil {
 		return nil
@@ -55,8 +55,9 @@ func (d *Device) markBackupDue() error {
 }
 
 // Finish completes a change of the device. It renews the signer's passphrase if the user
-// requested that, or if this machine is set up to do so after each change. Then it makes a
-// backup, if one is due.
+// requested that, or if the device was changed and this machine is set up to renew after
+// each change. Then it makes a backup if [Device.markBackupDue] has marked one as due, or
+// warns if backups are not set up.
 func (d *Device) Finish(ctx context.Context) error {
 	always := exists(d.place.Private("hsm", "renew-signer-passphrase")) // the signer's image creates this file
 	if d.access.NewSignerPassphrase || always && exists(d.place.HSMBackupDue()) {

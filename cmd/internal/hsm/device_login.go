@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// ErrNoBackupUser indicates that the device was never set up for backups.
+// ErrNoBackupUser indicates that this machine has no passphrase file for the NetHSM user
+// who makes backups.
 var ErrNoBackupUser = errors.New("the HSM has no user for backups yet")
 
 func (d *Device) config(user, passphrase string) nethsm.Config {
@@ -55,7 +56,8 @@ func (d *Device) Admin(ctx context.Context) (*nethsm.Admin, error) {
 }
 
 // NamespaceAdmin returns a client that is logged in as the administrator of the signer's
-// namespace, or as the device's administrator if there is no namespace.
+// namespace, the part of the NetHSM that holds its user and keys. If there is no namespace,
+// it logs in as the device's administrator.
 func (d *Device) NamespaceAdmin(ctx context.Context) (*nethsm.Admin, error) {
 	if d.Wanted.Namespace == "" {
 		return d.Admin(ctx)
@@ -63,9 +65,10 @@ func (d *Device) NamespaceAdmin(ctx context.Context) (*nethsm.Admin, error) {
 	return d.logIn(ctx, d.Wanted.NamespaceAdmin, NamespaceAdmin)
 }
 
-// logIn returns a client that is logged in as the administrator user. It tries the known
-// passphrases of kind, newest first, and caches the one that works. The device can have an
-// older passphrase after an interrupted rotation, or after a restore from an old backup.
+// logIn returns a client that is logged in as user, who is an administrator. It tries the
+// known passphrases of kind, and caches the one that works. It also tries older
+// passphrases, because the device can have one after an interrupted change of passphrases,
+// or after a restore from an old backup.
 func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Admin, error) {
 	if passphrase, known := d.accepted[user]; known {
 		return d.client(user, passphrase)
@@ -79,6 +82,7 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 	accepted, err := tryEach(ctx, list, key.ErrUnauthorized, func(passphrase string) (err error) {
 		c, err = d.client(user, passphrase)
 		if err == nil {
+			// This request only tests the login.
 			_, err = c.ListUsers(ctx)
 		}
 		return err
@@ -93,7 +97,7 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 	return c, nil
 }
 
-// tryEach calls try with each passphrase in list until the result is not the error wrong.
+// tryEach calls try with each passphrase in list until the result does not match errWrong.
 // It returns the last passphrase that it tried, and that call's error.
 func tryEach(ctx context.Context, list []string, errWrong error, try func(passphrase string) error) (passphrase string, err error) {
 	for _, passphrase = range list {
@@ -119,7 +123,8 @@ func retryThrottled(ctx context.Context, try func() error) error {
 	}
 }
 
-// The states of a device that commands can deal with.
+// States that a NetHSM reports. A locked device needs its unlock passphrase, and an
+// unprovisioned device is new or was reset.
 const (
 	operational   = "Operational"
 	locked        = "Locked"

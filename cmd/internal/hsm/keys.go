@@ -19,9 +19,12 @@ import (
 
 var _ setup.HSM = (*Device)(nil)
 
-// Recorder returns a function that records in state a signature made while setting up a
-// key. The function ignores a missing state directory: the signer has then never run, and a
-// monitor's first reading of the signature counter accounts for these signatures.
+// Recorder returns a function that records in state, the signer's state directory, a
+// signature made while setting up a key. Monitors compare the HSM's signature counter with
+// the log, and need these records to account for signatures that are not logged.
+//
+// The function ignores a missing state directory: the signer has then never run here, and a
+// monitor's first reading of the counter includes these signatures.
 func Recorder(state signingkey.State) func(id, purpose string) error {
 	return func(id, purpose string) error {
 		return ignoreNoState(state.Record(id, purpose, time.Now()))
@@ -30,8 +33,9 @@ func Recorder(state signingkey.State) func(id, purpose string) error {
 
 func (d *Device) step(what string) { d.access.Step("%s", what) }
 
-// enterNamespace locks the device and logs in as the operator and the namespace's
-// administrator, in preparation for adding the key id. [Device.Close] closes the result.
+// enterNamespace prepares for adding the key id to the signer's namespace, its part of the
+// NetHSM. It calls [Device.Lock], and returns clients for the signer's user and the
+// namespace's administrator. [Device.Close] closes them.
 func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held, error) {
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
@@ -44,7 +48,10 @@ func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held,
 	if state != operational {
 		return nil, d.stateError(state)
 	}
-	if d.isSealed() { // otherwise the user may lack the passphrase of the device's administrator
+	// Reading the device's ID requires the device's administrator. The user is sure to have
+	// that passphrase only if it is in the sealed file, which holds all administrative
+	// passphrases.
+	if d.isSealed() {
 		if err := d.checkExpected(ctx); err != nil {
 			return nil, err
 		}
@@ -75,7 +82,8 @@ func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held,
 	return held, nil
 }
 
-// Certify implements [setup.HSM].
+// Certify implements [setup.HSM]. It creates the key k and its OpenPGP certificate, unless
+// they exist.
 func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
 	held, err := d.enterNamespace(ctx, k.ID)
 	if err != nil {
@@ -94,8 +102,9 @@ func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.
 	return held.CertifyKey(ctx, spec, k.UserID, lifetime)
 }
 
-// checkCreatable returns an error if creating k would replace a key that was lost, or if
-// the device already has a key with k's ID and another type.
+// checkCreatable returns an error if the device lacks k although a revocation certificate
+// on disk shows that k once existed, or if the device has a key with k's ID and a type
+// other than the one that k specifies.
 func (d *Device) checkCreatable(ctx context.Context, k setup.SigningKey) error {
 	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
@@ -139,6 +148,7 @@ func (d *Device) Import(ctx context.Context, id string, old *signingkey.Existing
 	if err := d.markBackupDue(); err != nil {
 		return err
 	}
+	// false means that the test signature is made even if the device already has the key.
 	return held.Import(ctx, id, old, false)
 }
 
