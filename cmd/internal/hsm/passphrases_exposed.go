@@ -64,8 +64,8 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 	if err := d.loadExposure(); err != nil {
 		return err
 	}
-	now := d.Settings.NetHSM
-	if d.exposure.URL == now.URL && d.exposure.Trust == now.Trust {
+	configured := d.Settings.NetHSM
+	if d.exposure.URL == configured.URL && d.exposure.Trust == configured.Trust {
 		return nil
 	}
 	// A server that does not respond sees no passphrase, so do not record its address:
@@ -85,8 +85,8 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 			return fmt.Errorf("replacing the passphrases that another address may have seen: %w", err)
 		}
 	}
-	d.exposure.URL = now.URL
-	d.exposure.Trust = now.Trust
+	d.exposure.URL = configured.URL
+	d.exposure.Trust = configured.Trust
 	if err := d.saveExposure(); err != nil || !exposed {
 		return err
 	}
@@ -210,13 +210,13 @@ func (s *survey) planFormerPassphrases(ctx context.Context) error {
 	return nil
 }
 
-func (d *Device) renewNamespaceAdmin(ctx context.Context, inside *nethsm.Admin) error {
+func (d *Device) renewNamespaceAdmin(ctx context.Context, admin *nethsm.Admin) error {
 	given, err := d.readPassphrase(ctx, NamespaceAdmin, false)
 	if err != nil {
 		return err
 	}
 	delete(d.accepted, d.Wanted.NamespaceAdmin) // if the response is lost, either passphrase may be valid
-	return inside.SetUserPassphrase(ctx, d.Wanted.NamespaceAdmin, given[0])
+	return admin.SetUserPassphrase(ctx, d.Wanted.NamespaceAdmin, given[0])
 }
 
 func (d *Device) renewBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {

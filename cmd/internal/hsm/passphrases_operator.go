@@ -201,12 +201,12 @@ func (d *Device) renewTypedOperator(ctx context.Context) error {
 }
 
 func (d *Device) setOperatorPassphrase(ctx context.Context, passphrase string) error {
-	inside, err := d.NamespaceAdmin(ctx)
+	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
 		return err
 	}
 	if err := d.markBackupDue(); err != nil {
 		return err
 	}
-	return inside.SetUserPassphrase(ctx, d.Wanted.Operator, passphrase)
+	return admin.SetUserPassphrase(ctx, d.Wanted.Operator, passphrase)
 }

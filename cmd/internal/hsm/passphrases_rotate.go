@@ -64,8 +64,8 @@ func (d *Device) warnOfOtherUsers(ctx context.Context) error {
 	}
 	w := d.Wanted
 	others := slices.DeleteFunc(users, func(user string) bool {
-		space := ceremony.Namespace(user)
-		return space != "" && space != w.Namespace || slices.Contains([]string{administrator, w.NamespaceAdmin, w.Operator, w.BackupUser}, user)
+		namespace := ceremony.Namespace(user)
+		return namespace != "" && namespace != w.Namespace || slices.Contains([]string{administrator, w.NamespaceAdmin, w.Operator, w.BackupUser}, user)
 	})
 	slices.Sort(others)
 	if len(others) > 0 {

@@ -116,15 +116,15 @@ func (d *Device) readPassphrases(ctx context.Context) error {
 // restore's progress record and the backup's content. backup is nil if an interrupted
 // restore has already uploaded it.
 func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoreProgress, backup []byte, err error) {
-	begun, err := d.readRestoreProgress()
+	interrupted, err := d.readRestoreProgress()
 	if err != nil {
 		return p, nil, err
 	}
 	old := d.Settings.NetHSM
-	p = begun
-	p.URL = cmp.Or(o.URL, begun.URL, old.URL)
-	p.Trust = joinPins(cmp.Or(o.Trust, begun.Trust, old.Trust), begun.Trust, old.Trust)
-	p.Moved = begun.Moved || p.URL != old.URL || p.Trust != old.Trust
+	p = interrupted
+	p.URL = cmp.Or(o.URL, interrupted.URL, old.URL)
+	p.Trust = joinPins(cmp.Or(o.Trust, interrupted.Trust, old.Trust), interrupted.Trust, old.Trust)
+	p.Moved = interrupted.Moved || p.URL != old.URL || p.Trust != old.Trust
 	if err := d.useDevice(p.URL, p.Trust); err != nil {
 		return p, nil, err
 	}
@@ -132,19 +132,19 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restorePr
 	switch {
 	case err != nil:
 		return p, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
-	case state != unprovisioned && begun.File == "":
+	case state != unprovisioned && interrupted.File == "":
 		return p, nil, inUseError(p.URL, state)
 	case state != unprovisioned && o.File == "":
 		return p, nil, nil
 	}
-	b, err := d.chooseBackup(&p, cmp.Or(o.File, begun.File))
+	b, err := d.chooseBackup(&p, cmp.Or(o.File, interrupted.File))
 	switch {
 	case err != nil:
 		return p, nil, err
 	case state == unprovisioned:
 		return p, b.Data, nil
-	case p.SHA256 != begun.SHA256:
-		return p, nil, failure.Advise(failure.Usagef("the NetHSM at %s has the backup %s already", p.URL, begun.File),
+	case p.SHA256 != interrupted.SHA256:
+		return p, nil, failure.Advise(failure.Usagef("the NetHSM at %s has the backup %s already", p.URL, interrupted.File),
 			"finish that restore with reprosign hsm restore and no file, or reset the device to its factory state")
 	}
 	return p, nil, nil
@@ -160,11 +160,11 @@ func inUseError(address, state string) error {
 // is not a list of pins, it is returned unchanged. Several pins are needed because a
 // restored device presents its own TLS certificate until its next restart, and then the one
 // from the backup.
-func joinPins(first string, others ...string) string {
-	if !isPinned(first) {
-		return first
+func joinPins(trust string, others ...string) string {
+	if !isPinned(trust) {
+		return trust
 	}
-	pins := strings.Split(first, ",")
+	pins := strings.Split(trust, ",")
 	for _, other := range others {
 		for pin := range strings.SplitSeq(other, ",") {
 			if isPinned(pin) && !slices.Contains(pins, pin) {
@@ -299,7 +299,7 @@ func (d *Device) adoptRestored(ctx context.Context) (keys []string, found []Diff
 	if err := d.Unlock(ctx); err != nil {
 		return nil, nil, err
 	}
-	asked := time.Now()
+	countedAt := time.Now()
 	counts, err := d.restoredCounts(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -309,7 +309,7 @@ func (d *Device) adoptRestored(ctx context.Context) (keys []string, found []Diff
 	if err := errors.Join(d.Settings.SaveDevice(), d.markBackupDue()); err != nil {
 		return nil, nil, err
 	}
-	if err := ignoreNoState(d.Settings.KeyState().FinishRestore(counts, asked)); err != nil {
+	if err := ignoreNoState(d.Settings.KeyState().FinishRestore(counts, countedAt)); err != nil {
 		return nil, nil, err
 	}
 	if found, err = d.apply(ctx, SetupOptions{Restored: true}); err != nil {
@@ -358,12 +358,12 @@ func (d *Device) restoredCounts(ctx context.Context) (map[string]uint64, error) 
 // device unreachable for the signer. They take effect only at the device's next restart,
 // which may be months away.
 func (d *Device) warnOfRestart(b hsmbackup.Description) {
-	now := d.Settings.NetHSM
-	if hostOf(b.URL) != hostOf(now.URL) {
+	configured := d.Settings.NetHSM
+	if hostOf(b.URL) != hostOf(configured.URL) {
 		d.access.Warn("at its next restart a NetHSM takes the network settings from the backup, which was made at %s; "+
 			"do not wait for a power cut: restart it, set nethsm.url to its address, and run reprosign hsm unlock", cmp.Or(words.Plain(b.URL), "an unknown address"))
 	}
-	if joinPins(now.Trust, b.Trust) != now.Trust || isPinned(now.Trust) != isPinned(b.Trust) && b.Trust != "" {
+	if joinPins(configured.Trust, b.Trust) != configured.Trust || isPinned(configured.Trust) != isPinned(b.Trust) && b.Trust != "" {
 		d.access.Warn("after its next restart the NetHSM presents the TLS certificate from the backup; nethsm.trust must then accept that certificate, and was %s", words.Plain(b.Trust))
 	}
 }

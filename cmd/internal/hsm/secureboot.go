@@ -174,17 +174,17 @@ func (d *Device) keepX509(ctx context.Context, id string, c signingkey.X509) err
 // It then checks that the key matches c, and makes a test signature, which it first records
 // in state. device need not be a NetHSM.
 func ImportX509(ctx context.Context, device key.Device, state signingkey.State, id string, c signingkey.X509, store func() error) error {
-	held, err := device.Open(ctx, id)
+	opened, err := device.Open(ctx, id)
 	if errors.Is(err, key.ErrMisconfigured) {
 		if err := store(); err != nil {
 			return err
 		}
-		held, err = device.Open(ctx, id)
+		opened, err = device.Open(ctx, id)
 	}
 	if err != nil {
 		return err
 	}
-	if !c.HasKey(held.Public()) {
+	if !c.HasKey(opened.Public()) {
 		return failure.Advise(failure.Usagef("key %s in the device is not the key of %s, and is not replaced", id, c.File),
 			"choose another id; reprosign secure-boot enable takes it with --key-id")
 	}

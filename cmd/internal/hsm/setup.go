@@ -39,11 +39,11 @@ func (d *Device) Plan(ctx context.Context, o SetupOptions) ([]Difference, error)
 // deletes a key, and never generates a key in place of one that was lost. It fixes all that
 // it can, and returns the remaining differences as an error.
 func (d *Device) Setup(ctx context.Context, o SetupOptions) error {
-	left, err := d.apply(ctx, o)
+	differences, err := d.apply(ctx, o)
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Finish(ctx), Unfixed(left))
+	return errors.Join(d.Finish(ctx), Unfixed(differences))
 }
 
 // Prepare is like [Device.Setup], but leaves it to the caller to add the keys and then call
@@ -56,11 +56,11 @@ func (d *Device) Prepare(ctx context.Context) error {
 	if err := d.renewIfExposed(ctx); err != nil {
 		return err
 	}
-	left, err := d.apply(ctx, SetupOptions{UsersOnly: true})
+	differences, err := d.apply(ctx, SetupOptions{UsersOnly: true})
 	if err != nil {
 		return err
 	}
-	return Unfixed(left)
+	return Unfixed(differences)
 }
 
 // Unfixed joins the differences in list that need manual action into one error. It returns
