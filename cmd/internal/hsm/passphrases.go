@@ -8,16 +8,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/secrettext"
 )
 
-// Kind identifies an administrative passphrase, which the signer does not need. Its value
-// is the passphrase's name in the sealed file.
+// Kind identifies an administrative passphrase of the NetHSM, which the signer does not
+// need. Such passphrases are typed, read from plain files, or kept in the sealed file: an
+// encrypted file whose key is split into shares among several people. A Kind's value is the
+// passphrase's name in that file.
 type Kind string
 
 // The passphrases of a device and its administrators.
 const (
 	Unlock         Kind = "unlock"          // opens the device after a restart
 	Backup         Kind = "backup"          // encrypts its backups
-	Admin          Kind = "admin"           // of the user admin
-	NamespaceAdmin Kind = "namespace_admin" // of the user NAMESPACE~admin
+	Admin          Kind = "admin"           // logs in the user admin
+	NamespaceAdmin Kind = "namespace_admin" // logs in the user NAMESPACE~admin, who manages the signer's keys
 )
 
 // passphraseSource describes where to read a passphrase that is not in the sealed file.
@@ -27,7 +29,9 @@ type passphraseSource struct {
 }
 
 func (d *Device) sourceOf(kind Kind) passphraseSource {
-	s, stored := passphraseSource{}, d.place.HSMAdmin() // only the software HSM has this file; it is its unlock passphrase too
+	// Unlock and Admin default to the same file. Only the software HSM has that file, and
+	// it uses one passphrase for both.
+	s, stored := passphraseSource{}, d.place.HSMAdmin()
 	switch kind {
 	case Unlock:
 		s.flag, s.question = "--hsm-unlock-passphrase", "Unlock passphrase of the NetHSM"
@@ -61,9 +65,10 @@ func (d *Device) HasAdmin() bool {
 	return d.sourceOf(Admin).file != ""
 }
 
-// Passphrases returns the passphrases of the given kind that the device or one of its
-// backups may have. There is at least one, and the first is the one that the device should
-// have. It may prompt for shares or for the passphrase, but only once.
+// Passphrases returns candidates for the passphrase of the given kind: those in the sealed
+// file, newest first, followed by those from the user's file. Without a sealed file, they
+// come from a file or the terminal. There is at least one candidate. Prompts for shares or
+// the passphrase are not repeated after they have succeeded.
 func (d *Device) Passphrases(ctx context.Context, kind Kind) ([]string, error) {
 	return d.passphrases(ctx, kind, false)
 }
@@ -94,9 +99,10 @@ func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]stri
 	return list, nil
 }
 
-// readPassphrase reads the passphrase of the given kind from its file or the terminal, and
-// returns its possible readings; see [secrettext.ForNetHSM]. It caches the result, because
-// a pipe can be read only once.
+// readPassphrase reads the passphrase of the given kind from its file or the terminal. It
+// returns several candidates if the text is ambiguous, for example because of surrounding
+// white space; see [secrettext.ForNetHSM]. It caches the result, because a pipe can be read
+// only once.
 func (d *Device) readPassphrase(ctx context.Context, kind Kind, isNew bool) ([]string, error) {
 	if _, known := d.given[kind]; !known {
 		s := d.sourceOf(kind)

@@ -29,7 +29,9 @@ type exposure struct {
 	// Renewed is true if the passphrases were replaced. The device may still have the old
 	// ones.
 	Renewed bool `json:"renewed,omitzero"`
-	// Former are the replaced passphrases that were in plain files, the newest first. A sealed file keeps its own.
+	// Former holds the replaced passphrases that were in plain files, newest first. The
+	// sealed file, the encrypted store of the administrative passphrases, keeps its old
+	// passphrases itself.
 	Former map[Kind][]string `json:"former,omitempty"`
 }
 
@@ -58,8 +60,9 @@ func (d *Device) saveExposure() error {
 	return writePrivate(d.exposureFile(), string(data)+"\n")
 }
 
-// renewIfExposed replaces the passphrases if a server with another address or TLS key has
-// seen them. Call it before sending any passphrase to the device of a new installation.
+// renewIfExposed replaces the generated passphrases if a server with another address or TLS
+// key may have seen them. Call it before sending any passphrase to the device of a new
+// installation.
 func (d *Device) renewIfExposed(ctx context.Context) error {
 	if err := d.loadExposure(); err != nil {
 		return err
@@ -93,8 +96,9 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 	return d.checkChosenPassphrases(state)
 }
 
-// renewExposed replaces the generated passphrases that are stored on this machine. The
-// following survey sets them on the device.
+// renewExposed replaces the generated passphrases that are stored on this machine. It does
+// not contact the device. The [survey] that follows, which compares the device with the
+// settings, plans to set them there.
 func (d *Device) renewExposed(ctx context.Context) error {
 	if d.isSealed() {
 		v, err := d.openVault(ctx)
@@ -156,9 +160,10 @@ func (d *Device) clearExpectedID() error {
 }
 
 // checkChosenPassphrases warns that the passphrases that the user chose may be exposed,
-// since only the user can replace them. If an unprovisioned device would get passphrases
-// from files, it returns an error instead. The new address is already recorded by then, so
-// the next run continues.
+// since only the user can replace them. It does nothing if the passphrases are or will be
+// sealed, because sealed passphrases are generated. If an unprovisioned device would get
+// passphrases from files, it returns an error instead of the warning. The new address is
+// already recorded by then, so the next run continues.
 func (d *Device) checkChosenPassphrases(state string) error {
 	if d.isSealed() || d.access.Holders != nil {
 		return nil
@@ -167,6 +172,7 @@ func (d *Device) checkChosenPassphrases(state string) error {
 	switch {
 	case state != unprovisioned:
 		d.access.Warn(seen + "; reprosign hsm setup with --holder and --threshold replaces and seals them")
+	// The user named no passphrase file.
 	case d.access.Files[Admin]+d.access.Files[Unlock]+d.access.Files[Backup] == "":
 		d.access.Warn(seen + "; choose new passphrases now")
 	default:
@@ -224,6 +230,7 @@ func (d *Device) renewBackupPassphrase(ctx context.Context, admin *nethsm.Admin)
 	if err != nil {
 		return err
 	}
+	// Setting the passphrase requires the current one, which is "" if the device has none.
 	possible := slices.Concat(d.exposure.Former[Backup], given, []string{""})
 	_, err = tryEach(ctx, possible, nethsm.ErrWrongPassphrase, func(current string) error { return admin.SetBackupPassphrase(ctx, current, given[0]) })
 	if !errors.Is(err, nethsm.ErrWrongPassphrase) {

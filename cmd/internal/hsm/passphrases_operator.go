@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// Operator returns a client for the signer's user. It may prompt for the passphrase.
+// Operator returns a client for the signer's user on the NetHSM, which has the role
+// Operator. It may prompt for the passphrase.
 func (d *Device) Operator(ctx context.Context) (*nethsm.Admin, error) {
 	passphrase, err := d.operatorPassphrase(ctx)
 	if err != nil {
@@ -24,8 +25,9 @@ func (d *Device) Operator(ctx context.Context) (*nethsm.Admin, error) {
 	return d.client(d.Wanted.Operator, passphrase)
 }
 
-// operatorPassphrase returns the signer's passphrase. During a renewal the file holds two,
-// and it returns the one that the device accepts.
+// operatorPassphrase returns the signer's passphrase. While the passphrase is being
+// renewed, its file holds the old and the new one, and operatorPassphrase returns the one
+// that the device accepts.
 func (d *Device) operatorPassphrase(ctx context.Context) (string, error) {
 	current, next, err := d.operatorPassphrases(ctx, false)
 	if err != nil || next == "" {
@@ -36,7 +38,7 @@ func (d *Device) operatorPassphrase(ctx context.Context) (string, error) {
 
 // operatorPassphrases returns the signer's current passphrase and, during a renewal, the
 // next one; see [nethsm.Changing]. If there is no passphrase file, as with an encrypted
-// credential, it prompts for the current passphrase.
+// systemd credential, it prompts for the current passphrase, twice if isNew is true.
 func (d *Device) operatorPassphrases(ctx context.Context, isNew bool) (current, next string, err error) {
 	if file := d.Settings.OperatorPassphrase(); exists(file) {
 		return d.readOperatorFile(ctx, file)
@@ -79,8 +81,9 @@ func (d *Device) CheckLogin(ctx context.Context, saved []byte) error {
 	return nil
 }
 
-// readOperatorFile reads the signer's passphrase file. If the content has several possible
-// readings, it tries the first two on the device, as the signer does.
+// readOperatorFile reads the signer's passphrase file. If the content is ambiguous, for
+// example because of surrounding white space, it tries the first two candidates on the
+// device, and falls back to the first.
 func (d *Device) readOperatorFile(ctx context.Context, file string) (current, next string, err error) {
 	saved, err := config.ReadPassphraseFile(file)
 	if err != nil {
@@ -139,8 +142,9 @@ func (d *Device) prepareRenewal(ctx context.Context) error {
 	return nil
 }
 
-// renewOperator gives the signer a new passphrase. Its file holds both the old and the new one
-// until the device has the new one, so an interruption at any point does not stop the signer.
+// renewOperator gives the signer a new passphrase. If the signer has a passphrase file,
+// that file holds the old and the new passphrase until the device has the new one, so that
+// the signer can log in wherever the renewal is interrupted.
 func (d *Device) renewOperator(ctx context.Context) error {
 	if _, err := d.NamespaceAdmin(ctx); err != nil { // fail before the signer's file is changed
 		return err
@@ -161,8 +165,9 @@ func (d *Device) renewOperator(ctx context.Context) error {
 }
 
 // finishOperatorRenewal completes a renewal once the signer's file holds both passphrases.
-// It restarts a signer that reads the file as a credential, sets next on the device, and
-// then removes the old passphrase from the file.
+// It sets next on the device, and then removes the old passphrase from the file. A signer
+// that gets the file as a systemd credential reads it only at startup, so it is restarted
+// first, or the user is told to restart it.
 func (d *Device) finishOperatorRenewal(ctx context.Context, next string) error {
 	if strings.HasPrefix(d.Settings.NetHSM.Passphrase, "credential:") {
 		d.access.Hint("if the signer's credential is encrypted, it cannot sign until you have encrypted %s again and restarted it", d.Settings.OperatorPassphrase())

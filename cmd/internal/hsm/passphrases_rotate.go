@@ -11,8 +11,11 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// Rotate replaces every secret that a departed administrator may know: the sealed
-// passphrases, the passphrases of the signer and of the backup user, and the shares.
+// Rotate replaces the NetHSM's secrets, for example after an administrator has left. It
+// requires a sealed file: the encrypted file with the administrative passphrases, whose key
+// is split into shares among several holders. It replaces these passphrases, those of the
+// signer and of the backup user, and the shares. It only warns about other users of the
+// device.
 //
 // The shares are replaced last. Until then the old shares open the sealed file, which holds
 // the old and the new passphrases and the new holders. So the same people can run an
@@ -90,8 +93,9 @@ func (d *Device) nextHolders() (sealed.Group, error) {
 }
 
 func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
-	// Log in before adding the new generation, while the newest passphrase is still the
-	// device's, because a failed login costs a second.
+	// Log in before adding the new generation (set of passphrases). Afterwards the login
+	// would try the new passphrase first, and the device blocks logins for a second after a
+	// failure.
 	if _, err := d.NamespaceAdmin(ctx); err != nil {
 		return err
 	}

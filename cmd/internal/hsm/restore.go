@@ -22,11 +22,13 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// RestoreOptions configures [Device.Restore]. An empty field takes its value from an
-// interrupted restore, or else from the settings.
+// RestoreOptions configures [Device.Restore] and [Device.Rehearse]. In Restore, an empty
+// File, URL or Trust takes its value from an interrupted restore, if there is one.
 type RestoreOptions struct {
-	File       string // by default the newest backup
-	URL, Trust string // of the new device
+	File string // the backup; by default the newest
+	// URL and Trust are the new device's address and its TLS trust setting, such as a list
+	// of pinned fingerprints. They default to the signer's settings.
+	URL, Trust string
 	// DryRun checks the backup, the device and the shares, and changes nothing.
 	DryRun bool
 }
@@ -35,22 +37,27 @@ type RestoreOptions struct {
 type Restored struct {
 	File   string
 	Backup hsmbackup.Description
-	// Keys are the ids of the keys that match their certificates; empty after a dry run or an error.
+	// Keys holds the IDs of the configured keys that were found on the restored device.
+	// Rehearse lists only keys that have a certificate. Keys is empty after a dry run or an
+	// error.
 	Keys []string
 	// Moved is true if the restore changed the URL or the trust in the settings, so the
 	// signer needs a restart.
 	Moved bool
 }
 
-// Restore uploads a backup to an unprovisioned device, and makes that the signer's device.
-// It rejects a device that is in use, because a restore would delete its keys. After an
-// interruption, the same call continues the restore.
+// Restore uploads a backup to an unprovisioned (new or reset) NetHSM, and makes that the
+// signer's device. It rejects a device that is in use, because a restore would delete its
+// keys. After an interruption, the same call continues the restore.
 //
-// The device ends up with the newest passphrases, however old the backup is. If it lacks
-// keys that the settings name, Restore completes all other steps, and returns both a result
-// and an error that names these keys.
+// If the administrative passphrases are sealed (kept in an encrypted file that the shares
+// of several people open), the device ends up with the newest ones, however old the backup
+// is. If differences from the settings remain, such as a missing key, Restore completes all
+// other steps, and returns both a result and an error that describes them.
 func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error) {
 	r, err := d.restore(ctx, o)
+	// Replace the error only if ctx ended before the restore was complete. r.File is set
+	// once it is.
 	switch {
 	case err == nil || ctx.Err() == nil || r.File != "":
 		return r, err
@@ -156,10 +163,10 @@ func inUseError(address, state string) error {
 		"name a new device with --url, or reset this one to its factory state; if it is the signer's own, run reprosign hsm check")
 }
 
-// joinPins returns the trust setting first, extended with the TLS pins in others. If first
-// is not a list of pins, it is returned unchanged. Several pins are needed because a
-// restored device presents its own TLS certificate until its next restart, and then the one
-// from the backup.
+// joinPins returns trust, a value of the setting nethsm.trust, extended with the pins (TLS
+// fingerprints) in others. If trust is not a list of pins, it is returned unchanged.
+// Several pins are needed because a restored device presents its own TLS certificate until
+// its next restart, and then the one from the backup.
 func joinPins(trust string, others ...string) string {
 	if !isPinned(trust) {
 		return trust
@@ -225,7 +232,10 @@ func (d *Device) upload(ctx context.Context, p restoreProgress, backup []byte) e
 		return err
 	}
 	state := d.Settings.KeyState()
-	entries, leaf, _ := ledger.End(string(state)) // on error, monitors are only less exact for a while
+	// A restore sets the device's signature counters back. Record it with the current end
+	// of the log, so that monitors can account for that. If the end cannot be read, their
+	// accounting is only less exact for a while.
+	entries, leaf, _ := ledger.End(string(state))
 	if err := state.BeginRestore(time.Now(), entries, leaf); errors.Is(err, signingkey.ErrNoState) {
 		d.access.Warn("the signer has no state in %s to record the restore in; a monitor may report that the count of signatures went back", state)
 	} else if err != nil {
@@ -354,15 +364,17 @@ func (d *Device) restoredCounts(ctx context.Context) (map[string]uint64, error) 
 	return counts, nil
 }
 
-// warnOfRestart warns if the address or the TLS certificate in backup b would make the
-// device unreachable for the signer. They take effect only at the device's next restart,
-// which may be months away.
+// warnOfRestart warns if the address or the TLS certificate in backup b may make the device
+// unreachable for the signer. They take effect only at the device's next restart, which may
+// be months away.
 func (d *Device) warnOfRestart(b hsmbackup.Description) {
 	configured := d.Settings.NetHSM
 	if hostOf(b.URL) != hostOf(configured.URL) {
 		d.access.Warn("at its next restart a NetHSM takes the network settings from the backup, which was made at %s; "+
 			"do not wait for a power cut: restart it, set nethsm.url to its address, and run reprosign hsm unlock", cmp.Or(words.Plain(b.URL), "an unknown address"))
 	}
+	// Warn if the backup has a pin that the settings lack, or if only one of the two uses
+	// pins.
 	if joinPins(configured.Trust, b.Trust) != configured.Trust || isPinned(configured.Trust) != isPinned(b.Trust) && b.Trust != "" {
 		d.access.Warn("after its next restart the NetHSM presents the TLS certificate from the backup; nethsm.trust must then accept that certificate, and was %s", words.Plain(b.Trust))
 	}

@@ -12,14 +12,16 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
-// restoreProgress is stored on disk from just before a backup is uploaded until the restore
-// is finished. A restore accepts an already provisioned device only if this record exists.
+// restoreProgress describes an unfinished restore of a backup to a NetHSM. It is stored on
+// disk from just before the backup is uploaded until the restore is finished or abandoned.
+// A restore accepts an already provisioned device only if this record exists.
 type restoreProgress struct {
+	// URL and Trust are the address and the TLS trust setting of the target device.
 	URL    string                `json:"url"`
 	Trust  string                `json:"trust"`
 	Moved  bool                  `json:"moved"` // the settings had another URL or trust
 	File   string                `json:"file"`
-	SHA256 attest.Digest         `json:"sha256"` // of the file
+	SHA256 attest.Digest         `json:"sha256"` // the digest of the backup in File
 	Backup hsmbackup.Description `json:"backup"`
 }
 

@@ -10,9 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Rehearse tests a backup: it restores the backup to a spare device, unlocks that device,
-// compares its keys with the certificates, and locks it again. It makes no signature and
-// writes no file, so the signer keeps using its own device. It ignores o.DryRun.
+// Rehearse tests a backup of the NetHSM: it restores the backup to a spare device, unlocks
+// that device, compares its keys with the certificates, and locks it again. It makes no
+// signature and writes no file, so the signer keeps using its own device. It ignores
+// o.DryRun.
 func (d *Device) Rehearse(ctx context.Context, o RestoreOptions) (Restored, error) {
 	if o.URL == "" {
 		return Restored{}, failure.Usagef("a rehearsal requires --url with the address of a spare device")
@@ -36,6 +37,8 @@ func (d *Device) Rehearse(ctx context.Context, o RestoreOptions) (Restored, erro
 		return Restored{}, err
 	}
 	err = d.sendBackup(ctx, p, b.Data)
+	// A usage error means that the device rejected the backup. After any other result it
+	// may hold a copy of the keys.
 	if failure.StatusOf(err) == failure.Usage {
 		return Restored{}, err
 	}
@@ -63,6 +66,8 @@ func (d *Device) examineSpare(ctx context.Context) (keys []string, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, admin.Lock(context.WithoutCancel(ctx))) }()
+	// Use the survey only to compare keys with certificates. It collects the mismatches in
+	// s.found.
 	s := &survey{Device: d}
 	if s.reader, err = d.NamespaceAdmin(ctx); err != nil {
 		return nil, err

@@ -15,9 +15,10 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// CertifyX509 implements [setup.HSM]. It stores a copy of the certificate in the device, so
-// that an interrupted command continues with the same certificate, and so that the key
-// cannot get an OpenPGP certificate later.
+// CertifyX509 implements [setup.HSM]. It creates the RSA key id for Secure Boot and its
+// self-signed X.509 certificate, unless they exist. It stores a copy of the certificate in
+// the NetHSM, so that an interrupted command continues with the same certificate, and so
+// that reprosign does not give the key an OpenPGP certificate later.
 func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
 	held, err := d.enterNamespace(ctx, id)
 	if err != nil {
@@ -86,8 +87,9 @@ func (d *Device) openAsSigner(ctx context.Context) (*nethsm.Device, error) {
 	return nethsm.Open(d.config(d.Wanted.Operator, passphrase))
 }
 
-// SignX509 calls selfSign with the key id of device, which need not be a NetHSM. It records
-// the signature in state before making it.
+// SignX509 calls selfSign with a signer for the key called id in device, which need not be
+// a NetHSM. It records the signature in state before making it, so that monitors can
+// account for the device's signature counter.
 func SignX509(ctx context.Context, device key.Device, state signingkey.State, id string, selfSign setup.SelfSign) (signingkey.X509, error) {
 	k, err := key.OpenSHA256(ctx, device, id)
 	if err != nil {
@@ -96,7 +98,8 @@ func SignX509(ctx context.Context, device key.Device, state signingkey.State, id
 	return selfSign(signingkey.Recording(key.SHA256Signer(ctx, k), func() error { return Recorder(state)(id, "certificate") }))
 }
 
-// CheckX509 fails unless the device's key id matches the certificate. It works with any kind of device.
+// CheckX509 returns an error unless the key called id in device is the key of the
+// certificate c. device need not be a NetHSM.
 func CheckX509(ctx context.Context, device key.Device, id string, c signingkey.X509) error {
 	k, err := key.OpenSHA256(ctx, device, id)
 	if err != nil {
@@ -105,8 +108,10 @@ func CheckX509(ctx context.Context, device key.Device, id string, c signingkey.X
 	return c.CheckKey(id, k.Public())
 }
 
-// matchesX509 is [survey.matches] for a key in a [[secure_boot]] table. Setup creates
-// neither such a key nor its certificate, because firmware would not trust new ones.
+// matchesX509 reports whether the device has the key of the Secure Boot certificate k.File.
+// info describes the device's key, and is nil if there is none. On a mismatch it records a
+// problem without a fix: setup creates neither such a key nor its certificate, because
+// firmware would not trust new ones.
 func (s *survey) matchesX509(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	c, err := signingkey.ReadX509(k.File)
 	switch {
@@ -175,6 +180,7 @@ func (d *Device) keepX509(ctx context.Context, id string, c signingkey.X509) err
 // in state. device need not be a NetHSM.
 func ImportX509(ctx context.Context, device key.Device, state signingkey.State, id string, c signingkey.X509, store func() error) error {
 	opened, err := device.Open(ctx, id)
+	// Open reports a missing key as ErrMisconfigured.
 	if errors.Is(err, key.ErrMisconfigured) {
 		if err := store(); err != nil {
 			return err

@@ -8,22 +8,25 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// SetupOptions configures [Device.Setup] and [Device.Plan].
+// SetupOptions configures [Device.Setup], which makes the signer's NetHSM match its
+// settings, and [Device.Plan].
 type SetupOptions struct {
 	// UsersOnly skips the keys. If the signer's passphrase is not in a file, the user is
 	// prompted for it, and none is generated.
 	UsersOnly bool
-	// NewDevice accepts a device other than the recorded one.
+	// NewDevice accepts a device whose ID differs from the one that an earlier setup
+	// recorded.
 	NewDevice bool
-	// Restored is for a device that was just restored from a backup. It accepts a device
-	// other than the recorded one, and sets the signer's passphrase on it. No key is
-	// generated.
+	// Restored is for a device that was just restored from a backup. It implies NewDevice,
+	// sets the signer's passphrase on the device if the device rejects it, and generates no
+	// key.
 	Restored bool
-	// RemoveUsers lists the users to delete. A user that the settings require is created
-	// again.
+	// RemoveUsers lists the users to delete. The signer's user and the backup user are then
+	// created again. Naming an administrator that reprosign needs, or a user of another
+	// namespace, is an error.
 	RemoveUsers []string
-	// RetireKeys lists keys that stay in the device, but that the operator may no longer
-	// use. The settings must not name them.
+	// RetireKeys lists keys that stay in the device, but that the signer's user may no
+	// longer use. The settings must not name them.
 	RetireKeys []string
 }
 
@@ -35,9 +38,10 @@ func (d *Device) Plan(ctx context.Context, o SetupOptions) ([]Difference, error)
 	return s.found, err
 }
 
-// Setup makes the device match the settings, and then calls [Device.Finish]. It never
-// deletes a key, and never generates a key in place of one that was lost. It fixes all that
-// it can, and returns the remaining differences as an error.
+// Setup makes the device match the settings, and then calls [Device.Finish]. It stops at
+// the first fix that fails, and returns the differences that need manual action as an
+// error. It never deletes a key, and does not generate a missing key if a certificate or a
+// revocation certificate on disk shows that the key once existed.
 func (d *Device) Setup(ctx context.Context, o SetupOptions) error {
 	differences, err := d.apply(ctx, o)
 	if err != nil {
@@ -48,7 +52,7 @@ func (d *Device) Setup(ctx context.Context, o SetupOptions) error {
 
 // Prepare is like [Device.Setup], but leaves it to the caller to add the keys and then call
 // [Device.Finish]. If an earlier call reached a different address or TLS key, Prepare
-// replaces the passphrases, because that server may have seen them.
+// replaces the generated passphrases, because that server may have seen them.
 func (d *Device) Prepare(ctx context.Context) error {
 	if err := d.Lock(ctx); err != nil {
 		return err
@@ -75,8 +79,8 @@ func Unfixed(list []Difference) error {
 	return errors.Join(errs...)
 }
 
-// apply locks the device, fixes the differences that it can, and records the device's ID.
-// It returns all differences that it found, including the fixed ones.
+// apply calls [Device.Lock], fixes the differences that it can, and records the device's
+// ID. It returns the differences that it found, including the fixed ones.
 func (d *Device) apply(ctx context.Context, o SetupOptions) (found []Difference, err error) {
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
