@@ -279,7 +279,7 @@ func (s *survey) compareClock(ctx context.Context) error {
 }
 
 func (s *survey) compareBootMode(ctx context.Context) error {
-	wanted, has := s.Settings.NetHSM.Boot, "not set"
+	wanted, actual := s.Settings.NetHSM.Boot, "not set"
 	if wanted == "" || !s.asAdmin {
 		return nil
 	}
@@ -292,15 +292,15 @@ func (s *survey) compareBootMode(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		has = attended
+		actual = attended
 		if on {
-			has = unattended
+			actual = unattended
 		}
 	}
 	// A backup's setting for unattended boot works only on the device that made the backup,
 	// so set it again after a restore.
-	if has != wanted || s.Restored && wanted == unattended {
-		s.addChangeAs(s.Admin, "the HSM's boot is "+has, "switch to "+wanted+" boot", func(ctx context.Context, c *nethsm.Admin) error {
+	if actual != wanted || s.Restored && wanted == unattended {
+		s.addChangeAs(s.Admin, "the HSM's boot is "+actual, "switch to "+wanted+" boot", func(ctx context.Context, c *nethsm.Admin) error {
 			return c.SetUnattendedBoot(ctx, wanted == unattended)
 		})
 	}

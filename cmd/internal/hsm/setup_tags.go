@@ -100,15 +100,15 @@ func (s *survey) reportUnneededKeys(ctx context.Context) error {
 	return nil
 }
 
-func (s *survey) addKeyTag(id, tag string, has []string) {
-	if !slices.Contains(has, tag) {
+func (s *survey) addKeyTag(id, tag string, tags []string) {
+	if !slices.Contains(tags, tag) {
 		s.addChangeAs(s.NamespaceAdmin, "key "+id+" lacks the tag "+tag, "give key "+id+" the tag "+tag,
 			func(ctx context.Context, c *nethsm.Admin) error { return c.AddKeyTag(ctx, id, tag) })
 	}
 }
 
-func (s *survey) removeKeyTags(id, keep string, has []string) {
-	for _, other := range without(has, keep) {
+func (s *survey) removeKeyTags(id, keep string, tags []string) {
+	for _, other := range without(tags, keep) {
 		problem := "key " + id + " has the tag " + other + ", so operators with that tag can use it"
 		if major, _, _ := strings.Cut(s.firmware, "."); major == "1" || major == "2" {
 			s.addProblem(problem, "update the firmware: before 3.0, removing a tag copies the key out of its namespace")

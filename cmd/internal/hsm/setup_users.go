@@ -25,15 +25,15 @@ func (s *survey) assumeMissing(user string) {
 func (s *survey) planUserRemovals(context.Context) error {
 	for _, user := range s.RemoveUsers {
 		logIn := s.Admin
-		switch space := ceremony.Namespace(user); {
+		switch namespace := ceremony.Namespace(user); {
 		case user == administrator || user == s.Wanted.NamespaceAdmin:
 			return failure.Usagef("reprosign needs user %s; reprosign hsm rotate changes its passphrase", user)
-		case space != "" && space != s.Wanted.Namespace:
+		case namespace != "" && namespace != s.Wanted.Namespace:
 			return failure.Usagef("user %s is in the namespace of another installation", user)
 		case !s.hasUser(user):
 			s.access.Note("the HSM has no user %s", user)
 			continue
-		case space != "" && s.hasNamespace:
+		case namespace != "" && s.hasNamespace:
 			logIn = s.NamespaceAdmin
 		}
 		s.assumeMissing(user)
@@ -45,15 +45,15 @@ func (s *survey) planUserRemovals(context.Context) error {
 // compareNamespaceAndOperator checks that the device is provisioned, and has the namespace
 // and the operator. It also sets s.reader.
 func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
-	missing := func(problem, change string) {
+	addMissing := func(problem, change string) {
 		s.found = append(s.found, Difference{Problem: problem, Change: change, Stops: true, fix: s.provision})
 	}
 	w := s.Wanted
 	if s.isNew {
-		missing("the HSM is not provisioned", "provision the HSM, with the user "+administrator)
+		addMissing("the HSM is not provisioned", "provision the HSM, with the user "+administrator)
 	}
 	if !s.hasNamespace && w.Namespace != "" {
-		missing("namespace "+w.Namespace+" is missing", "add namespace "+w.Namespace+" with its administrator "+w.NamespaceAdmin)
+		addMissing("namespace "+w.Namespace+" is missing", "add namespace "+w.Namespace+" with its administrator "+w.NamespaceAdmin)
 	}
 	if s.hasNamespace && s.asAdmin {
 		s.reader, err = s.NamespaceAdmin(ctx)
@@ -65,7 +65,7 @@ func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
 		}
 	}
 	if !s.hasNamespace || !s.hasUser(w.Operator) {
-		missing("user "+w.Operator+" is missing", "add operator "+w.Operator+" with the tag "+w.Tag)
+		addMissing("user "+w.Operator+" is missing", "add operator "+w.Operator+" with the tag "+w.Tag)
 		return nil
 	}
 	if s.asAdmin {
@@ -115,26 +115,26 @@ func (s *survey) provision(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	inner, needed := NamespaceAdmin, []Kind{NamespaceAdmin, Admin}
+	namespaceAdminKind, needed := NamespaceAdmin, []Kind{NamespaceAdmin, Admin}
 	if s.Wanted.Namespace == "" {
-		inner, needed = Admin, needed[1:]
+		namespaceAdminKind, needed = Admin, needed[1:]
 	}
 	if s.isNew {
 		needed = append(needed, Unlock)
 	}
-	use := map[Kind]string{Admin: s.accepted[administrator], inner: s.accepted[s.Wanted.NamespaceAdmin]}
+	passphrases := map[Kind]string{Admin: s.accepted[administrator], namespaceAdminKind: s.accepted[s.Wanted.NamespaceAdmin]}
 	for _, kind := range slices.Backward(needed) {
-		if use[kind] == "" {
+		if passphrases[kind] == "" {
 			list, err := s.passphrases(ctx, kind, true)
 			if err != nil {
 				return err
 			}
-			use[kind] = list[0]
+			passphrases[kind] = list[0]
 		}
 	}
 	held, err := ceremony.Hold(ctx, ceremony.Device{
 		URL: s.Settings.NetHSM.URL, Trust: s.trust, Namespace: s.Wanted.Namespace, User: s.Wanted.Operator, Tag: s.Wanted.Tag, Step: s.step,
-		Unlock: fixedPassphrase(use[Unlock]), Administrator: fixedPassphrase(use[Admin]), NamespaceAdmin: fixedPassphrase(use[inner]), Operator: fixedPassphrase(operator),
+		Unlock: fixedPassphrase(passphrases[Unlock]), Administrator: fixedPassphrase(passphrases[Admin]), NamespaceAdmin: fixedPassphrase(passphrases[namespaceAdminKind]), Operator: fixedPassphrase(operator),
 	})
 	if err != nil {
 		return err

@@ -73,8 +73,8 @@ func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 		if err != nil {
 			return err
 		}
-		keep := func(passphrase string) error { return admin.SetUnlockPassphrase(ctx, passphrase, passphrase) }
-		if _, err := tryEach(ctx, s.given[Unlock], nethsm.ErrWrongPassphrase, keep); err != nil {
+		setUnchanged := func(passphrase string) error { return admin.SetUnlockPassphrase(ctx, passphrase, passphrase) }
+		if _, err := tryEach(ctx, s.given[Unlock], nethsm.ErrWrongPassphrase, setUnchanged); err != nil {
 			return err
 		}
 	}
@@ -94,8 +94,8 @@ func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		inner, loggedIn := s.accepted[s.Wanted.NamespaceAdmin]
-		outdated = s.accepted[administrator] != v.Generations[0][Admin] || s.Wanted.Namespace != "" && loggedIn && inner != v.Generations[0][NamespaceAdmin]
+		namespacePassphrase, loggedIn := s.accepted[s.Wanted.NamespaceAdmin]
+		outdated = s.accepted[administrator] != v.Generations[0][Admin] || s.Wanted.Namespace != "" && loggedIn && namespacePassphrase != v.Generations[0][NamespaceAdmin]
 	}
 	if exists(s.place.HSMRotating()) || s.vault != nil && s.vault.Next != nil {
 		s.addProblem("a rotation was interrupted, so the old shares still open the passphrases", "run reprosign hsm rotate again")

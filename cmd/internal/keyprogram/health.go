@@ -57,22 +57,22 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	if err := d.checkUsable(ctx); err != nil {
 		return 0, err
 	}
-	last, found := d.cachedPublicKey(id)
+	cached, found := d.cachedPublicKey(id)
 	if !found {
-		last = d.awaitFetch(ctx, id)
-	} else if !last.isFresh() {
+		cached = d.awaitFetch(ctx, id)
+	} else if !cached.isFresh() {
 		// A health probe may time out before a slow program finishes, so refresh in the
 		// background and use the stale result.
 		d.startFetch(id)
 	}
-	if last.err != nil {
-		return 0, last.err
+	if cached.err != nil {
+		return 0, cached.err
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	opened, isOpen := d.opened[id]
-	if isOpen && !key.SamePublic(opened, last.public) {
+	if isOpen && !key.SamePublic(opened, cached.public) {
 		delete(d.signFailures, id) // This check will also see when the old key is back.
 		return 0, replacedError(id)
 	}
@@ -94,11 +94,11 @@ func (d *Device) recentPublicKey(ctx context.Context, id string) (crypto.PublicK
 	if err := d.checkUsable(ctx); err != nil {
 		return nil, err
 	}
-	last, _ := d.cachedPublicKey(id)
-	if !last.isFresh() {
-		last = d.awaitFetch(ctx, id)
+	cached, _ := d.cachedPublicKey(id)
+	if !cached.isFresh() {
+		cached = d.awaitFetch(ctx, id)
 	}
-	return last.public, last.err
+	return cached.public, cached.err
 }
 
 // checkUsable returns an error if the device is closed or ctx is done, so that a cached
@@ -141,14 +141,14 @@ func (d *Device) startFetch(id string) <-chan singleflight.Result {
 func (d *Device) recordFetch(id string, public crypto.PublicKey, err error) cacheEntry {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next := cacheEntry{public: public, until: time.Now().Add(publicKeyTTL)}
+	entry := cacheEntry{public: public, until: time.Now().Add(publicKeyTTL)}
 	if err != nil {
-		next = cacheEntry{err: err, until: time.Now().Add(fetchErrorTTL)}
+		entry = cacheEntry{err: err, until: time.Now().Add(fetchErrorTTL)}
 		// This check now detects the failure itself, and will also detect its end.
 		delete(d.signFailures, scopeOf(id, err))
 	}
-	d.publicKeys[id] = next
-	return next
+	d.publicKeys[id] = entry
+	return entry
 }
 
 // recordSignature records the result of an attempt to sign with k, for the health check.
