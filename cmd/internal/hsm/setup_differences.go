@@ -17,28 +17,32 @@ import (
 // maxClockError is how far the device's clock may be from this machine's.
 const maxClockError = time.Minute
 
-// The values of the setting nethsm.boot.
+// The values of the setting nethsm.boot. With attended boot, the device needs its unlock
+// passphrase after each restart.
 const (
 	attended   = "attended"
 	unattended = "unattended"
 )
 
-// Difference is one way in which the device does not match the settings.
+// Difference is one way in which the signer's NetHSM does not match the settings.
 type Difference struct {
 	Problem string
 	Change  string // how [Device.Setup] fixes it; empty if it cannot
 	Advice  string // what the user can do if Change is empty
 	Stops   bool   // the signer cannot sign, at least with one of its keys
 
+	// fix is nil if manual action is needed, or if the fixes of other differences cover
+	// this one.
 	fix func(context.Context) error
 }
 
-// survey compares a device with the settings, and collects the differences in found. It
+// survey compares a NetHSM with the settings, and collects the differences in found. It
 // changes nothing itself. The fixes of the differences must be run in order.
 //
-// Logged in as the operator, it can read the keys, the tags and the clock. With asAdmin it
-// may prompt for shares or passphrases, and can also read the device's ID, the users and
-// the boot mode.
+// Without asAdmin it logs in as the operator, the signer's user, and reads the keys, the
+// tags and the clock. With asAdmin it also reads the device's ID, the users and the boot
+// mode. For that it may prompt for passphrases, or for the shares that open the sealed
+// file, which stores the passphrases in encrypted form.
 type survey struct {
 	*Device
 	SetupOptions
@@ -200,7 +204,9 @@ func (d *Device) checkExpected(ctx context.Context) error {
 }
 
 // identify reads the device's state into s. It returns an error if the device is neither
-// operational nor unprovisioned, or is not the expected device.
+// operational nor unprovisioned. Unless NewDevice or Restored is set, it also returns an
+// error if it detects that this is not the device that was set up earlier. It compares the
+// device's ID only with asAdmin.
 func (s *survey) identify(ctx context.Context) error {
 	state, err := s.state(ctx)
 	if errors.Is(err, key.ErrUnavailable) && exists(s.place.HSMDeviceID()) {

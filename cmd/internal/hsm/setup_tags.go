@@ -14,20 +14,23 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// retiredTag is the tag of keys that nobody may use.
+// retiredTag is the tag of keys that nobody should use. Such keys need some tag, because
+// every operator of the namespace can use a key without tags.
 const retiredTag = "retired"
 
-// compareTagsAndKeys compares the operator's tags and the keys with the settings. An
+// compareTagsAndKeys compares the tags of the operator, the signer's user on the NetHSM,
+// and the keys with the settings. It records differences and their fixes in s.found. An
 // operator can use a key if they share a tag, or if the key has no tag.
 //
-// The fixes add the wanted tag before they remove other tags, so that the signer can use
-// its keys at every moment, and no key is ever without a tag. New keys are created last,
+// The fixes add the wanted tag before they remove other tags, so that the signer does not
+// lose access to its keys, and no key loses its last tag. New keys are created last,
 // because they get the operator's tags.
 func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
 	if s.hasNamespace && s.reader == nil {
 		return nil // the operator cannot log in
 	}
 	operator, tag := s.Wanted.Operator, s.Wanted.Tag
+	// An operator that does not exist yet will be created with this tag.
 	operatorTags := []string{tag}
 	if s.hasNamespace {
 		if s.keyIDs, err = s.reader.ListKeys(ctx); err != nil {
@@ -60,7 +63,7 @@ func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
 }
 
 // planRetirements plans to replace the tags of each key in RetireKeys with retiredTag,
-// which no operator has.
+// which setup gives to no operator.
 func (s *survey) planRetirements(ctx context.Context) error {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
 		if s.Wanted.hasKey(id) {
@@ -107,6 +110,8 @@ func (s *survey) addKeyTag(id, tag string, tags []string) {
 	}
 }
 
+// removeKeyTags plans to remove from key id each of its tags except keep. On firmware
+// before 3.0 it records a problem instead.
 func (s *survey) removeKeyTags(id, keep string, tags []string) {
 	for _, other := range without(tags, keep) {
 		problem := "key " + id + " has the tag " + other + ", so operators with that tag can use it"
@@ -123,8 +128,9 @@ func without(tags []string, tag string) []string {
 	return slices.DeleteFunc(slices.Clone(tags), func(t string) bool { return t == tag })
 }
 
-// compareKeys compares the keys in the configuration with the keys in the device. It returns the
-// keys whose certificate is missing.
+// compareKeys compares the configured keys with the keys in the device, and plans to
+// correct their tags. It returns the keys that still need an OpenPGP certificate and have
+// no other problem.
 func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncertified []settings.Certificate, err error) {
 	tagged := map[string]bool{} // several certificates may name one key
 	for _, k := range s.keys() {
@@ -145,6 +151,8 @@ func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncert
 		s.addKeyTag(k.Key, s.Wanted.Tag, info.Tags)
 		s.removeKeyTags(k.Key, s.Wanted.Tag, info.Tags)
 		if !(deviceKey{*info, k.Key}).usableWith(operatorTags) {
+			// This difference needs no fix of its own, because the planned changes of tags
+			// resolve it.
 			s.found = append(s.found, Difference{
 				Problem: "the signer cannot use key " + k.Key + ", because it has none of its tags", Change: "let the signer use key " + k.Key, Stops: true,
 			})
@@ -162,8 +170,12 @@ func (s *survey) keyInfo(ctx context.Context, id string) (*nethsm.KeyInfo, error
 	return &info, err
 }
 
-// matches reports whether a key matches its certificate. info is nil if the device lacks the key. If the key
-// does not match, or its type differs from the configured type, matches records the difference.
+// matches checks the device's key against k's certificate and configured type, and records
+// mismatches as problems. info is nil if the device lacks the key.
+//
+// If the certificate exists, matches reports whether the device has its key. An OpenPGP key
+// without a certificate has yet to be set up, and matches unless the device has it with
+// another type.
 func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	if slices.Contains(s.Settings.SecureBoot, settings.KeyFile{File: k.File, Key: k.Key}) {
 		return s.matchesX509(k, info)

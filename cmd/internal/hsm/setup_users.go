@@ -14,6 +14,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
+// hasUser reports whether the survey, the comparison of the NetHSM with the signer's
+// settings, considers user to exist.
 func (s *survey) hasUser(user string) bool { return slices.Contains(s.users, user) }
 
 // assumeMissing makes the rest of the survey treat user as missing.
@@ -42,8 +44,9 @@ func (s *survey) planUserRemovals(context.Context) error {
 	return nil
 }
 
-// compareNamespaceAndOperator checks that the device is provisioned, and has the namespace
-// and the operator. It also sets s.reader.
+// compareNamespaceAndOperator checks that the device is provisioned, and has the signer's
+// namespace (a separate group of users and keys) and the operator (the signer's user). If a
+// login works, it sets s.reader, the client that lists keys and tags.
 func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
 	addMissing := func(problem, change string) {
 		s.found = append(s.found, Difference{Problem: problem, Change: change, Stops: true, fix: s.provision})
@@ -115,6 +118,8 @@ func (s *survey) provision(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Without a namespace, the device's administrator also acts as the namespace's
+	// administrator.
 	namespaceAdminKind, needed := NamespaceAdmin, []Kind{NamespaceAdmin, Admin}
 	if s.Wanted.Namespace == "" {
 		namespaceAdminKind, needed = Admin, needed[1:]
@@ -170,6 +175,9 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 		return s.checkRole(ctx, s.Wanted.Operator, nethsm.Operator)
 	case !errors.Is(err, key.ErrUnauthorized):
 		return err
+	// In these cases the device is expected to have an older passphrase: it was restored
+	// from a backup, the user asked for a new passphrase, or the passphrases were replaced
+	// because another server may have seen them.
 	case s.Restored || s.access.NewSignerPassphrase || s.exposure.Renewed:
 		s.addChange(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperatorPassphrase(ctx, current) })
 	default:
@@ -182,8 +190,9 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	return nil
 }
 
-// compareBackupUser checks that the backup user exists with the right role, and that its
-// stored passphrase works.
+// compareBackupUser checks that the user who downloads backups exists, that its stored
+// passphrase works and, with asAdmin, that it has the right role. It does nothing if
+// another signer makes the backups.
 func (s *survey) compareBackupUser(ctx context.Context) error {
 	user, file := s.Wanted.BackupUser, s.place.HSMBackupUser()
 	switch {
@@ -244,7 +253,8 @@ func (d *Device) newBackupUserPassphrase() (string, error) {
 }
 
 // setBackupPassphrase ensures that the device has a passphrase that encrypts its backups.
-// It uses the sealed passphrase or the one in a file, and otherwise generates one.
+// It takes the passphrase from the sealed file, the encrypted store of the administrative
+// passphrases, or else from a plain file, and otherwise generates one.
 func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {
 	if d.isSealed() {
 		return d.replacePassphrase(ctx, Backup, admin.SetBackupPassphrase)
@@ -259,6 +269,9 @@ func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) e
 	if err != nil {
 		return err
 	}
+	// If the device has no backup passphrase, "" is accepted as the current one, and
+	// given[0] is set. Otherwise setting a candidate to itself tests whether the device has
+	// it.
 	_, err = tryEach(ctx, append([]string{""}, given...), nethsm.ErrWrongPassphrase, func(current string) error {
 		return admin.SetBackupPassphrase(ctx, current, cmp.Or(current, given[0]))
 	})

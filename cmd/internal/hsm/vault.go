@@ -15,20 +15,22 @@ import (
 // kinds are the passphrases in a sealed file.
 var kinds = []Kind{Unlock, Backup, NamespaceAdmin, Admin}
 
-// secrets is the content of the sealed file, an encrypted file that can be opened only with
-// enough of the holders' shares.
+// secrets is the content of the sealed file, which stores the NetHSM's administrative
+// passphrases in encrypted form. The file's key is split into shares, and opening the file
+// takes the shares of several holders.
 type secrets struct {
 	// Generations holds the passphrases that the device should have, followed by its
 	// earlier passphrases. None is ever dropped, because a backup needs the passphrases
 	// from when it was made.
 	Generations []generation `json:"generations"`
-	// Next is the group of holders who get new shares at the end of an unfinished rotation,
-	// or nil if no rotation is unfinished.
+	// Next is the group of holders who get new shares at the end of an unfinished rotation
+	// (see [Device.Rotate]), or nil if no rotation is unfinished.
 	Next *sealed.Group `json:"next,omitzero"`
 }
 
-// generation is a set of passphrases, one of each kind. A generation of passphrases that
-// were not generated for the sealed file may be incomplete.
+// generation is a set of passphrases, at most one of each kind. A generated set is
+// complete. A set that preserves passphrases from elsewhere, such as those from before
+// sealing, may lack some kinds.
 type generation map[Kind]string
 
 // parseSecrets decodes the content of a sealed file. It returns false if the content is
@@ -42,7 +44,8 @@ func parseSecrets(data []byte) (secrets, bool) {
 	return s, !slices.ContainsFunc(kinds, func(k Kind) bool { return s.Generations[0][k] == "" })
 }
 
-// all returns the passphrases of a kind, the newest first.
+// all returns the passphrases of a kind in the order of Generations, so the one that the
+// device should have comes first.
 func (s secrets) all(kind Kind) []string {
 	var list []string
 	for _, g := range s.Generations {

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// planSealing plans to seal the passphrases if the user named holders and there is no
-// sealed file yet.
+// planSealing plans to seal the NetHSM's administrative passphrases if the user named
+// holders and there is no sealed file yet. Sealing stores the passphrases in an encrypted
+// file, and splits that file's key into one share for each holder.
 func (s *survey) planSealing(context.Context) error {
 	if s.access.Holders == nil {
 		return nil
@@ -46,14 +47,16 @@ func (d *Device) checkSameHolders() error {
 	return err
 }
 
-// seal creates the sealed file with newly generated passphrases. The device's existing
-// passphrases have been seen by people, so it stores them only as older generations.
+// seal creates the sealed file with a new generation (set) of random passphrases. People
+// may have seen the device's existing passphrases, so it stores them only as older
+// generations.
 func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 	content := secrets{Generations: []generation{newGeneration()}}
 	var old []generation // more than one if a file's content has several possible readings
 	for _, kind := range kinds {
-		// Keep passphrases from files even for a new device, because the backups of an
-		// earlier device may need them.
+		// Keep a passphrase that was already entered, and the unlock passphrase of a
+		// provisioned device, which is needed to replace it. Keep passphrases from files
+		// even for a new device, because the backups of an earlier device may need them.
 		if _, known := s.given[kind]; known || s.sourceOf(kind).file != "" || kind == Unlock && !s.isNew {
 			given, err := s.readPassphrase(ctx, kind, false)
 			if err != nil {
@@ -81,9 +84,10 @@ func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 	return s.createVault(content, holders)
 }
 
-// compareSealedPassphrases plans to give the device the newest sealed passphrases if it
-// lacks them, and to delete passphrase files that sealing makes obsolete. It also reports
-// an interrupted rotation.
+// compareSealedPassphrases plans to give the device the newest sealed passphrases if they
+// are about to be sealed, or if an administrator has logged in with another passphrase. It
+// also plans to delete the passphrase files that sealing makes obsolete, and reports an
+// interrupted [Device.Rotate].
 func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 	if !s.sealsNow && !s.isSealed() {
 		return nil
@@ -160,6 +164,8 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 	var current string
 	given, err := d.readPassphrase(ctx, kind, false)
 	if err == nil {
+		// Only test the passphrase, by setting it to itself. It must be saved before it is
+		// replaced.
 		current, err = tryEach(ctx, given, nethsm.ErrWrongPassphrase, func(passphrase string) error { return set(ctx, passphrase, passphrase) })
 	}
 	if err != nil {

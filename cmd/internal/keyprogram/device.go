@@ -1,10 +1,11 @@
 // Package keyprogram implements [key.Device] with a key program: an external program,
-// chosen by the operator, that signs through a key service such as Vault or AWS KMS.
-// docs/spec/key-program.md specifies the protocol.
+// chosen by the signer's operator, that signs through a key service such as Vault or AWS
+// KMS. docs/spec/key-program.md specifies the protocol, whose operations are public-key,
+// sign, create and import.
 //
-// The device starts the program once for each request, so the signer links no service's
-// client and has no connection or login that could go stale. It does not trust the program:
-// it limits its running time and output, and verifies each signature.
+// The device starts the program anew for each request to the service, so the signer links
+// no service's client and has no connection or login that could go stale. It does not trust
+// the program: it limits its running time and output, and verifies each signature.
 package keyprogram
 
 import (
@@ -45,8 +46,9 @@ type Device struct {
 var _ key.SHA256Device = (*Device)(nil)
 
 // Open returns a device for the key program in command. It checks that the program is
-// installed, but does not run it, because the service may be down. The device calls secret
-// for each request, so that the operator can replace a token while the signer runs.
+// installed, but does not run it, because the service may be down. secret returns the
+// credential, such as a token, that is passed to the program. The device calls it before
+// each run, so that the operator can replace the credential while the signer runs.
 func Open(command string, secret func() ([]byte, error)) (*Device, error) {
 	words, err := ParseCommand(command)
 	if err != nil {

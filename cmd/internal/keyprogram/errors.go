@@ -19,8 +19,9 @@ const (
 	minSecretWord = 8
 )
 
-// errorsByExitStatus maps the protocol's exit statuses to errors. Every other failure is
-// [key.ErrUnavailable].
+// errorsByExitStatus maps the exit statuses of a key program, the external program that
+// signs through a key service, to errors (docs/spec/key-program.md). Any other failure of
+// the program is [key.ErrUnavailable].
 var errorsByExitStatus = map[int]error{
 	2:  key.ErrMisconfigured,
 	10: key.ErrLocked,
@@ -41,8 +42,9 @@ func runError(r request, err error, message string) error {
 	return fmt.Errorf("%w: key program, %s %s: %s", kind, r.operation, r.id, message)
 }
 
-// withoutSecrets returns the end of a program's standard error as one line. It removes the words of the
-// secrets, because a script prints them as soon as somebody debugs it with set -x.
+// withoutSecrets returns the end of a program's standard error as one line. It redacts the
+// [secretWords] of each secret, because a script prints them as soon as somebody debugs it
+// with set -x.
 func withoutSecrets(stderr []byte, secrets ...[]byte) string {
 	message := string(stderr)
 	for _, secret := range secrets {

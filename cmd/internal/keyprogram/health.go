@@ -12,9 +12,10 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// The signer checks its health every second. But each request to a service starts a
-// program, adds a line to an audit log, and may cost money. So the device caches the
-// results of public-key.
+// The signer checks the health of its keys frequently. But each request to a key service
+// starts the external key program, adds a line to an audit log, and may cost money. So the
+// device caches the results of the program's operation public-key, which fetches a public
+// key.
 const (
 	// publicKeyTTL is how long a public key is cached.
 	publicKeyTTL = 30 * time.Second
@@ -22,9 +23,9 @@ const (
 	// releases wait until the failure is over.
 	fetchErrorTTL = 5 * time.Second
 
-	// signFailureTTL is how long the health check reports a failed signature. It is longer
-	// than the coordinator's longest backoff, so the reason stays visible while a release
-	// waits.
+	// signFailureTTL is how long the health check reports a failed signature. It is meant
+	// to outlast the pause before the next attempt to sign, so that the reason stays
+	// visible while a release waits.
 	signFailureTTL = time.Minute
 )
 
@@ -40,7 +41,8 @@ func (a cacheEntry) isFresh() bool { return time.Now().Before(a.until) }
 // wholeService is used in place of a key ID for a failure that affects all keys.
 const wholeService = ""
 
-// scopeOf returns id if fault affects only that key, and otherwise [wholeService].
+// scopeOf returns id if fault is a misconfiguration or a wrong signature, which are blamed
+// on that key. Otherwise it returns [wholeService].
 func scopeOf(id string, fault error) string {
 	if errors.Is(fault, key.ErrMisconfigured) || errors.Is(fault, key.ErrWrongSignature) {
 		return id
@@ -73,7 +75,9 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	defer d.mu.Unlock()
 	opened, isOpen := d.opened[id]
 	if isOpen && !key.SamePublic(opened, cached.public) {
-		delete(d.signFailures, id) // This check will also see when the old key is back.
+		// The replaced key explains the signing failure. Drop that failure, so that the key
+		// is healthy as soon as the old key is back.
+		delete(d.signFailures, id)
 		return 0, replacedError(id)
 	}
 	for _, scope := range []string{id, wholeService} {
@@ -88,8 +92,8 @@ func replacedError(id string) error {
 	return fmt.Errorf("%w: the service now has another key with the name %q; give the name back to the old key, and add a new key under a new name", key.ErrMisconfigured, id)
 }
 
-// recentPublicKey returns the public key for id. It runs the program only if the cached
-// result has expired.
+// recentPublicKey returns the public key for id. It runs the program unless a fresh result,
+// which may be an error, is cached.
 func (d *Device) recentPublicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
 	if err := d.checkUsable(ctx); err != nil {
 		return nil, err
@@ -144,7 +148,8 @@ func (d *Device) recordFetch(id string, public crypto.PublicKey, err error) cach
 	entry := cacheEntry{public: public, until: time.Now().Add(publicKeyTTL)}
 	if err != nil {
 		entry = cacheEntry{err: err, until: time.Now().Add(fetchErrorTTL)}
-		// This check now detects the failure itself, and will also detect its end.
+		// The fetch now reports the failure and will detect its end, so an earlier signing
+		// failure must not prolong it.
 		delete(d.signFailures, scopeOf(id, err))
 	}
 	d.publicKeys[id] = entry
@@ -158,8 +163,9 @@ func (d *Device) recordSignature(k *serviceKey, err error) {
 	if err == nil {
 		delete(d.signFailures, k.id)
 		delete(d.signFailures, wholeService)
-		// The signature proves that the key works. Keep the expiry time, because the
-		// program may renew its token during the next fetch.
+		// The signature proves that the key works, so replace any cached error. Do not
+		// extend the entry's lifetime: a program may rely on regular public-key runs to
+		// renew its token.
 		d.publicKeys[k.id] = cacheEntry{public: k.public, until: d.publicKeys[k.id].until}
 		return
 	}
@@ -167,7 +173,8 @@ func (d *Device) recordSignature(k *serviceKey, err error) {
 	d.expirePublicKeys()
 }
 
-// expirePublicKeys makes the next health check run the program. The caller must hold d.mu.
+// expirePublicKeys marks all cached results as stale, so that the next health check of each
+// key runs the program. The caller must hold d.mu.
 func (d *Device) expirePublicKeys() {
 	for id, last := range d.publicKeys {
 		last.until = time.Time{}
