@@ -174,7 +174,7 @@ func withLastHost(err error, first, last string) error {
 // before the client's own.
 func (c Client) http() *http.Client {
 	client := *cmp.Or(c.HTTP, defaultHTTP)
-	own := client.CheckRedirect
+	checkRedirect := client.CheckRedirect
 	client.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		next.Header.Del("Referer") // it would show the query to another host
 		switch {
@@ -182,8 +182,8 @@ func (c Client) http() *http.Client {
 			return fmt.Errorf("%w: it leads to a URL with the scheme %q", errRedirect, next.URL.Scheme)
 		case len(via) > maxRedirects:
 			return fmt.Errorf("%w: more than %d redirects", errRedirect, maxRedirects)
-		case own != nil:
-			return own(next, via)
+		case checkRedirect != nil:
+			return checkRedirect(next, via)
 		}
 		return nil
 	}

@@ -65,12 +65,12 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept, starting func(i i
 			break
 		}
 		starting(i)
-		log := &prefixWriter{to: lines, prefix: fmt.Sprintf("%-*s | ", width, k.Name), full: k.Log}
-		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		log := &prefixWriter{to: lines, prefix: fmt.Sprintf("%-*s | ", width, k.Name), fullLog: k.Log}
+		programCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			k.keep(own, log)
+			k.keep(programCtx, log)
 		}()
 		stops = append(stops, func() { cancel(); <-ended })
 		k.awaitServing(ctx, log)
@@ -102,7 +102,7 @@ func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
 	for {
 		began := time.Now()
-		how := k.runOnce(ctx, log)
+		exitReason := k.runOnce(ctx, log)
 		if ctx.Err() != nil {
 			return
 		}
@@ -111,7 +111,7 @@ func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 		}
 		pause := pauses.Next()
 		log.flush()
-		fmt.Fprintf(log, "exited: %s; restarting in %v\n", how, pause.Round(100*time.Millisecond))
+		fmt.Fprintf(log, "exited: %s; restarting in %v\n", exitReason, pause.Round(100*time.Millisecond))
 		if retry.Sleep(ctx, pause) != nil {
 			return
 		}
@@ -147,14 +147,14 @@ var routine = regexp.MustCompile(`^(time=\S+ level=(DEBUG|INFO) |\{"time":"[^"]+
 
 // prefixWriter writes each line with a prefix. It buffers an incomplete line.
 type prefixWriter struct {
-	to     *lineWriter
-	prefix string
-	full   io.Writer // see [Kept].Log
+	to      *lineWriter
+	prefix  string
+	fullLog io.Writer // see [Kept].Log
 
 	sawProblem atomic.Bool // there was a line that is not routine
 
-	mu   sync.Mutex
-	rest []byte
+	mu      sync.Mutex
+	pending []byte
 }
 
 // Write implements io.Writer. It never returns an error, because a closed terminal must not
@@ -162,17 +162,17 @@ type prefixWriter struct {
 func (p *prefixWriter) Write(data []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.rest = append(p.rest, data...)
+	p.pending = append(p.pending, data...)
 	for {
-		i := bytes.IndexByte(p.rest, '\n')
-		if i < 0 && len(p.rest) < maxLine {
+		i := bytes.IndexByte(p.pending, '\n')
+		if i < 0 && len(p.pending) < maxLine {
 			return len(data), nil
 		}
 		if i < 0 {
 			i = maxLine - 1
 		}
-		p.writeLine(bytes.TrimSuffix(p.rest[:i+1], []byte("\n")))
-		p.rest = p.rest[i+1:]
+		p.writeLine(bytes.TrimSuffix(p.pending[:i+1], []byte("\n")))
+		p.pending = p.pending[i+1:]
 	}
 }
 
@@ -180,9 +180,9 @@ func (p *prefixWriter) Write(data []byte) (int, error) {
 func (p *prefixWriter) flush() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.rest) > 0 {
-		p.writeLine(p.rest)
-		p.rest = nil
+	if len(p.pending) > 0 {
+		p.writeLine(p.pending)
+		p.pending = nil
 	}
 }
 
@@ -191,8 +191,8 @@ func (p *prefixWriter) writeLine(line []byte) {
 	if !isRoutine {
 		p.sawProblem.Store(true)
 	}
-	if p.full != nil {
-		_, err := fmt.Fprintf(p.full, "%s\n", line)
+	if p.fullLog != nil {
+		_, err := fmt.Fprintf(p.fullLog, "%s\n", line)
 		if err == nil && isRoutine {
 			return
 		}

@@ -16,8 +16,8 @@ const maxVariables = 1 << 20
 
 // Go prefers the names in upper case, Git those in lower case.
 var (
-	serverNames = []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"}
-	allNames    = slices.Concat(serverNames, []string{"NO_PROXY", "no_proxy"})
+	proxyNames = []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"}
+	allNames   = slices.Concat(proxyNames, []string{"NO_PROXY", "no_proxy"})
 )
 
 // Variables are the proxy-related environment variables, as NAME=VALUE. They may contain a
@@ -27,7 +27,7 @@ type Variables []string
 // Current returns the proxy variables of this process, or nil if no variable that names a
 // proxy is set. A variable that is set but empty explicitly disables the proxy.
 func Current() Variables {
-	if filterVariables(serverNames, os.Environ()) == nil {
+	if filterVariables(proxyNames, os.Environ()) == nil {
 		return nil
 	}
 	return filterVariables(allNames, os.Environ())

@@ -51,9 +51,9 @@ func redirect(to func(request) string) func(request) {
 
 // busy returns a handler that responds with 429 and a Retry-After header until the duration
 // recovered has passed.
-func busy(recovered time.Duration, retryAfter func() string) func(request) {
+func busy(busyFor time.Duration, retryAfter func() string) func(request) {
 	return func(r request) {
-		if r.since < recovered {
+		if r.since < busyFor {
 			r.set("Retry-After", retryAfter())
 			r.WriteHeader(http.StatusTooManyRequests)
 			return
