@@ -16,17 +16,20 @@ import (
 )
 
 var (
-	// errTimeout is not a temporaryError, because with retries a slow mirror could delay a
-	// download three times as long.
+	// errTimeout is not a temporaryError, so the download is not retried. Otherwise a slow
+	// mirror could use up [Timeout] in each of the maxAttempts attempts.
 	errTimeout  = fmt.Errorf("timeout: the download took more than %v", Timeout)
 	errStalled  = &temporaryError{error: fmt.Errorf("timeout: no data for %v", stallTimeout)}
 	errRedirect = errors.New("redirect refused")
 )
 
-// defaultHTTP needs no timeout for requests, since each attempt has its own.
+// defaultHTTP is the client to use if Client.HTTP is nil. It needs no request timeout,
+// because [Client.attempt] and [Prober] set deadlines.
 var defaultHTTP = httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Upgrade: true, DialTimeout: connectTimeout, IdleTimeout: time.Minute})
 
-// attempt downloads one URL once.
+// attempt downloads the URL from once, and passes its body to use. Reading more than limit
+// bytes fails with [ErrMismatch]. The download is canceled after [Timeout], or if the
+// server sends nothing for stallTimeout.
 func (c Client) attempt(ctx context.Context, from string, limit int64, use func(string, io.Reader) error) error {
 	ctx, stop := context.WithTimeoutCause(ctx, Timeout, errTimeout)
 	defer stop()
@@ -36,8 +39,8 @@ func (c Client) attempt(ctx context.Context, from string, limit int64, use func(
 	stream, err := c.open(ctx, from)
 	stall.Stop()
 	if err != nil {
-		// Keep an error that wraps the cause, because it may name the host that has
-		// stalled.
+		// If ctx has ended, report why. If err already wraps that cause, prefer err,
+		// because it may name the host that has stalled.
 		if ctx.Err() != nil && !errors.Is(err, context.Cause(ctx)) {
 			return context.Cause(ctx)
 		}
@@ -78,6 +81,7 @@ func (b *body) Read(p []byte) (int, error) {
 	b.done += int64(n)
 	switch {
 	case b.done > b.limit:
+		// Drop the bytes beyond the limit.
 		n -= int(b.done - b.limit)
 		b.err = fmt.Errorf("%w: more than %d bytes", ErrMismatch, b.limit)
 	case err != nil && !errors.Is(err, io.EOF):
@@ -89,6 +93,8 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// open returns the content of the http, https or file URL from. File URLs require
+// c.OpenFile.
 func (c Client) open(ctx context.Context, from string) (io.ReadCloser, error) {
 	u, err := url.Parse(from)
 	switch {
@@ -132,6 +138,8 @@ func (c Client) openWeb(ctx context.Context, method string, u *url.URL) (*http.R
 	return response, err
 }
 
+// request sends one request for u, and follows redirects. A status other than 200 is an
+// error.
 func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, u.String(), http.NoBody)
 	if err != nil {
@@ -160,9 +168,9 @@ func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.R
 	return nil, withLastHost(statusError(response), u.Host, lastHost)
 }
 
-// withLastHost adds the name of the host last to err, if redirects have led there from the
-// host first. A server has chosen that name, so it is quoted, and truncated to the maximum
-// length of a DNS name.
+// withLastHost adds the host last to err if it differs from first, the host of the original
+// request. A server has chosen that name in a redirect, so it is quoted, and truncated to
+// the maximum length of a DNS name.
 func withLastHost(err error, first, last string) error {
 	if last == first {
 		return err
@@ -190,7 +198,8 @@ func (c Client) http() *http.Client {
 	return &client
 }
 
-// statusError returns the error for a response whose status is not 200.
+// statusError returns the error for a response whose status is not 200. The statuses 408,
+// 429 and 5xx give a temporaryError, so that the download is retried.
 func statusError(response *http.Response) error {
 	code := response.StatusCode
 	if code == http.StatusRequestTimeout || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {

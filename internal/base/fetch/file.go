@@ -34,9 +34,9 @@ func StoreChecked(path string, r io.Reader, check func(*os.File) error) error {
 	return durable.File{Path: path, Fill: fill, Mode: 0o644, IgnoreUmask: true}.Write()
 }
 
-// Verified returns a reader of r that ends with [ErrMismatch] in place of [io.EOF] unless r has
-// the expected size and digest. It reads at most one byte more than that size. Nothing that it
-// returns may be trusted before the end.
+// Verified returns a reader of r that ends with [ErrMismatch] in place of [io.EOF] unless r
+// has the size and digest of want. It reads at most one byte more than that size. The data
+// must not be trusted until Read has returned io.EOF.
 func Verified(r io.Reader, want buildenv.File) io.Reader {
 	return &verifyingReader{r: io.LimitReader(r, want.Size+1), want: want, hash: sha256.New()}
 }

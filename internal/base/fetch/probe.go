@@ -18,14 +18,15 @@ const probeTimeout = 5 * time.Second
 type Prober struct {
 	Client Client
 
-	// silent holds the hosts that have timed out. They are not contacted again, because
-	// probing a thousand files would otherwise take hours.
+	// silent holds the hosts that have timed out, as keys. They are not probed again,
+	// because probing a thousand files would otherwise take hours.
 	silent sync.Map
 }
 
 // Probe returns nil as soon as one of urls serves a file whose Content-Length is size or
-// unknown. Only http and https URLs can succeed. Probe does not retry, and returns the same
-// kinds of error as [Client.Get].
+// unknown. Only http and https URLs can succeed. Unlike [Client.Get], Probe does not retry
+// after a temporary fault. If ctx ends, Probe returns its cause. Otherwise the error wraps
+// the error of each URL.
 func (p *Prober) Probe(ctx context.Context, urls []string, size int64) error {
 	if len(urls) == 0 {
 		return errNoURL
@@ -34,6 +35,7 @@ func (p *Prober) Probe(ctx context.Context, urls []string, size int64) error {
 	for i, from := range urls {
 		err := p.probe(ctx, from, size)
 		if err == nil || ctx.Err() != nil {
+			// The cause is nil if the probe has succeeded and ctx has not ended.
 			return context.Cause(ctx)
 		}
 		errs[i] = fmt.Errorf("%s: %w", Redacted(from), err)

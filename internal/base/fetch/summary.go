@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// Named adds the name of the file to the error of a download, for [Summarize]. The text of the
-// error stays as it is. Nil remains nil.
+// Named attaches name, the name of the file, to the error of a download, so that
+// [Summarize] can report it. The text of the error does not change. Named returns nil if
+// err is nil.
 func Named(name string, err error) error {
 	if err == nil {
 		return nil
@@ -33,7 +34,8 @@ type Summary struct {
 	// Text has the file's name, if the error is [Named], and the distinct failures of the
 	// mirrors: "hello.tar.gz: HTTP status 404, connection failed".
 	Text string
-	// Reached is true if every mirror responded, so the network is not the cause.
+	// Reached is true if each failure was a mirror's response, such as an HTTP status or a
+	// wrong file, so the network is not the cause.
 	Reached bool
 }
 
@@ -60,8 +62,8 @@ func Summarize(err error) (Summary, bool) {
 	return s, true
 }
 
-// describe returns a short text for one mirror's error, and reports whether the mirror
-// responded.
+// describe returns a short text for one mirror's error. reached is true if the error shows
+// that the mirror responded and the network is not at fault.
 func describe(err error) (what string, reached bool) {
 	if status, ok := errors.AsType[httpStatus](err); ok {
 		return fmt.Sprintf("HTTP status %d", int(status)), true

@@ -1,5 +1,6 @@
-// Package httpclient creates the HTTP clients of all programs. The signer links it, so it
-// imports only the standard library. To download a file, use package fetch.
+// Package httpclient creates HTTP clients whose proxy, redirect and timeout behavior is
+// explicit. The signer links it, so it imports only the standard library. To download a
+// file, use package fetch.
 package httpclient
 
 import (
@@ -18,15 +19,15 @@ import (
 type Options struct {
 	Proxy     bool        // use the proxies that the environment names
 	Redirects bool        // follow redirects, instead of returning them as the response
-	Upgrade   bool        // use https for a host that cannot be reached at port 80
+	Upgrade   bool        // retry an http URL with https if port 80 is unreachable
 	RawBody   bool        // neither request compression nor decompress
 	HTTP1     bool        // do not offer HTTP/2
 	TLS       *tls.Config // nil trusts the system's authorities
 
 	DialTimeout      time.Duration
 	HandshakeTimeout time.Duration
-	Timeout          time.Duration // of a whole request
-	IdleTimeout      time.Duration // how long an unused connection is kept
+	Timeout          time.Duration // limit for a whole request, including the body
+	IdleTimeout      time.Duration // how long an unused connection is kept; zero keeps none
 
 	MaxConns     int   // for each host; zero is no limit
 	MaxIdleConns int   // for each host; zero is MaxConns, or else the default of net/http
@@ -60,7 +61,8 @@ func New(o Options) *http.Client {
 	return client
 }
 
-// WithoutURL removes the URL that net/http adds to errors. Its path or query may be a secret.
+// WithoutURL returns the cause of the [url.Error] in err, or err if there is none. This
+// removes the URL that net/http adds to errors, whose path or query may be a secret.
 func WithoutURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err

@@ -8,7 +8,7 @@ import (
 
 // RetryAfter returns the pause that an error response requests in its Retry-After header,
 // which may hold seconds or a date. It returns 0 if there is no valid header or the status
-// is below 400. The result has no upper bound.
+// is below 400. The pause can be years long, so callers must limit it.
 func RetryAfter(resp *http.Response) time.Duration {
 	if resp.StatusCode < http.StatusBadRequest {
 		return 0

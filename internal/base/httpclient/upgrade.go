@@ -7,16 +7,18 @@ import (
 	"sync"
 )
 
-// upgrader repeats a request with https if it cannot reach the host at port 80. Debian's mirrors are known
-// by http URLs, and many machines can go out only through port 443 or HTTPS_PROXY.
+// upgrader is a transport that repeats an http request with https after a network error.
+// Debian's mirrors are known by http URLs, and many machines can go out only through port
+// 443 or HTTPS_PROXY. Requests with a body or an explicit port are not repeated.
 type upgrader struct {
 	next *http.Transport
-	// upgraded holds the hosts for which https has worked. Port 80 is not tried again for
-	// them, because a firewall may make each attempt time out.
+	// upgraded holds the hosts whose last https request has worked. Their requests skip
+	// port 80, because a firewall may make each attempt there time out.
 	upgraded sync.Map
 }
 
-// RoundTrip implements [http.RoundTripper]. If both HTTP and HTTPS fail, it returns the HTTP error.
+// RoundTrip implements [http.RoundTripper]. If it tries both http and https and both fail,
+// it returns the error of http.
 func (u *upgrader) RoundTrip(r *http.Request) (*http.Response, error) {
 	isPlainHTTP := r.URL.Scheme == "http" && r.URL.Port() == ""
 	hasBody := r.Body != nil && r.Body != http.NoBody // the first attempt would consume it

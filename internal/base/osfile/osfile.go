@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Exists reports whether a file or directory exists at path. It returns false on any error.
+// Exists reports whether a file or directory exists at path. It follows symbolic links, and
+// returns false on any error.
 func Exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
@@ -43,7 +44,7 @@ func Digest(path string) (attest.Digest, int64, error) {
 	return ReadDigest(f)
 }
 
-// ReadDigest is [Digest] for the rest of a reader.
+// ReadDigest reads r to its end, and returns the SHA-256 and the size of the data.
 func ReadDigest(r io.Reader) (attest.Digest, int64, error) {
 	h := sha256.New()
 	size, err := io.Copy(h, r)

@@ -1,6 +1,6 @@
-// Package process starts programs of reprosign and stops them in order. Call [Keep] to keep
-// several of them running, or use a [Tool] to run another program once.
+// Package process runs other programs. Call [Keep] to keep several long-running programs of
+// reprosign alive and stop them in order, or use a [Tool] to run an external program once.
 //
-// A [Process] is terminated when its parent exits, even if the parent is killed. [Process]
-// and [Keep] require Linux; [Tool] also works on other systems.
+// A [Process] receives SIGTERM when its parent exits, even if the parent is killed.
+// [Process] and [Keep] require Linux; [Tool] also works on other systems.
 package process

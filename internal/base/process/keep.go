@@ -40,11 +40,12 @@ type Kept struct {
 	// Health is the address of its health checks, if it has any. Keep does not use it.
 	Health string
 	// Serves, if set, reports whether the program is ready for the programs after it. Keep
-	// starts the next program once it is ready, or once it has printed a problem, because
-	// it may be waiting for a later program.
+	// starts the next program once this one is ready, or after serveTimeout. It also goes
+	// on once this program has printed a problem, because it may be waiting for a later
+	// program.
 	Serves func(context.Context) bool
-	// Log, if set, receives all of the program's output. Routine lines are then omitted
-	// from Keep's output.
+	// Log, if set, receives all of the program's output. Routine lines, such as log lines
+	// below the level warning, are then omitted from Keep's output.
 	Log io.Writer
 }
 
@@ -85,7 +86,8 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept, starting func(i i
 	return context.Cause(ctx)
 }
 
-// awaitServing returns when later programs may start.
+// awaitServing waits until the next program may start: k is ready or has printed a problem,
+// serveTimeout has passed, or ctx has ended.
 func (k Kept) awaitServing(ctx context.Context, log *prefixWriter) {
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
@@ -141,19 +143,20 @@ type lineWriter struct {
 	out io.Writer
 }
 
-// routine matches the lines that report no problem: the levels below warning in both formats of a
-// log, and what the soft HSM prints at its start.
+// routine matches the lines that report no problem: slog records of level DEBUG or INFO, as
+// text or JSON, and the startup messages of the software HSM.
 var routine = regexp.MustCompile(`^(time=\S+ level=(DEBUG|INFO) |\{"time":"[^"]+","level":"(DEBUG|INFO)"|note: |listening )`)
 
 // prefixWriter writes each line with a prefix. It buffers an incomplete line.
 type prefixWriter struct {
 	to      *lineWriter
 	prefix  string
-	fullLog io.Writer // see [Kept].Log
+	fullLog io.Writer // Kept.Log; if set, it gets every line, without the prefix
 
 	sawProblem atomic.Bool // there was a line that is not routine
 
-	mu      sync.Mutex
+	mu sync.Mutex
+	// pending is the incomplete last line.
 	pending []byte
 }
 
@@ -186,6 +189,8 @@ func (p *prefixWriter) flush() {
 	}
 }
 
+// writeLine writes line to p.fullLog, if that is set, and to the shared output. It omits a
+// routine line from the shared output if p.fullLog has accepted it.
 func (p *prefixWriter) writeLine(line []byte) {
 	isRoutine := routine.Match(line)
 	if !isRoutine {

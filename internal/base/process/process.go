@@ -16,7 +16,7 @@ import (
 
 // Command is a program to start.
 type Command struct {
-	// Program is its path; [Beside] finds a program of reprosign.
+	// Program is the path of the executable. [Beside] finds that of a reprosign program.
 	Program string
 	Args    []string
 	// Env lists variables, as NAME=value, that the program gets in addition to the caller's environment.

@@ -26,7 +26,7 @@ type Tool struct {
 	// ExtraFiles become the program's file descriptors from 3 on.
 	ExtraFiles []*os.File
 	// Detached runs the program without a controlling terminal, so that it and its children
-	// fail instead of waiting at a prompt.
+	// fail instead of waiting at a prompt. It has no effect on Windows.
 	Detached bool
 	// Untrusted prevents the program's children from delaying the caller by keeping its
 	// output open, even if that truncates the standard output.
@@ -74,7 +74,8 @@ func (t Tool) Output(ctx context.Context) (stdout, stderr string, err error) {
 	return out.String(), strings.TrimSpace(errs.String()), err
 }
 
-// ExitStatus returns the exit status in an error of [Tool.Run]. It returns -1 if the tool did not start, or was killed.
+// ExitStatus returns the exit status in an error of [Tool.Run]. It returns -1 if err has
+// none, as when err is nil, the tool did not start, or a signal killed it.
 func ExitStatus(err error) int {
 	exit, hasRun := errors.AsType[*exec.ExitError](err)
 	if !hasRun {

@@ -2,6 +2,6 @@ package process
 
 import "os/exec"
 
-// detach does nothing. On Windows only reprosign-verify runs a tool, and that tool does not
-// prompt.
+// detach does nothing on Windows. On Unix it separates the command from the terminal, so
+// that the command cannot wait at a prompt.
 func detach(*exec.Cmd) {}

@@ -20,7 +20,8 @@ import (
 // maxResponse limits the header of a proxy's response to CONNECT, in bytes.
 const maxResponse = 64 << 10
 
-// For returns the proxy that the environment names for TLS connections to HOST:PORT, or nil.
+// For returns the proxy that the environment names for TLS connections to address, a
+// HOST:PORT. It returns nil if no proxy applies.
 func For(address string) *url.URL {
 	// ProxyFromEnvironment's error concerns only plain HTTP in CGI programs.
 	via, _ := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: address}})
@@ -54,7 +55,8 @@ func (e *Error) Error() string {
 // Unwrap implements errors.Unwrap.
 func (e *Error) Unwrap() error { return e.Err }
 
-// WantsLogin reports whether the credentials are missing or wrong.
+// WantsLogin reports whether the proxy responded with status 401 or 407, which means that
+// the credentials are missing or wrong.
 func (e *Error) WantsLogin() bool {
 	return e.Status == http.StatusProxyAuthRequired || e.Status == http.StatusUnauthorized
 }
@@ -83,7 +85,8 @@ func (t *Tunnel) AwaitGreeting(ctx context.Context) error {
 	})
 }
 
-// handshake runs a step, and closes the tunnel if the step fails or ctx ends first.
+// handshake runs step, which reads or writes the tunnel. It closes the tunnel if step
+// fails, or if ctx ends first, which interrupts step.
 func (t *Tunnel) handshake(ctx context.Context, step func() error) error {
 	stop := context.AfterFunc(ctx, func() { _ = t.Close() })
 	err := step()
@@ -103,8 +106,9 @@ func Dial(ctx context.Context, via *url.URL, target string) (*Tunnel, error) {
 	port := "80"
 	switch {
 	case via.Scheme != "http" && via.Scheme != "https", len(via.Path) > 1, via.RawQuery != "", via.Fragment != "":
-		// If a password contains an unescaped /, ? or #, the parser has mistaken the
-		// credentials for the host.
+		// A path, query or fragment suggests a password with an unescaped /, ? or #. The
+		// parser has then mistaken the credentials for the host, so the error must not name
+		// the host.
 		return nil, ErrUnusable
 	case via.Scheme == "https":
 		dial = new(tls.Dialer).DialContext

@@ -14,7 +14,9 @@ import (
 // maxVariables is the largest size of a file with [Variables], in bytes.
 const maxVariables = 1 << 20
 
-// Go prefers the names in upper case, Git those in lower case.
+// proxyNames are the environment variables that name a proxy, and allNames adds those that
+// list exceptions. Both spellings are needed, because Go prefers upper case and Git prefers
+// lower case.
 var (
 	proxyNames = []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"}
 	allNames   = slices.Concat(proxyNames, []string{"NO_PROXY", "no_proxy"})
@@ -24,8 +26,9 @@ var (
 // password.
 type Variables []string
 
-// Current returns the proxy variables of this process, or nil if no variable that names a
-// proxy is set. A variable that is set but empty explicitly disables the proxy.
+// Current returns the proxy variables of this process, or nil if none of proxyNames is set.
+// An empty variable counts as set, so that a user can override the [Stored] variables with
+// no proxy.
 func Current() Variables {
 	if filterVariables(proxyNames, os.Environ()) == nil {
 		return nil
@@ -48,7 +51,8 @@ func filterVariables(names, environ []string) (v Variables) {
 // URLs and lists keep their meaning.
 var quotable = strings.NewReplacer("'", "%27", "\n", " ", "\r", " ")
 
-// Encode returns a file that both a shell and systemd's EnvironmentFile= read.
+// Encode returns the content of a file with one line NAME='VALUE' for each variable. Both a
+// shell and systemd's EnvironmentFile= can read it.
 func (v Variables) Encode() (file []byte) {
 	for _, variable := range v {
 		name, value, _ := strings.Cut(variable, "=")

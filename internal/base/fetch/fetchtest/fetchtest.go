@@ -24,7 +24,7 @@ type request struct {
 	*http.Request
 	http.ResponseWriter
 
-	content []byte        // of the file
+	content []byte        // the correct content of the file
 	local   string        // path of a copy on this machine
 	number  int           // counts the requests to this mirror, from 1
 	since   time.Duration // time since the first request to this mirror
@@ -49,8 +49,8 @@ func redirect(to func(request) string) func(request) {
 	return func(r request) { http.Redirect(r.ResponseWriter, r.Request, to(r), http.StatusFound) }
 }
 
-// busy returns a handler that responds with 429 and a Retry-After header until the duration
-// recovered has passed.
+// busy returns a handler that responds with 429 and a Retry-After header until busyFor has
+// passed since the first request. After that it serves the file.
 func busy(busyFor time.Duration, retryAfter func() string) func(request) {
 	return func(r request) {
 		if r.since < busyFor {
@@ -71,6 +71,7 @@ const (
 	harmless              // succeed
 )
 
+// faults lists the behaviors of a mirror that [Run] tests, each with the required reaction.
 var faults = []struct {
 	name  string
 	kind  kind
@@ -107,9 +108,9 @@ var faults = []struct {
 // use client, start with an empty cache, and leave no goroutine running.
 type Download func(t *testing.T, client *http.Client, mirrors []string) error
 
-// Run tests download against every fault. The mirrors serve files, and the fault affects
-// the requests for the file called name. All mirrors decode a plus in a URL as a space, as
-// Amazon S3 does, so name should contain a plus.
+// Run tests download against every fault. The mirrors serve the content of files, and the
+// fault affects the requests for the file called name. All mirrors decode a plus in a URL
+// as a space, as Amazon S3 does, so name should contain a plus.
 func Run(t *testing.T, files fs.FS, name string, download Download) {
 	t.Helper()
 	content, err := fs.ReadFile(files, name)

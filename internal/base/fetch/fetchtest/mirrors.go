@@ -18,10 +18,13 @@ const (
 	healthyHost = "healthy.test"
 )
 
-// mirrors is one server for both hosts.
+// mirrors is an HTTP handler that plays two download mirrors for a test. Both serve files,
+// but faultyHost passes the requests for the file under test to the function faulty.
 type mirrors struct {
-	files   fs.FS
-	name    string // of the file under test
+	files fs.FS
+	name  string // name of the file under test
+	// content is the correct content of that file, and local is the path of a copy on this
+	// machine.
 	content []byte
 	local   string
 	faulty  func(request)
@@ -66,7 +69,8 @@ func (m *mirrors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(data)
 }
 
-// count records a request to the faulty host, and sets its number and since.
+// count records r as a request to the faulty host. It returns r with the fields number and
+// since filled in.
 func (m *mirrors) count(r request) request {
 	m.mu.Lock()
 	defer m.mu.Unlock()
