@@ -53,37 +53,37 @@ type Coordinator interface {
 // Health requests and reports are refused unless api also implements [HealthAPI] and
 // [ReportAPI]. If a handler panics, the client gets an error of [KindInternal].
 func (c *Conn) ServeAPI(ctx context.Context, api API) error {
-	serve := func(name, subject string, atOnce int, handle handler) endpoint {
+	newEndpoint := func(name, subject string, atOnce int, handle handler) endpoint {
 		return endpoint{
 			name: name, subject: subject, handle: handle, limit: MaxRequest, atOnce: atOnce, timeout: MaxAPITime - 10*time.Second, callerRole: RoleSigner,
 		}
 	}
-	receipts := serve("receipts", receiptsSubject("*"), maxRequests, receiptsHandler(api))
+	receipts := newEndpoint("receipts", receiptsSubject("*"), maxRequests, receiptsHandler(api))
 	receipts.limit = maxReceiptsRequest
 	endpoints := []endpoint{
-		serve("submit", submitSubject("*"), maxRequests,
+		newEndpoint("submit", submitSubject("*"), maxRequests,
 			typedHandler(MaxRequest, func(ctx context.Context, publisher string, q SubmitRequest) SubmitReply {
 				return q.Dispatch(ctx, api, publisher)
 			},
 				func(r SubmitReply) *Error { return r.Error })),
-		serve("status", subjectStatus, maxWaits,
+		newEndpoint("status", subjectStatus, maxWaits,
 			typedHandler(MaxRequest, func(ctx context.Context, _ string, q StatusRequest) StatusReply { return q.Dispatch(ctx, api) },
 				func(r StatusReply) *Error { return r.Error })),
-		serve("policy", subjectPolicy, maxRequests,
+		newEndpoint("policy", subjectPolicy, maxRequests,
 			typedHandler(MaxRequest, func(ctx context.Context, _ string, q PolicyRequest) PolicyReply { return q.dispatch(ctx, api) },
 				func(r PolicyReply) *Error { return r.Error })),
 		receipts,
-		serve("monitor", monitorSubject("*"), 1, // one at a time leaves the database to others
+		newEndpoint("monitor", monitorSubject("*"), 1, // one at a time leaves the database to others
 			typedHandler(maxMonitorReport, func(ctx context.Context, monitor string, r Report) ReportReply {
 				return ReportReply{Error: r.dispatch(ctx, api, Identity{RoleMonitor, monitor})}
 			},
 				func(r ReportReply) *Error { return r.Error })),
-		serve("withdraw", subjectWithdraw, maxRequests,
+		newEndpoint("withdraw", subjectWithdraw, maxRequests,
 			typedHandler(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) WithdrawReply { return q.Dispatch(ctx, api) },
 				func(r WithdrawReply) *Error { return r.Error })),
-		serve("complain", complainSubject("*"), maxRequests,
+		newEndpoint("complain", complainSubject("*"), maxRequests,
 			typedHandler(MaxRequest, api.Complain, func(r ComplainReply) *Error { return r.Error })),
-		serve("explain", explainSubject("*"), maxRequests,
+		newEndpoint("explain", explainSubject("*"), maxRequests,
 			typedHandler(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) ExplainReply {
 				return q.Dispatch(ctx, api, rebuilder)
 			},

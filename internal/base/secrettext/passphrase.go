@@ -25,8 +25,8 @@ func withoutLineBreak(text []byte) []byte {
 // saved. If the file has one non-blank line, that line is the passphrase. Otherwise the
 // whole text is, because the first line may be a title that anybody can guess.
 func Passphrase(saved []byte) []byte {
-	if filled := nonBlankLines(savedtext.Decode(saved)); len(filled) == 1 {
-		return filled[0]
+	if nonBlank := nonBlankLines(savedtext.Decode(saved)); len(nonBlank) == 1 {
+		return nonBlank[0]
 	}
 	return Whole(saved)
 }
@@ -36,8 +36,8 @@ func Passphrase(saved []byte) []byte {
 // file in different ways. A file with one plain line has only one candidate.
 func Passphrases(saved []byte) [][]byte {
 	others := [][]byte{Whole(saved)}
-	if filled := nonBlankLines(savedtext.Decode(saved)); len(filled) > 0 {
-		others = append(others, filled[0], trim(filled[0]))
+	if nonBlank := nonBlankLines(savedtext.Decode(saved)); len(nonBlank) > 0 {
+		others = append(others, nonBlank[0], trim(nonBlank[0]))
 	}
 	others = append(others, asGPG(saved), withoutLineBreak(saved)) // the first release of reprosign kept a byte-order mark
 	all := [][]byte{Passphrase(saved)}
@@ -72,17 +72,17 @@ func Try(saved []byte, wrong error, use func(passphrase []byte) error) (err erro
 
 // ForNetHSM returns the candidates from [Passphrases] that meet a NetHSM's requirements. If
 // none does, it returns only [Passphrase].
-func ForNetHSM(saved []byte) (possible []string) {
+func ForNetHSM(saved []byte) (candidates []string) {
 	const shortest, longest = 10, 200 // bytes
 	for _, p := range Passphrases(saved) {
 		if len(p) >= shortest && len(p) <= longest && utf8.Valid(p) {
-			possible = append(possible, string(p))
+			candidates = append(candidates, string(p))
 		}
 	}
-	if possible == nil {
+	if candidates == nil {
 		return []string{string(Passphrase(saved))}
 	}
-	return possible
+	return candidates
 }
 
 // PIN returns the first non-blank line of the file content saved, or nil if there is none.
@@ -90,12 +90,12 @@ func ForNetHSM(saved []byte) (possible []string) {
 // the device's attempts.
 func PIN(saved []byte) ([]byte, error) {
 	text := savedtext.Decode(saved)
-	filled := nonBlankLines(text)
-	if len(filled) == 0 {
+	nonBlank := nonBlankLines(text)
+	if len(nonBlank) == 0 {
 		return nil, nil
 	}
-	line := filled[0]
-	fault := faultOfPIN(line, len(filled) > 1)
+	line := nonBlank[0]
+	fault := faultOfPIN(line, len(nonBlank) > 1)
 	isNumber := len(bytes.Trim(trim(line), `0123456789"'`)) == 0
 	// A file without a line break is accepted as it is, because a password may merely look
 	// like a mistake. A padded or quoted number is still rejected.

@@ -95,7 +95,7 @@ func (k *Key) checkListed(a agent.Agent) error {
 		return fmt.Errorf("no valid answer from %s: %w", k.socket, err)
 	case len(keys) == 0: // a locked agent lists none
 		return fmt.Errorf("the agent is locked or has no keys; unlock it with ssh-add -X, or add %v with ssh-add", k)
-	case !slices.ContainsFunc(keys, func(held *agent.Key) bool { return bytes.Equal(held.Blob, k.wire.Marshal()) }):
+	case !slices.ContainsFunc(keys, func(listed *agent.Key) bool { return bytes.Equal(listed.Blob, k.wire.Marshal()) }):
 		return fmt.Errorf("the agent does not have %v; add it with ssh-add", k)
 	}
 	return nil

@@ -37,7 +37,7 @@ func RepairTop(top string, warn Warn) {
 		return
 	}
 	info, err := os.Stat(top)
-	if err != nil || !IsOwn(info) || protectsSomething(top) {
+	if err != nil || !IsOwn(info) || hasPublicEntry(top) {
 		return
 	}
 	if err := os.Chmod(top, readableMode(info)); err != nil {
@@ -48,9 +48,9 @@ func RepairTop(top string, warn Warn) {
 		top, words.Shell("chmod", strconv.FormatUint(uint64(info.Mode().Perm()), 8), top))
 }
 
-// protectsSomething reports whether dir has an entry that other users could access if they
+// hasPublicEntry reports whether dir has an entry that other users could access if they
 // could enter dir. It ignores evidenceDirectory and symlinks, and returns true on an error.
-func protectsSomething(dir string) bool {
+func hasPublicEntry(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return true
