@@ -11,8 +11,8 @@ const (
 	// MaxRequest bounds a request to the API, in bytes.
 	MaxRequest = 1 << 20
 
-	// maxRequests limits the concurrent requests at each endpoint of a coordinator.
-	// maxWaits is the limit for status requests, most of which are long polls.
+	// maxRequests is the usual limit on concurrent requests at one endpoint of a
+	// coordinator. maxWaits is the limit for status requests, most of which are long polls.
 	maxRequests = 16
 	maxWaits    = 2048
 
@@ -42,8 +42,7 @@ type API interface {
 }
 
 // Coordinator combines the interfaces that a coordinator serves with [Conn.ServeAPI] and
-// [Conn.ServeLog]. The coordinator program wraps this interface, so it does not serve an
-// operation that is missing here.
+// [Conn.ServeLog].
 type Coordinator interface {
 	API
 	LogAPI
@@ -53,6 +52,9 @@ type Coordinator interface {
 // Health requests and reports are refused unless api also implements [HealthAPI] and
 // [ReportAPI]. If a handler panics, the client gets an error of [KindInternal].
 func (c *Conn) ServeAPI(ctx context.Context, api API) error {
+	// A handler's timeout leaves time to reply before the NATS server's permission to reply
+	// expires. Of the parties that share the coordinators' NATS account, only signers call
+	// the API.
 	newEndpoint := func(name, subject string, atOnce int, handle handler) endpoint {
 		return endpoint{
 			name: name, subject: subject, handle: handle, limit: MaxRequest, atOnce: atOnce, timeout: MaxAPITime - 10*time.Second, callerRole: RoleSigner,

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// Whole returns the decoded text of a file, without one trailing line break. Older versions
-// of reprosign derived passphrases in this way.
+// Whole returns the text of saved, the content of a passphrase file, in UTF-8 and without a
+// byte-order mark or the final line break. Older versions of reprosign used this text as
+// the passphrase.
 func Whole(saved []byte) []byte { return withoutLineBreak(savedtext.Decode(saved)) }
 
 func withoutLineBreak(text []byte) []byte {
@@ -21,9 +22,10 @@ func withoutLineBreak(text []byte) []byte {
 	return text
 }
 
-// Passphrase returns the passphrase to use when setting a new one from the file content
-// saved. If the file has one non-blank line, that line is the passphrase. Otherwise the
-// whole text is, because the first line may be a title that anybody can guess.
+// Passphrase returns the passphrase in the file content saved, for use when a new
+// passphrase is set. If the file has exactly one non-blank line, that line is the
+// passphrase. Otherwise the passphrase is the [Whole] text, because the first line may be a
+// title that anybody can guess.
 func Passphrase(saved []byte) []byte {
 	if nonBlank := nonBlankLines(savedtext.Decode(saved)); len(nonBlank) == 1 {
 		return nonBlank[0]
@@ -31,9 +33,10 @@ func Passphrase(saved []byte) []byte {
 	return Whole(saved)
 }
 
-// Passphrases returns the distinct candidates for an existing passphrase that was set from
-// the file content saved, starting with [Passphrase]. People and programs interpret such a
-// file in different ways. A file with one plain line has only one candidate.
+// Passphrases returns the distinct passphrases that the file content saved may stand for,
+// starting with the result of [Passphrase]. People and programs interpret such a file in
+// different ways, so an existing passphrase may be any of them. A file with one plain line
+// and a Unix line ending has only one candidate.
 func Passphrases(saved []byte) [][]byte {
 	others := [][]byte{Whole(saved)}
 	if nonBlank := nonBlankLines(savedtext.Decode(saved)); len(nonBlank) > 0 {
@@ -70,8 +73,9 @@ func Try(saved []byte, wrong error, use func(passphrase []byte) error) (err erro
 	return err
 }
 
-// ForNetHSM returns the candidates from [Passphrases] that meet a NetHSM's requirements. If
-// none does, it returns only [Passphrase].
+// ForNetHSM returns the candidates from [Passphrases] that a NetHSM, a network signing
+// device, accepts as a passphrase: 10 to 200 bytes of UTF-8. If there is none, it returns
+// only the result of [Passphrase].
 func ForNetHSM(saved []byte) (candidates []string) {
 	const shortest, longest = 10, 200 // bytes
 	for _, p := range Passphrases(saved) {
@@ -87,7 +91,7 @@ func ForNetHSM(saved []byte) (candidates []string) {
 
 // PIN returns the first non-blank line of the file content saved, or nil if there is none.
 // It fails if that line is probably not the PIN, so that the mistake does not use up one of
-// the device's attempts.
+// the few attempts that a smart card or token allows.
 func PIN(saved []byte) ([]byte, error) {
 	text := savedtext.Decode(saved)
 	nonBlank := nonBlankLines(text)
@@ -97,8 +101,9 @@ func PIN(saved []byte) ([]byte, error) {
 	line := nonBlank[0]
 	fault := faultOfPIN(line, len(nonBlank) > 1)
 	isNumber := len(bytes.Trim(trim(line), `0123456789"'`)) == 0
-	// A file without a line break is accepted as it is, because a password may merely look
-	// like a mistake. A padded or quoted number is still rejected.
+	// A file without a line break (the line is the whole text) is accepted despite a fault,
+	// because a password may merely look like a mistake. A padded or quoted number is still
+	// rejected.
 	if fault == "" || len(line) == len(text) && !isNumber {
 		return line, nil
 	}

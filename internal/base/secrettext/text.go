@@ -19,6 +19,8 @@ import (
 // trailing blank lines. Binary content is copied unchanged.
 func Clean(saved []byte) []byte {
 	text := savedtext.Decode(saved)
+	// Treat the content as binary if it is not UTF-8 and has control bytes that text does
+	// not have.
 	if !utf8.Valid(text) && slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
 		return bytes.Clone(saved)
 	}
@@ -45,6 +47,6 @@ func trim(text []byte) []byte {
 	return bytes.TrimFunc(text, func(r rune) bool { return r == ' ' || invisible(r) })
 }
 
-// invisible reports whether r is a control character, a zero-width character, or white
-// space other than the ASCII space.
+// invisible reports whether r is a control character, a format character such as a
+// zero-width space, or white space other than the ASCII space.
 func invisible(r rune) bool { return r != ' ' && unicode.In(r, unicode.Cc, unicode.Cf, unicode.Z) }

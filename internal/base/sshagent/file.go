@@ -10,7 +10,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// publicKey is anchored at the start of the file, so that a file does not match if a
+// publicKey matches the beginning of an OpenSSH public key line, such as "ssh-ed25519
+// AAAA". It is anchored at the start of the file, so that a file does not match if a
 // private key precedes the public key.
 var publicKey = regexp.MustCompile(`^\s*(?:ssh|ecdsa|sk)-[a-z0-9@.-]+[ \t]+AAAA`)
 

@@ -72,7 +72,8 @@ func (k *Key) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) (signatu
 	err = k.withAgent(context.Background(), func(a agent.Agent) error {
 		made, err := a.Sign(k.wire, message)
 		if err != nil {
-			// The protocol has one answer for all failures.
+			// The agent's protocol reports no reason for a failure, so list the keys to
+			// find one.
 			if err := k.checkListed(a); err != nil {
 				return err
 			}
@@ -101,8 +102,8 @@ func (k *Key) checkListed(a agent.Agent) error {
 	return nil
 }
 
-// withAgent opens a new connection to the agent and calls requests with it. The call is
-// bounded by [Timeout] and ends on SIGINT. Errors wrap [ErrUnavailable].
+// withAgent opens a new connection to the agent and calls requests with a client for it.
+// The call is bounded by [Timeout] and ends on SIGINT. Errors wrap [ErrUnavailable].
 func (k *Key) withAgent(ctx context.Context, requests func(agent.Agent) error) error {
 	if k.socket == "" {
 		return fmt.Errorf("%w: %s is not set; start ssh-agent, or keep the variable with sudo --preserve-env=%[2]s", ErrUnavailable, SocketVariable)

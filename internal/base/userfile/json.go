@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// MaxSpaces is what indentation may add to a file of JSON, in bytes.
+	// MaxSpaces is how many bytes a saved JSON file may exceed its limit by, to allow for
+	// indentation.
 	MaxSpaces = 4 << 20
 	// maxDepth and maxValues limit the nesting and the number of values in a JSON file.
 	// Evidence has a depth of 8 and at most some 100,000 values. A decoded value can take a
@@ -56,7 +57,8 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 	return value, nil
 }
 
-// explainSyntax turns err, the decoder's error for text, into an error for the user.
+// explainSyntax turns err, the decoder's error for text, into an error for the user. If
+// text seems damaged by pasting into a mail or a chat, the error says so.
 func explainSyntax(err error, text []byte) error {
 	plain := fmt.Errorf("%w: %s", attest.ErrMalformed, attest.CleanReason(jsonerror.Plain(err).Error()))
 	if errors.Is(err, io.ErrUnexpectedEOF) { // Downloads are cut off too, so the advice about pasting may not fit.

@@ -16,7 +16,7 @@ import (
 const maxPiped = 4 << 30
 
 // Open opens a file for reading; "-" means standard input. The result is always a regular
-// file, which can be read several times: a pipe is first copied to a temporary file.
+// file, so the caller can seek in it: a pipe is first copied to a temporary file.
 func Open(path string) (*os.File, error) {
 	f, regular, err := open(path)
 	if err != nil || regular {
@@ -44,8 +44,9 @@ func Open(path string) (*os.File, error) {
 	return tmp, nil
 }
 
-// open opens path, or returns standard input for "-". It rejects directories and named
-// devices. If regular is false, the file is a stream and can be read only once.
+// open opens path, or returns standard input for "-". It rejects directories, and devices
+// other than standard input. If regular is false, the file is a stream and can be read only
+// once.
 func open(path string) (f *os.File, regular bool, err error) {
 	if path == "-" {
 		f = os.Stdin
@@ -90,9 +91,10 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// ReadSaved reads a text as a person has written or copied it, and returns it in the form of
-// [savedtext.Normalize]. A binary file stays as it is, so this also reads keys and signatures,
-// which may have either form. The limit applies to the file as it was saved.
+// ReadSaved reads a text file that a person has saved, and converts it to UTF-8 with Unix
+// line endings, as [savedtext.Normalize] does. A binary file stays as it is, so ReadSaved
+// also suits keys and signatures, which may be text or binary. The limit applies before the
+// conversion.
 func ReadSaved(path string, limit int64) ([]byte, error) {
 	saved, err := ReadFile(path, limit)
 	if err != nil {
@@ -101,7 +103,8 @@ func ReadSaved(path string, limit int64) ([]byte, error) {
 	return savedtext.Normalize(saved), nil
 }
 
-// ReadText is [ReadSaved] for a format that requires Unicode. It refuses any other file.
+// ReadText is like [ReadSaved], but fails unless the converted text is valid UTF-8 without
+// NUL bytes.
 func ReadText(path string, limit int64) ([]byte, error) {
 	text, err := ReadSaved(path, limit)
 	if err != nil {

@@ -15,11 +15,13 @@ import (
 )
 
 // IsPiped reports whether path is "-" or is below /dev/, like the pipes that a shell
-// creates. Such a path does not identify the file, and can be read only once.
+// creates. Callers must assume that such a path does not identify the file, and can be read
+// only once.
 func IsPiped(path string) bool { return path == "-" || strings.HasPrefix(path, "/dev/") }
 
-// Expand replaces patterns such as *.deb, which the shell passes on if they are in
-// quotes, by the files that they match.
+// Expand replaces patterns such as *.deb, which the shell passes on if they are in quotes,
+// by the files that they match. It keeps the name of an existing file as it is. A pattern
+// without a match is an error.
 func Expand(patterns []string) ([]string, error) {
 	var files []string
 	for _, p := range patterns {

@@ -15,11 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Mode is the mode of the files that commands write. They are public; internal/base/config writes secrets.
+// Mode is the mode of the files that this package creates, before the umask. They are
+// public; internal/base/config writes secrets.
 const Mode = 0o644
 
-// Write writes a public file, whole or not at all. It replaces an existing one only if force is set,
-// and keeps its mode, its owner and symbolic links to it. With force it also writes to a pipe or a device.
+// Write atomically writes a public file. It replaces an existing file only if force is set,
+// and then keeps the file's mode, its owner and symbolic links to it. With force, name may
+// also be a pipe or a device, to which Write writes directly.
 func Write(name string, data []byte, force bool) error {
 	if force && isStream(name) {
 		return os.WriteFile(name, data, Mode) // it exists, and keeps its mode
@@ -58,6 +60,7 @@ func Lock(ctx context.Context, name string) (unlock func(), err error) {
 	if errors.Is(err, durable.ErrInUse) {
 		return nil, fmt.Errorf("locking %s: %w", dir, err)
 	}
+	// Any other error means that the directory cannot be locked, and lock is nil.
 	return func() {
 		if lock != nil {
 			_ = lock.Close()

@@ -12,16 +12,17 @@ import (
 
 var errReplaced = errors.New("another process has replaced it")
 
-// Warn reports a problem to the user without stopping the command.
+// Warn is a function that reports a problem to the user without stopping the command.
 type Warn func(format string, args ...any)
 
-// Repair applies the package's permission rule to the named files, and to the directories
-// between top and these files. The names are relative to top. Repair does not follow
-// symlinks, and skips names that do not exist.
+// Repair makes the named files, and the directories between top and these files,
+// world-readable, so that a web server can serve them. A directory also becomes
+// group-writable if its parent is shared with the same group. The names are relative to
+// top. Repair does not follow symlinks below top, and skips names that do not exist.
 //
-// If this user cannot repair a path, Repair only calls warn. The web server may still be
-// able to read the path through its group, and one old file must not block the publication
-// of a fix.
+// If a path stays unreadable, Repair only calls warn. The web server may still be able to
+// read the path through its group, and one old file must not block the publication of a
+// fix.
 func Repair(top string, names []string, warn Warn) {
 	info, err := os.Stat(top)
 	if err != nil {
@@ -56,8 +57,9 @@ func Find(top, dir string, match func(base string) bool) []string {
 type repair struct {
 	top         string
 	directories map[string]fs.FileInfo // visited directories; nil if the name is not a directory
-	failed      map[string]bool
-	firstError  error
+	// the paths that remain unreadable
+	failed     map[string]bool
+	firstError error
 }
 
 func (r *repair) repairFile(name string) {

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// evidenceDirectory is in the top directory of every signed repository. Its mode never
-// depended on the umask, so it is no indication of a restrictive umask.
+// evidenceDirectory is the subdirectory in which reprosign stores a signed repository's
+// evidence. Its mode does not depend on the umask, so it says nothing about whether the
+// umask was restrictive.
 const evidenceDirectory = "reprosign"
 
 const (
@@ -21,13 +22,15 @@ const (
 	othersAccess fs.FileMode = 0o005
 )
 
-// RepairTop makes the top directory of a repository world-readable if a restrictive umask
-// has made it private. It assumes a umask if the entries of top are inaccessible to other
-// users too. Therefore call it before anything else is written or repaired. For the same
-// reason, this step alone makes no file readable.
+// RepairTop makes top, the top directory of a repository, world-readable if a restrictive
+// umask has made it private, so that a web server can serve the repository. It blames the
+// umask if the entries of top are inaccessible to other users too, as [hasPublicEntry]
+// checks. Therefore call it before anything else is written or repaired. It changes only a
+// directory that this user owns.
 //
-// Any other private directory may be the owner's choice, and stays private. RepairTop warns
-// about it on the first run, when evidenceDirectory does not exist yet.
+// Any other private directory may be the owner's choice, and stays private. On the first
+// run, when evidenceDirectory does not exist yet, RepairTop changes nothing and only warns
+// about a private top.
 func RepairTop(top string, warn Warn) {
 	if !IsPrivate(top) {
 		return
@@ -67,8 +70,10 @@ func hasPublicEntry(dir string) bool {
 	return false
 }
 
-// IsPrivate reports whether only its owner can read a file or a directory. It is not private if the
-// owner has let a group or the users of an access control list in, because the web server may be among them.
+// IsPrivate reports whether only the owner can read the file or directory at path. Access
+// for a group, other than the owner's personal group, or an access control list makes it
+// not private, because the web server may be among those users. IsPrivate returns false if
+// path cannot be examined.
 func IsPrivate(path string) bool {
 	info, err := os.Stat(path)
 	if err != nil || info.Mode()&othersAccess != 0 {

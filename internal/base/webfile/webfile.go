@@ -1,11 +1,13 @@
-// Package webfile sets the modes of the files that a web server hands out.
+// Package webfile sets the modes of the files that a web server serves.
 //
-// The web server is another user, so everybody may read these files and their directories, whatever
-// the umask is. If a group may write a directory, it may also write what is created in it, so that
-// several users can share a repository. The owner limits access with the mode of the top directory.
+// The permission rule has two parts. The web server runs as another user, so everybody may
+// read these files and their directories, whatever the umask is. If a directory is shared,
+// which means that its group may write it, the group also gets write access to the
+// directories and lock files in it, so that several users can maintain a repository. The
+// owner limits access with the mode of the top directory.
 //
-// [File], [Copy] and [MakeDirectory] create things by this rule. [Repair] and [RepairTop] apply it to
-// what an earlier version or a copy has left. They only ever add permissions.
+// [File], [Copy] and [MakeDirectory] create files and directories by this rule. [Repair]
+// and [RepairTop] fix existing ones, and only ever add permissions.
 package webfile
 
 import (
@@ -35,8 +37,9 @@ const (
 // The directory must exist.
 func File(path string, data []byte) durable.File {
 	f := durable.File{Path: path, Data: data, Mode: Mode, IgnoreUmask: true}
-	// Linux lets other users make hard links to a file only if they may write it. The file gets the
-	// directory's group only through the set-group-ID bit.
+	// In a shared directory, make the file group-writable, because Linux lets other users
+	// make hard links to a file only if they may write it. Do so only if the directory has
+	// the set-group-ID bit, without which the file would get another group.
 	dir, err := os.Stat(filepath.Dir(path))
 	if err == nil && isShared(dir) && dir.Mode()&fs.ModeSetgid != 0 {
 		f.Mode |= groupWrites
@@ -114,7 +117,8 @@ func Share(f *os.File) error {
 	return err
 }
 
-// IsReadable reports whether everybody may read a file or a directory.
+// IsReadable reports whether the mode in info lets everybody read the file, or list and
+// enter the directory.
 func IsReadable(info fs.FileInfo) bool { return info.Mode() == readableMode(info) }
 
 // readableMode returns the mode of a file or a directory, with the permissions that let everybody read it.

@@ -17,5 +17,6 @@ func Shell(args ...string) string {
 	return strings.Join(typed, " ")
 }
 
-// ShellQuote always quotes. Use it in scripts, where a bare word could be a keyword or an assignment.
+// ShellQuote returns word in single quotes for a POSIX shell, even if it has no special
+// characters. Use it in scripts, where a bare word could be a keyword or an assignment.
 func ShellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }

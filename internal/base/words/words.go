@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Count returns a number with its noun in the singular or plural: "1 file", "2 witnesses". The
-// noun must have a regular plural.
+// Count returns a number with its noun in the singular or plural: "1 file", "2 witnesses".
+// It forms the plural by adding "es" after "ss", and "s" otherwise.
 func Count(n int, noun string) string {
 	switch {
 	case n == 1:
@@ -48,11 +48,14 @@ func Names(keys []attest.VerifierKey) string {
 // change the direction of writing, with spaces.
 func Plain(s string) string {
 	var out strings.Builder
+	// attest.CleanReason truncates at attest.MaxReason bytes, so clean s in chunks of at
+	// most that size, cut between characters.
 	for len(s) > 0 {
 		n := min(len(s), attest.MaxReason)
 		for n < len(s) && n > 0 && !utf8.RuneStart(s[n]) {
 			n--
 		}
+		// Invalid UTF-8 may have no character boundary to cut at.
 		if n == 0 {
 			n = min(len(s), attest.MaxReason)
 		}

@@ -9,14 +9,15 @@ import (
 	"syscall"
 )
 
-// DiskUse returns the bytes that are allocated on disk below dirs. A file with several hard
-// links is counted once for each link, so the result errs on the high side.
+// DiskUse returns the bytes that are allocated on disk below dirs. It counts a file with
+// several hard links once for each link, and skips directories that it may not read.
 func DiskUse(dirs ...string) (total int64, err error) {
 	for _, dir := range dirs {
 		walkErr := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 			if d == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-				// At level userns a build can hide files from the rebuilder in a directory that it made unreadable. Then only
-				// the file system's own size bounds them.
+				// A build that is isolated only by a user namespace can hide files from the
+				// rebuilder in a directory that it made unreadable. Then only the file
+				// system's own size bounds them.
 				return nil
 			}
 			if err != nil {
@@ -27,6 +28,8 @@ func DiskUse(dirs ...string) (total int64, err error) {
 				return nil //nolint:nilerr // it vanished
 			}
 			if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+				// Blocks counts units of 512 bytes, whatever the file system's block size
+				// is.
 				total += stat.Blocks * 512
 			}
 			return nil
@@ -52,7 +55,8 @@ func Remove(dir string) error {
 		if err != nil && (d == nil || !d.IsDir()) {
 			return err
 		}
-		// WalkDir calls once before it reads a directory, and once more if that fails.
+		// WalkDir calls this function before it reads a directory, so the chmod comes in
+		// time. It calls again, with an error, if the read fails.
 		if d.IsDir() && err == nil {
 			return root.Chmod(p, 0o700)
 		}

@@ -23,7 +23,7 @@ const (
 )
 
 // Config returns the configuration of a tinyproxy that listens at address, and allows
-// tunnels only to the ports of targets.
+// tunnels only to the ports of targets. Without targets, it allows all ports.
 func Config(address string, targets ...string) string {
 	host, port, _ := net.SplitHostPort(address)
 	var text strings.Builder

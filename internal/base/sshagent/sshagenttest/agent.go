@@ -36,6 +36,7 @@ func New(tb testing.TB) *Agent {
 		a.Stop()
 		testkit.Check(tb, os.RemoveAll(dir))
 	})
+	// An askpass program that fails denies every confirmation.
 	a.Start("/bin/false")
 	return a
 }
