@@ -144,10 +144,10 @@ type ExplainRequest struct {
 }
 
 func (q ExplainRequest) check() *Error {
-	members := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Missing != nil, q.Compare, q.Result != nil, q.Working != nil, q.Offer != nil)
+	fieldsSet := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Missing != nil, q.Compare, q.Result != nil, q.Working != nil, q.Offer != nil)
 	switch {
-	case members != 1:
-		return Errorf(KindInvalid, "request has %d of releases, piece, missing, compare, result, working and offer, must have one", members)
+	case fieldsSet != 1:
+		return Errorf(KindInvalid, "request has %d of releases, piece, missing, compare, result, working and offer, must have one", fieldsSet)
 	case len(q.Releases) > MaxReleasesAsked:
 		return Errorf(KindInvalid, "request names %d releases, at most %d allowed", len(q.Releases), MaxReleasesAsked)
 	case q.Piece != nil:

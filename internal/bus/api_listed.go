@@ -84,11 +84,11 @@ type ListedAPI interface {
 }
 
 func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedReply, err *Error) {
-	questions := countTrue(len(q.Files) > 0, q.ChangedSince != nil, q.NoticesAfter != nil, q.Record != nil)
+	fieldsSet := countTrue(len(q.Files) > 0, q.ChangedSince != nil, q.NoticesAfter != nil, q.Record != nil)
 	switch {
-	case questions == 1 && q.Record != nil:
+	case fieldsSet == 1 && q.Record != nil:
 		r.Record, err = q.Record.dispatch(ctx, api)
-	case questions != 1 || len(q.Suites) == 0:
+	case fieldsSet != 1 || len(q.Suites) == 0:
 		err = Errorf(KindInvalid, "expected suites, and one of files, changedSince and noticesAfter; or only record")
 	case len(q.Files) > MaxListed:
 		err = Errorf(KindInvalid, "%d files, at most %d allowed", len(q.Files), MaxListed)
