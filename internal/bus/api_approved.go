@@ -6,11 +6,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ApprovedSubmission is a request to sign a file or a Git tag that enough people have
-// approved.
+// ApprovedSubmission is a request to sign a file or a Git tag that nobody has rebuilt. In
+// place of votes it has an approval, a statement that enough authorized people have signed.
 type ApprovedSubmission struct {
 	Approval *attest.Envelope `json:"approval"`
-	State    attest.State     `json:"state,omitempty"` // SHA-512 state of the file; empty for a tag
+	State    attest.State     `json:"state,omitempty"` // the SHA-512 hash state after the file's bytes, from which the signer signs without the file; empty for a tag
 }
 
 // States of a submitted approval.
@@ -27,8 +27,8 @@ type ApprovedStatus struct {
 	State    string        `json:"state"`
 	Reason   string        `json:"reason"`            // why it is in this state, in one sentence
 	LogIndex *int64        `json:"logIndex,omitzero"` // of the decision
-	// Earlier is set if this approval reuses the signature and evidence of another approval
-	// of the same bytes.
+	// Earlier is the digest of another approval of the same bytes, if this approval reuses
+	// its signature and evidence.
 	Earlier attest.Digest `json:"earlier,omitzero"`
 }
 
@@ -44,8 +44,8 @@ type ApprovedTask struct {
 // ApprovedAnswer is the signer's reply to a valid approval. Exactly one field is set.
 type ApprovedAnswer struct {
 	Decision *attest.Envelope `json:"decision,omitzero"`
-	// Signed identifies a logged decision under which the certificate has already signed
-	// the same bytes.
+	// Signed identifies a logged decision under which the same key has already signed the
+	// same bytes.
 	Signed attest.Digest `json:"signed,omitzero"`
 }
 
@@ -53,7 +53,8 @@ type ApprovedAnswer struct {
 // the subjects of [WithdrawAPI] and [StatusAPI]. Clients use the methods of [Conn] with the
 // same names. Older coordinators refuse them with [KindInvalid].
 type ApprovedAPI interface {
-	// SubmitApproved is called only with a non-nil q.Approval.
+	// SubmitApproved verifies and stores an approval. It is called only with a non-nil
+	// q.Approval.
 	SubmitApproved(ctx context.Context, q ApprovedSubmission) *Error
 	ApprovedStatus(ctx context.Context, approval attest.Digest, waitSeconds int) (*ApprovedStatus, *Error)
 	// ApprovedEvidence is called only for an approval that ApprovedStatus has reported as signed.
@@ -88,25 +89,29 @@ func (t *ApprovedTask) dispatch(ctx context.Context, signer Signer) SignReply {
 // SubmitApproved requests a signature for the file or tag that q.Approval names. Use
 // [Conn.AwaitApproved] to wait for the outcome.
 func (c *Conn) SubmitApproved(ctx context.Context, q ApprovedSubmission) error {
+	// Approvals share the subject of withdrawals; see [ApprovedAPI].
 	_, err := c.Withdraw(ctx, WithdrawRequest{Approved: &q})
 	return err
 }
 
 // ApprovedStatus returns the status of the approval whose payload has the given digest. The
-// error is of [KindNotFound] if it was never submitted. The coordinator waits up to
-// waitSeconds, at most [MaxWait], for the state or the reason to change.
+// error is of [KindNotFound] if it was never submitted. While the state is
+// [ApprovedWaiting], the coordinator waits up to waitSeconds for the state or the reason to
+// change. waitSeconds must not exceed [MaxWait].
 func (c *Conn) ApprovedStatus(ctx context.Context, approval attest.Digest, waitSeconds int) (ApprovedStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Approved: approval, WaitSeconds: waitSeconds})
 	return required(r.Approved, err, KindInternal, "the coordinator's answer has no status of the approval")
 }
 
-// ApprovedEvidence returns the evidence bundle of an approval, unverified; nil unless it is signed.
+// ApprovedEvidence returns the evidence bundle of an approval without verifying it. The
+// result is nil unless the state is [ApprovedSigned].
 func (c *Conn) ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Approved: approval, Evidence: true})
 	return r.Evidence, err
 }
 
-// AwaitApproved is [Conn.AwaitIndex] for a submitted approval.
+// AwaitApproved polls the status of a submitted approval until it is signed or refused, or
+// ctx ends. It reports delays and retries as [Conn.AwaitIndex] does.
 func (c *Conn) AwaitApproved(ctx context.Context, approval attest.Digest) (ApprovedStatus, error) {
 	return await(ctx, c, "what was approved",
 		func(waitSeconds int) (ApprovedStatus, error) { return c.ApprovedStatus(ctx, approval, waitSeconds) },

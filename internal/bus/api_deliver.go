@@ -9,20 +9,21 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// MaxDelivery limits the total size, in bytes, of one release's artifacts that are
-// downloaded through the coordinators.
+// MaxDelivery limits the total size, in bytes, of the artifacts that one [DeliveryRequest]
+// names. A delivery transfers the built files of a release from a rebuilder through the
+// coordinators to a publisher.
 const MaxDelivery = 8 << 30
 
-// PieceTimeout is the timeout for transferring one piece. An upload must not be considered
-// stalled before it has passed.
+// PieceTimeout is the timeout for transferring one piece, a chunk of a file that fits into
+// a message. An upload must not be considered stalled before it has passed.
 const PieceTimeout = requestTimeout
 
 // DeliveryRequest asks the coordinators to fetch artifacts of a signed release from its
 // rebuilders. It expires after half a minute, so repeat it until the artifacts are stored.
 type DeliveryRequest struct {
 	Release attest.Digest `json:"release"`
-	// Names may be empty. The call then only checks whether the release or any of its files
-	// is withdrawn.
+	// Names lists the artifacts. If it is empty, the call only checks that the release is
+	// signed, and that neither it nor any of its files is withdrawn.
 	Names []string `json:"names,omitzero"`
 }
 
@@ -30,8 +31,8 @@ type DeliveryRequest struct {
 type Delivery struct {
 	Stored   []string `json:"stored,omitzero"`   // the names that can be downloaded now
 	Uploaded int64    `json:"uploaded,omitzero"` // bytes received of the artifacts that are not stored yet
-	// Asked lists the rebuilders that may have a missing artifact. It is set only if none
-	// of them is uploading.
+	// Asked lists the rebuilders that may have the last missing artifact, in the order of
+	// names. It is empty while a missing artifact is being uploaded.
 	Asked []string `json:"asked,omitzero"`
 }
 
@@ -46,10 +47,11 @@ type ArtifactPiece struct {
 // voted. The reply names the next output to upload.
 type Offer struct {
 	Release attest.Digest `json:"release"`
-	// Leaving is true if the process and its disk will be gone by the time a publisher
-	// requests the artifacts.
+	// Leaving is true if the process will no longer have the outputs when a publisher
+	// requests them. The coordinators may then accept an upload in advance.
 	Leaving bool `json:"leaving,omitzero"`
-	// Missing names the most recently requested output if the process does not have it.
+	// Missing names the output that the previous reply asked for, if the process does not
+	// have it.
 	Missing string `json:"missing,omitzero"`
 }
 
@@ -140,7 +142,7 @@ func (c *Conn) RequestedReleases(ctx context.Context) ([]attest.Digest, error) {
 }
 
 // OfferArtifacts sends o and returns the next output to upload, with the number of the
-// piece to start at. It returns nil if no upload is needed.
+// piece to start at. It returns nil if this rebuilder need not upload anything now.
 func (c ExplainClient) OfferArtifacts(ctx context.Context, o Offer) (*ArtifactPiece, error) {
 	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Offer: &o})
 	if err == nil && r.Upload != nil && (r.Upload.Release != o.Release || r.Upload.check() != nil) {

@@ -11,16 +11,19 @@ const (
 	// MaxDeposit bounds an encrypted statement in bytes: the largest vote, with room for the
 	// cipher's nonce and tag.
 	MaxDeposit = MaxVote + 64
-	// MaxScheduleInterval is the longest time between two runs of a scheduled agent.
+	// MaxScheduleInterval is the longest time that a rebuilder may announce in a
+	// [Schedule].
 	MaxScheduleInterval = 30 * 24 * time.Hour
 
 	// maxReceiptsRequest bounds a request on api.v1.receipts, where a deposit travels as base64.
 	maxReceiptsRequest = 2 * MaxVote
 )
 
-// Deposit is an encrypted copy of a final statement. A rebuilder process deposits a
-// statement before it publishes it, and the first deposit wins. So a process that has lost
-// its spool does not make a second final statement about a release.
+// Deposit is an encrypted copy of a final statement: a rebuilder's vote, or any other
+// result that is not a fault of its machine or of a download. A rebuilder must make only
+// one final statement about a release. So a process deposits the statement with the
+// coordinators before it publishes it, and the first deposit wins. A process that has lost
+// its local state then finds the earlier statement.
 type Deposit struct {
 	Release attest.Digest `json:"release"`
 	// Sealed is the statement, encrypted so that only the rebuilder can read it. It has at
@@ -35,7 +38,8 @@ type Deposited struct {
 	Answered bool `json:"answered,omitzero"`
 	// Sealed is the first deposit, if there is one.
 	Sealed []byte `json:"sealed,omitzero"`
-	// Faults lists the cause of each machine fault that the rebuilder has reported.
+	// Faults lists the cause of each machine fault or failed download that the rebuilder
+	// has reported.
 	Faults []attest.Cause `json:"faults,omitzero"`
 }
 
@@ -46,9 +50,9 @@ type Schedule struct {
 	Seconds int64 `json:"seconds"`
 }
 
-// OnceAPI contains the operations for rebuilders that run on a schedule. A coordinator
-// serves them on api.v1.receipts.<rebuilder>. Clients use the methods of [Conn] with the
-// same names.
+// OnceAPI contains the operations for rebuilder processes that run once and exit, such as
+// scheduled CI jobs. A coordinator serves them on api.v1.receipts.<rebuilder>. Clients use
+// the methods of [Conn] with the same names.
 type OnceAPI interface {
 	Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, *Error)
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) *Error
@@ -109,8 +113,8 @@ func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposi
 	return required(r.Deposited, replyError(err, r.Error), KindInvalid, "the answer says nothing about the deposit")
 }
 
-// Schedule reports that a scheduled agent runs now, and when it will run again. Older
-// coordinators refuse with [KindInvalid].
+// Schedule reports that a scheduled process of rebuilder is running now, and will run again
+// after the duration next. Older coordinators refuse with [KindInvalid].
 func (c *Conn) Schedule(ctx context.Context, rebuilder string, next time.Duration) error {
 	q := anyReceiptsRequest{Schedule: &Schedule{Seconds: int64(next / time.Second)}}
 	r, err := callRetrying[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)

@@ -9,9 +9,9 @@ import (
 )
 
 // Differences describes where the builds of a release differ, and the known causes. It is
-// available only after the release's embargo.
+// available only after the release's embargo, the time during which its digests are secret.
 type Differences struct {
-	Builds []BuildOf `json:"builds"` // by rebuilder
+	Builds []BuildOf `json:"builds"` // one for each rebuilder, sorted by its name
 	// Files are the artifacts that differ. Alike is the number of artifacts that do not.
 	Files []DifferingFile `json:"files"`
 	Alike int             `json:"alike"`
@@ -22,20 +22,22 @@ type Differences struct {
 	// that differ come first.
 	Environment []EnvironmentRow `json:"environment"`
 
-	// Cause summarizes the comparisons in one sentence, such as "Only the build id
-	// differs." It is empty until a comparison is made. Advice is the remedy, if one is
-	// known. It is in lower case, has commands between backquotes, and has no final period.
+	// Cause summarizes the differences, such as "Only the build id differs." It is empty
+	// while no cause is known. Advice is the remedy, if one is known. It is in lower case,
+	// has commands between backquotes, and has no final period.
 	Cause  string `json:"cause,omitzero"`
 	Advice string `json:"advice,omitzero"`
-	// CauseCode is the diffoscope.Kind of Cause, or [CodeOther]. It is sent in the [StatusReply],
-	// because commands and the dashboard print this struct.
+	// CauseCode is the diffoscope.Kind of Cause, or [CodeOther] for an unknown kind. It is
+	// empty unless Cause comes from a comparison. Commands and the dashboard print this
+	// struct as JSON without the code, so the code travels in the [StatusReply] instead.
 	CauseCode Code `json:"-"`
-	// RetryUseless is true if the same request would end in the same way again.
+	// RetryUseless is true if the same request would probably end in the same way again.
 	RetryUseless bool `json:"retryUseless,omitzero"`
 	// Pending is true while a comparison is expected soon.
 	Pending bool `json:"pending,omitzero"`
-	// Packages is the list of the build environment's packages, if the coordinators have it. Each
-	// line has name, version, architecture and archive. A snapshot follows the archive after an @.
+	// Packages refers to the list of the build environment's packages, if the coordinators
+	// have it. Each line of the list has name, version, architecture and archive. A
+	// snapshot follows the archive after an @.
 	Packages *LogOf `json:"packages,omitzero"`
 }
 
@@ -62,6 +64,8 @@ func (d *Differences) RemoveDetails() {
 // old for the request.
 func (c *Conn) Differences(ctx context.Context, release attest.Digest) (*Differences, error) {
 	reply, err := c.Status(ctx, StatusRequest{Release: release, Differences: true, Details: true})
+	// An older coordinator refuses fields that it does not know. Retry without Details, and
+	// give up if it does not know Differences either.
 	if KindOf(err) == KindInvalid {
 		reply, err = c.Status(ctx, StatusRequest{Release: release, Differences: true})
 	}
@@ -74,11 +78,11 @@ func (c *Conn) Differences(ctx context.Context, release attest.Digest) (*Differe
 	return reply.Differences, err
 }
 
-// BuildOf is one rebuilder's signed statement about its build.
+// BuildOf summarizes one rebuilder's signed statement about its build.
 type BuildOf struct {
 	Rebuilder string         `json:"rebuilder"`
 	Operator  string         `json:"operator"`
-	View      string         `json:"view"` // as in [VoteStatus]
+	View      string         `json:"view"` // how the statement counts, such as agreeing or differing; as in [VoteStatus]
 	Outcome   attest.Outcome `json:"outcome"`
 	Statement attest.Digest  `json:"statement"`
 	Log       *LogOf         `json:"log,omitzero"` // if the coordinators have it
@@ -87,19 +91,19 @@ type BuildOf struct {
 	BuildInfo *LogOf `json:"buildInfo,omitzero"`
 }
 
-// LogOf is a stored text, such as the end of a build log.
+// LogOf refers to a text that the coordinators store, such as the end of a build log.
 type LogOf struct {
 	SHA256 attest.Digest `json:"sha256"`
 	Size   int64         `json:"size"`
 	URL    string        `json:"url,omitzero"` // on the dashboard
 }
 
-// DifferingFile is an artifact whose content differs between builds, or between the builds
-// and the published file.
+// DifferingFile is an artifact that some builds lack, or whose content differs between
+// builds or from the file that the publisher has already published.
 type DifferingFile struct {
 	Name     string        `json:"name"`
 	Versions []FileVersion `json:"versions"`
-	// Absent are the rebuilders whose builds gave no file of this name.
+	// Absent lists the rebuilders whose builds gave files, but none of this name.
 	Absent      []string       `json:"absent,omitzero"`
 	Comparisons []ComparisonOf `json:"comparisons,omitzero"`
 }
@@ -111,8 +115,9 @@ type FileVersion struct {
 	SHA256     attest.Digest `json:"sha256"`
 	Size       int64         `json:"size"`
 	Rebuilders []string      `json:"rebuilders"`
-	Published  bool          `json:"published,omitzero"` // a public claim names it; possibly no rebuilder built it
-	// Stored is true if anybody can download this version. That requires a public claim.
+	Published  bool          `json:"published,omitzero"` // the publisher has published it; possibly no rebuilder built it
+	// Stored is true if anybody can download this version. That requires that the
+	// publisher's own build of the release is public.
 	Stored bool   `json:"stored,omitzero"`
 	URL    string `json:"url,omitzero"` // on the dashboard
 }
@@ -125,7 +130,7 @@ type ComparisonOf struct {
 	Second  string `json:"second"`           // the letter of a version
 	Outcome string `json:"outcome,omitzero"` // empty until it is made
 	MadeBy  string `json:"madeBy,omitzero"`  // the rebuilder
-	Head    string `json:"head,omitzero"`    // its first lines
+	Head    string `json:"head,omitzero"`    // the first lines of the output
 	Size    int64  `json:"size,omitzero"`    // of the whole text
 	URL     string `json:"url,omitzero"`     // of the whole text, on the dashboard
 	Cause   string `json:"cause,omitzero"`   // one sentence about what the text shows
@@ -138,8 +143,8 @@ type EnvironmentRow struct {
 	Values  []string `json:"values"` // in the order of the builds; "" if a statement lacks the property
 }
 
-// Link sets the URL field of each stored file in d to the file's path on a dashboard
-// (docs/reference/http.md).
+// Link sets the URL fields of the texts and downloadable files in d to their paths on a
+// dashboard (docs/reference/http.md).
 func (d *Differences) Link(release attest.Digest) {
 	at := "/releases/" + release.String()
 	if d.Packages != nil {

@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Bounds of the files that explain why builds differ.
+// When the builds of a release differ or fail, the coordinators request files from the
+// rebuilders that explain why, such as build logs and the differing artifacts. They then
+// have a rebuilder compare the artifacts with diffoscope. These constants bound the files.
 const (
 	// MaxBuildLog is how many bytes of the end of a build log a rebuilder keeps and
 	// uploads. The end contains the error that stopped the build, and a browser can still
@@ -31,7 +33,7 @@ const (
 	FileLog        = "log"        // the end of a build log
 	FileOutput     = "output"     // an artifact that differs
 	FileComparison = "comparison" // the text of a comparison
-	FilePublished  = "published"  // an artifact that a public claim names and no rebuilder built
+	FilePublished  = "published"  // an artifact that the publisher has published and no rebuilder built
 	FileBuildInfo  = "buildinfo"  // the .buildinfo or .BUILDINFO of a build
 	FilePackages   = "packages"   // the packages of the build environment; the coordinators write it
 	FileArtifact   = "artifact"   // an artifact for a publisher, see [DeliveryAPI]
@@ -49,7 +51,8 @@ type BuildFile struct {
 	File RepositoryFile `json:"file"`
 }
 
-// Limit returns how large a file of this kind may be, in bytes.
+// Limit returns the largest size of an uploaded file of this kind, in bytes. It returns 0
+// for a kind that rebuilders do not upload.
 func (f BuildFile) Limit() int64 {
 	switch f.Kind {
 	case FileLog:
@@ -66,7 +69,8 @@ func (f BuildFile) Limit() int64 {
 	return 0
 }
 
-// BuildPiece carries one piece of a file that the coordinators have requested.
+// BuildPiece carries one piece of a file that the coordinators have requested. Files travel
+// in pieces of at most [MaxPiece] bytes, numbered from 0.
 type BuildPiece struct {
 	File   BuildFile `json:"file"`
 	Number int       `json:"number"`
@@ -85,7 +89,7 @@ func (p *BuildPiece) Check() *Error {
 // MissingFile reports why a rebuilder cannot upload a requested file.
 type MissingFile struct {
 	File   BuildFile `json:"file"`
-	Reason string    `json:"reason"` // for the public; see [attest.CleanReason]
+	Reason string    `json:"reason"` // shown to the public; must be clean according to [attest.CleanReason]
 }
 
 // Comparison is a task for a rebuilder: to compare two versions of an artifact. Use
@@ -179,8 +183,8 @@ type ExplainReply struct {
 }
 
 // ExplainAPI is the interface that a coordinator serves on api.v1.explain.<rebuilder>.
-// Clients use the methods of [ExplainClient] with the same names. The implementation
-// receives only arguments that are within the limits of this package.
+// Clients use the methods of [ExplainClient] with the same names. [ExplainRequest.Dispatch]
+// checks the limits of a request before it calls a method.
 //
 // If the coordinators are too old to serve this subject, calls fail with [KindUnavailable]
 // or [KindDenied].
@@ -247,9 +251,9 @@ func (c ExplainClient) WantedFiles(ctx context.Context, releases []attest.Digest
 	return r.Wanted, err
 }
 
-// ReportMissingFile reports that this rebuilder cannot upload a requested file. The
-// coordinators then request it from another rebuilder at once, and from this rebuilder
-// again later.
+// ReportMissingFile reports that this rebuilder cannot upload a requested file. This ends
+// the assignment, so that the coordinators can request the file from another rebuilder that
+// has it.
 func (c ExplainClient) ReportMissingFile(ctx context.Context, m MissingFile) error {
 	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Missing: &m})
 	return err

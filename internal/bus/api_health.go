@@ -12,8 +12,8 @@ import (
 // nothing depends on it.
 const healthTimeout = 5 * time.Second
 
-// HealthRequest requests a coordinator's findings: the installation's problems, and
-// anything that expires soon.
+// HealthRequest requests a coordinator's findings: the results of its checks, such as the
+// installation's problems and anything that expires soon.
 type HealthRequest struct {
 	// Checkpoint is the newest checkpoint that the client has seen, if any. The coordinator
 	// uses it to detect that its database is an old copy.
@@ -24,7 +24,8 @@ type HealthRequest struct {
 // signed.
 type Health struct {
 	Findings []health.Finding `json:"findings"`
-	// Checkpoint is the newest checkpoint that the signer has verified.
+	// Checkpoint is the newest checkpoint (signed tree head) of the log that the sender has
+	// verified, if it reports one.
 	Checkpoint []byte `json:"checkpoint,omitzero"`
 }
 
@@ -59,6 +60,7 @@ func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
 // SignerHealth returns the health report of a signer. It does not retry. Older signers
 // refuse with [KindInvalid].
 func (c *Conn) SignerHealth(ctx context.Context) (Health, error) {
+	// Health requests share the subject of decisions; see [WithHealth].
 	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Health: true})
 	return healthOf(r.Health, err)
 }
@@ -76,7 +78,8 @@ type healthSigner struct {
 	report func(context.Context) Health
 }
 
-// Decide implements [Signer].
+// Decide implements [Signer]. A health request arrives as a [DecideRequest] with Health set
+// and no cases. Decide passes any other request on to the wrapped signer.
 func (r healthSigner) Decide(ctx context.Context, q DecideRequest) DecideReply {
 	if !q.Health || len(q.Cases) > 0 {
 		return r.Signer.Decide(ctx, q)

@@ -12,7 +12,7 @@ import (
 // releases that the agent is building, so that people can see that it is running, and which
 // releases wait in its queue.
 type Working struct {
-	Agent    string          `json:"agent"`    // any name that no other agent of the rebuilder has: one line of 1 to 64 bytes
+	Agent    string          `json:"agent"`    // unique among the rebuilder's agents, unless it is ScheduledAgent; one line of 1 to 64 bytes
 	Releases []attest.Digest `json:"releases"` // at most MaxWorking
 	// State is nil in the heartbeats of older agents. Older coordinators refuse it with
 	// [KindInvalid].
@@ -22,19 +22,19 @@ type Working struct {
 // AgentState is the state that an agent reports about itself. It is public.
 type AgentState struct {
 	Version   string `json:"version"`           // of the program: printable ASCII, at most 64 bytes
-	Slots     int    `json:"slots"`             // 1 to MaxWorking
-	FreeBytes int64  `json:"freeBytes"`         // on the fullest of its disks
+	Slots     int    `json:"slots"`             // how many builds it can run at once: 1 to MaxWorking
+	FreeBytes int64  `json:"freeBytes"`         // free space on the fullest of its disks
 	Stopped   bool   `json:"stopped,omitzero"`  // this is its last heartbeat
 	WrongKey  bool   `json:"wrongKey,omitzero"` // the policy has another key for its rebuilder, so it builds nothing
-	Frequent  bool   `json:"frequent,omitzero"` // it sends a heartbeat every health.ReportPause
+	Frequent  bool   `json:"frequent,omitzero"` // it sends a heartbeat at least every health.ReportPause, so its absence can be noticed sooner
 }
 
 // ScheduledAgent is the name of every agent that runs on a schedule. Such an agent may have
 // no persistent disk on which to store a unique name.
 const ScheduledAgent = "once"
 
-// WorkingPause is the longest interval between two heartbeats. MaxWorking is the maximum
-// number of releases in a heartbeat.
+// WorkingPause is the longest interval that an agent should leave between two heartbeats.
+// MaxWorking is the maximum number of releases in a heartbeat.
 const (
 	WorkingPause = 30 * time.Second
 	MaxWorking   = 256
@@ -70,6 +70,8 @@ func (c ExplainClient) Heartbeat(ctx context.Context, w Working) error {
 	if KindOf(err) != KindInvalid || w.State == nil {
 		return err
 	}
+	// Drop one generation of fields at a time: first Frequent, and in the next call the
+	// whole State.
 	older := Working{Agent: w.Agent, Releases: w.Releases}
 	if w.State.Frequent {
 		older.State = new(*w.State)

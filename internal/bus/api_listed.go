@@ -16,12 +16,15 @@ const (
 	MaxDecisions = 4
 )
 
-// ListedRequest queries the decisions and notices that a repository must serve next to the
-// files that it lists. Set Suites and one other field. To query an index's record of
-// earlier listings, set only Record.
+// ListedRequest queries what a publisher must serve next to the files that its repository
+// lists: the signer's decisions about them, and notices such as withdrawals (see [Notice]).
+// Set Suites and one of Files, ChangedSince and NoticesAfter. To query which files an index
+// has listed in the past, set only Record.
 type ListedRequest struct {
-	Suites []string `json:"suites,omitempty"` // whose decisions count, the preferred one first
+	Suites []string `json:"suites,omitempty"` // the suites whose decisions count, the preferred one first
 
+	// Files, ChangedSince and NoticesAfter are the arguments of [Conn.FileDecisions],
+	// [Conn.ChangedFiles] and [Conn.Notices].
 	Files        []attest.Digest `json:"files,omitempty"`
 	ChangedSince *int64          `json:"changedSince,omitzero"`
 	NoticesAfter *int64          `json:"noticesAfter,omitzero"`
@@ -55,16 +58,20 @@ type FileDecision struct {
 	Evidence EvidenceState `json:"evidence"`
 }
 
-// Changes are the files that were decided or withdrawn, or whose withdrawal was lifted.
+// Changes lists the files that were decided or withdrawn, or whose withdrawal was lifted
+// (canceled by the admins).
 type Changes struct {
 	Files   []attest.Digest `json:"files,omitempty"`
-	All     bool            `json:"all,omitzero"` // too many files have changed to list them
-	LogSize int64           `json:"logSize"`      // pass this as since in the next request
+	All     bool            `json:"all,omitzero"` // Files is empty, and any file may have changed
+	LogSize int64           `json:"logSize"`      // pass this as since in the next call of ChangedFiles
 }
 
-// Notice is an approval or a withdrawal. The withdrawal of a release comes with the release's
-// opening and with the decisions about its request.
+// Notice is a signed statement that changes which files an index may list. It is either a
+// withdrawal, or an approval by the admins that lifts a withdrawal or exempts files from an
+// index's rule. The withdrawal of a release comes with the release's opening (the statement
+// that started it) and with the decisions about its request.
 type Notice struct {
+	// Position is the cursor for [Conn.Notices].
 	Position   int64              `json:"position"`
 	Approval   *attest.Envelope   `json:"approval,omitzero"`
 	Withdrawal *attest.Envelope   `json:"withdrawal,omitzero"`
@@ -102,8 +109,9 @@ func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedRep
 	return r, err
 }
 
-// ErrNoListedAPI means that the coordinator that replied is too old for [ListedAPI]. During
-// an upgrade, the next request may reach a newer coordinator.
+// ErrNoListedAPI means that the request was refused as invalid, as a coordinator does that
+// is too old for [ListedAPI]. During an upgrade, the next request may reach a newer
+// coordinator.
 var ErrNoListedAPI = errors.New("the coordinator is too old")
 
 func (c *Conn) callListed(ctx context.Context, q ListedRequest) (ListedReply, error) {
@@ -114,22 +122,27 @@ func (c *Conn) callListed(ctx context.Context, q ListedRequest) (ListedReply, er
 	return r.Listed, err
 }
 
-// FileDecisions returns the decisions about 1 to [MaxListed] files. For each file, the best
-// decision comes first. It omits a decision if a withdrawal covers the file.
+// FileDecisions returns the decisions about 1 to [MaxListed] files, at most [MaxDecisions]
+// for each. It omits a decision if a withdrawal covers the file in that release.
+//
+// Among the decisions about one file, releases that have not ended come first, and signed
+// ones before unsigned ones. Ties go by the order of suites, and then to the latest
+// decision.
 func (c *Conn) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, error) {
 	r, err := c.callListed(ctx, ListedRequest{Suites: suites, Files: files})
 	return r.Decisions, err
 }
 
 // ChangedFiles returns the files that have changed since the published log had the size
-// since.
+// since. The result has All set instead if there are too many, or if since is 0 or exceeds
+// the log's size.
 func (c *Conn) ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, error) {
 	r, err := c.callListed(ctx, ListedRequest{Suites: suites, ChangedSince: &since})
 	return r.Changes, err
 }
 
-// Notices returns the next page of withdrawals, lifts and exemptions after the position
-// after. Pass 0 for the first page. An empty result marks the end.
+// Notices returns the next page of notices whose Position is greater than after. Pass 0 for
+// the first page. An empty result marks the end.
 func (c *Conn) Notices(ctx context.Context, suites []string, after int64) ([]Notice, error) {
 	r, err := c.callListed(ctx, ListedRequest{Suites: suites, NoticesAfter: &after})
 	return r.Notices, err

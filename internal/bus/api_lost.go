@@ -10,14 +10,18 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// LostAPI is the part of an [API] that logs the names and withdrawals that were lost in a
-// database restore. Clients use the methods of [Conn] with the same names. Older
-// coordinators refuse both calls with [KindInvalid].
+// LostAPI is the part of an [API] that deals with a coordinator's database that was
+// restored from an old backup. Signers may know signed file names and withdrawals that the
+// restore has lost. They report these items, and the coordinator logs them again.
+//
+// Clients use the methods of [Conn] with the same names. Older coordinators refuse both
+// calls with [KindInvalid].
 type LostAPI interface {
 	// ReportLost is called only for a signer, and with items that have passed
 	// [attest.Lost.Check].
 	ReportLost(ctx context.Context, signer string, lost attest.Lost) *Error
-	// LostAbout returns the first items whose IDs are greater than after, as many as fit into a message.
+	// LostAbout returns one page of the result of [Conn.LostAbout]: the first items whose
+	// IDs are greater than after.
 	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, *Error)
 }
 
@@ -43,12 +47,13 @@ func (c *Conn) ReportLost(ctx context.Context, lost attest.Lost) error {
 	return replyError(err, r.Error)
 }
 
-// LostAbout returns the logged lost items that concern the digest about and are not lifted.
-// The digest is an item's ID, the digest or the request of a lost withdrawal, or the
-// SHA-256 of a file.
+// LostAbout returns the logged lost items that concern the digest about and that the admins
+// have not lifted (canceled). The digest may be, for example, an item's ID, the digest of a
+// lost withdrawal or of the request that it stops, or the SHA-256 of a file.
 func (c *Conn) LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, error) {
 	compare := func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
 	var all attest.Lost
+	// The query shares the subject, and so the message type, of withdrawals.
 	q := WithdrawRequest{Lost: about}
 	for all.Len() <= maxLostAbout {
 		r, err := c.Withdraw(ctx, q)
