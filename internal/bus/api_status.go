@@ -67,11 +67,11 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 
 // check returns an error unless q has exactly one selector and a valid WaitSeconds.
 func (q StatusRequest) check() *Error {
-	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), !q.Approved.IsZero(),
+	selectors := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), !q.Approved.IsZero(),
 		q.List != nil, q.Search != "", q.Items != nil, q.Listed != nil, q.Health != nil, q.Proof != nil, q.Requested, q.UrgentFor != "", q.ExemptName != "",
 		!q.Contradicted.IsZero(), q.LastIndex != nil, q.Rollbacks != nil, q.Revocations)
-	if keys != 1 {
-		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, items, listed, health, proof, requested, urgentFor, exemptName, rollbacks, contradicted, lastIndex and revocations, must name one", keys)
+	if selectors != 1 {
+		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, items, listed, health, proof, requested, urgentFor, exemptName, rollbacks, contradicted, lastIndex and revocations, must name one", selectors)
 	}
 	if q.WaitSeconds < 0 || q.WaitSeconds > MaxWait {
 		return Errorf(KindInvalid, "status request waits %d seconds, at most %d allowed", q.WaitSeconds, MaxWait)
@@ -161,13 +161,13 @@ func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStat
 // await calls poll until waits reports that the status is no longer waiting, and returns
 // that status. It retries errors of [KindUnavailable] with backoff. what names the awaited
 // object in error messages.
-func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSeconds int) (S, error), waits func(S) (reason string, waiting bool)) (none S, _ error) {
+func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSeconds int) (S, error), isWaiting func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
 	began := time.Now()
 	// After the reason has changed it may soon change again, so the next poll is short.
-	for wait, reported := 1, ""; ; {
-		status, err := poll(wait)
-		reason, waiting := waits(status)
+	for waitSeconds, reported := 1, ""; ; {
+		status, err := poll(waitSeconds)
+		reason, waiting := isWaiting(status)
 		switch {
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
 			if pauses.Wait(ctx) != nil {
@@ -183,9 +183,9 @@ func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSecon
 		if time.Since(began) < UsualSigning {
 			continue
 		}
-		wait = min(2*wait, pollSeconds)
+		waitSeconds = min(2*waitSeconds, pollSeconds)
 		if reason != reported {
-			wait = 1
+			waitSeconds = 1
 			reported = reason
 		}
 		c.retries.notify(reason)

@@ -56,9 +56,9 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 }
 
 func (q SubmitRequest) check() *Error {
-	members := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil, q.SignedIndex != nil)
+	fieldsSet := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil, q.SignedIndex != nil)
 	switch {
-	case members != 1 || (q.Claim != nil || q.Files != nil || q.Urgent) && q.Request == nil:
+	case fieldsSet != 1 || (q.Claim != nil || q.Files != nil || q.Urgent) && q.Request == nil:
 		return Errorf(KindInvalid, "expected exactly one of: a release request, a policy, a repository index, a piece of a file, a request for artifacts or for a piece of one")
 	case q.Piece != nil:
 		return q.Piece.Check()
