@@ -35,27 +35,29 @@ type LogRequest struct {
 	// WaitSeconds is how long the coordinator may wait for a published entry at From. The
 	// maximum is [MaxLogWait].
 	WaitSeconds int `json:"waitSeconds,omitzero"`
-	// Newest requests only the newest entry, together with [LogReply].Edge, which lets the
-	// client verify all later entries. From and WaitSeconds must then be zero.
+	// Newest requests only the newest published entry, together with [LogReply].Edge, which
+	// lets the client verify all later entries. From and WaitSeconds must then be zero.
 	Newest bool `json:"newest,omitzero"`
-	// Piece requests a piece of a repository's file instead of entries. Leave the other
-	// fields zero.
+	// Piece requests a piece (a chunk that fits into a message) of a stored file instead of
+	// entries. Leave the other fields zero.
 	Piece *PieceOf `json:"piece,omitzero"`
 	// VotesOf requests the votes of the decisions at these log indexes instead of entries.
 	// Leave the other fields zero.
 	VotesOf []int64 `json:"votesOf,omitempty"`
 }
 
-// DecidedVotes holds the payloads of a decision about a release, and of the votes and reports that it names.
+// DecidedVotes holds the payloads of a decision about a release, and of the votes and
+// failure reports that it names. It is empty if the requested entry is not a published
+// decision about a release.
 type DecidedVotes struct {
 	Decision []byte   `json:"decision,omitempty"`
 	Votes    [][]byte `json:"votes,omitempty"`
 }
 
-// LogReply is the reply to a [LogRequest]. Checkpoint is the newest published checkpoint as
-// a signed note, and is empty if there is none yet. Entries start at the requested index.
-// The checkpoint covers all of them, and may cover further entries that the reply does not
-// contain.
+// LogReply is the reply to a [LogRequest]. In the reply to a request for entries,
+// Checkpoint is the newest published checkpoint (signed tree head), and is empty if there
+// is none yet. Entries start at the requested index. The checkpoint covers all of them, and
+// may cover further entries that the reply does not contain.
 type LogReply struct {
 	Checkpoint []byte           `json:"checkpoint"`
 	Entries    []translog.Entry `json:"entries"`
@@ -76,9 +78,8 @@ type LogAPI interface {
 	DownloadPiece(ctx context.Context, p PieceOf) ([]byte, *Error)
 }
 
-// ServeLog serves api to the followers of the log until ctx ends. NATS distributes the
-// requests among the coordinators. The replies are not secret: entries and their envelopes
-// are public, and the client verifies them.
+// ServeLog serves api to the signers and rebuilders, which read the log, until ctx ends.
+// NATS distributes the requests among the coordinators.
 func (c *Conn) ServeLog(ctx context.Context, api LogAPI) error {
 	return c.serveQueue(ctx, logQueue, []endpoint{{
 		name: "log", subject: subjectLog, limit: maxLogRequest, atOnce: maxLogReads, guests: maxLogGuests, timeout: MaxAPITime - 10*time.Second,
@@ -128,15 +129,16 @@ func (c *Conn) VotesOf(ctx context.Context, entries []int64) ([]DecidedVotes, er
 	return r.Votes, err
 }
 
-// ReadLog requests entries of the log. A reply without entries means that no entry appeared
-// at q.From within q.WaitSeconds.
+// ReadLog sends q and returns the reply, without verifying it. If q requests entries, a
+// reply without any means that no entry appeared at q.From within q.WaitSeconds.
 func (c *Conn) ReadLog(ctx context.Context, q LogRequest) (LogReply, error) {
 	r, err := callRetrying[LogReply](ctx, c, subjectLog, requestTimeout+time.Duration(q.WaitSeconds)*time.Second, q)
 	return r, replyError(err, r.Error)
 }
 
-// DownloadPiece returns a piece of a file that the coordinators store; [KindNotFound] if they do
-// not. Only its length is checked: [Conn.OpenFile] compares the whole file with its digest.
+// DownloadPiece returns a piece of a file that the coordinators store. The error is of
+// [KindNotFound] if they do not have it. DownloadPiece checks only the piece's length;
+// [Conn.OpenFile] compares the whole file with its digest.
 func (c *Conn) DownloadPiece(ctx context.Context, p PieceOf) ([]byte, error) {
 	r, err := c.ReadLog(ctx, LogRequest{Piece: &p})
 	if err != nil {

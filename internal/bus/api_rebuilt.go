@@ -7,25 +7,29 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// RebuiltRequest asks for the rebuilt files that contradict a publisher's claim, or for a piece of such a file.
+// RebuiltRequest asks for the rebuilt files that contradict a publisher's claim (the
+// digests of its own build). If Piece is set, it asks for that chunk of such a file
+// instead.
 type RebuiltRequest struct {
 	Release attest.Digest `json:"release"`
 	Piece   *PieceOf      `json:"piece,omitzero"`
 }
 
-// RebuiltFile is the version of a claimed file that most rebuilders built instead. It is
-// not signed.
+// RebuiltFile describes a file whose claimed version no rebuilder built. File is the
+// version that most rebuilders built instead. It is not signed.
 type RebuiltFile struct {
-	Name   string         `json:"name"`
-	File   RepositoryFile `json:"file"`
-	Stored bool           `json:"stored,omitzero"`
+	Name string         `json:"name"`
+	File RepositoryFile `json:"file"`
+	// Stored is true if the coordinators have the file, so that [Conn.OpenRebuilt] can
+	// download it.
+	Stored bool `json:"stored,omitzero"`
 	// Pending says that a rebuilder is expected to upload the file soon.
 	Pending bool `json:"pending,omitzero"`
 }
 
-// RebuiltAPI lets the publisher of a release in conflict see how the rebuilt files differ
-// from its claim. Its operations share the subject of [SubmitAPI]. Older coordinators
-// refuse them with [KindInvalid].
+// RebuiltAPI lets the publisher of a release in the state "conflict" see how the rebuilt
+// files differ from its claim. Its operations share the subject of [SubmitAPI]. Older
+// coordinators refuse them with [KindInvalid].
 type RebuiltAPI interface {
 	RebuiltFiles(ctx context.Context, publisher string, release attest.Digest) ([]RebuiltFile, *Error)
 	DownloadRebuilt(ctx context.Context, publisher string, release attest.Digest, p PieceOf) ([]byte, *Error)
@@ -43,8 +47,9 @@ func (q *RebuiltRequest) dispatch(ctx context.Context, api RebuiltAPI, publisher
 	return r
 }
 
-// RebuiltFiles lists the rebuilt files that contradict the claim of a release in conflict. The error
-// is of [KindDenied] unless this publisher has requested the release.
+// RebuiltFiles lists the rebuilt files that contradict the claim of a release. The list is
+// empty unless the release is in the state "conflict". The error is of [KindDenied] if
+// another publisher has requested the release.
 func (c *Conn) RebuiltFiles(ctx context.Context, publisher string, release attest.Digest) ([]RebuiltFile, error) {
 	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Rebuilt: &RebuiltRequest{Release: release}})
 	return r.Rebuilt, err

@@ -10,11 +10,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// These limits keep the messages of [RecordAPI] below [MaxRequest] and [MaxMessage], even with the longest texts.
+// The coordinators keep a record of the files that each repository index has listed over
+// time. The record consists of spans: an [indexrecord.Span] is the range of signed versions
+// of the index that listed one file.
+//
+// These limits keep the messages of [RecordAPI] below [MaxRequest] and [MaxMessage], even
+// with the longest texts.
 const (
 	// MaxRecordNames bounds the names in a request. [MaxListed] bounds its files.
 	MaxRecordNames = 250
-	// MaxSpans bounds a page. A shorter page is the last page.
+	// MaxSpans bounds the spans in a page. A shorter page is the last page.
 	MaxSpans = 250
 )
 
@@ -44,10 +49,11 @@ type RecordRequest struct {
 
 // RecordPage is the reply to a [RecordRequest].
 type RecordPage struct {
-	// Through is the number of the newest index in the record. Pages are consistent with
-	// each other only if they have the same value.
+	// Through is the number of the newest version of the index in the record, or 0 if there
+	// is no record. Pages are consistent with each other only if they have the same value.
 	Through int64 `json:"through"`
-	// Spans have 0 in place of [indexrecord.Unrecorded], which many readers of JSON would round.
+	// Spans is the page. On the wire, the field Entered is 0 in place of
+	// [indexrecord.Unrecorded], a huge negative number that many JSON readers would round.
 	Spans []indexrecord.Span `json:"spans,omitempty"`
 }
 
@@ -126,7 +132,7 @@ func (c *Conn) readRecordPages(ctx context.Context, q IndexRecordQuery) ([]Recor
 }
 
 // split divides q into requests that stay within the limits. Even an empty query yields one
-// request, so that the caller learns whether there is a record.
+// request, so that the caller learns whether the coordinator keeps records.
 func (q IndexRecordQuery) split() []RecordRequest {
 	var requests []RecordRequest
 	for len(requests) == 0 || len(q.Names) > 0 || len(q.Files) > 0 {
@@ -153,7 +159,8 @@ func (c *Conn) fetchRecordPage(ctx context.Context, q RecordRequest) (RecordPage
 	return r.Listed.Record, err
 }
 
-// distinctSpans returns each span once, although several requests may have selected it.
+// distinctSpans returns each span of pages once, although several requests may have
+// selected it. It also restores [indexrecord.Unrecorded]; see [RecordPage].
 func distinctSpans(pages []RecordPage) []indexrecord.Span {
 	var spans []indexrecord.Span
 	seen := map[indexrecord.Span]bool{}

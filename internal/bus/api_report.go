@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxFindings bounds the findings of a signer's report, which has one for each certificate.
+	// maxFindings bounds the findings (results of health checks) in a report. A signer's
+	// report has one for each certificate.
 	maxFindings = 1024
 	// maxMonitorReport bounds a monitor's report, in bytes.
 	maxMonitorReport = 32 << 10
@@ -27,7 +28,8 @@ const (
 )
 
 // Report is the health report that a signer or a monitor pushes to the coordinators. They
-// cannot poll for it, because an arbitrary signer would reply, and never an unhealthy one.
+// cannot poll for it, because a request reaches only one of several signers, and the bus
+// client avoids unhealthy ones.
 type Report struct {
 	Health
 
@@ -60,8 +62,9 @@ func (r Report) dispatch(ctx context.Context, api API, from Identity) *Error {
 	return reportAPI.Report(ctx, from, r)
 }
 
-// mayReport reports whether a party with the given role may send f. A monitor is an
-// outsider and may send only alarms, so that it cannot put text on the dashboard or make
+// mayReport reports whether a party with the given role may send f. Every finding needs a
+// known level and text without control characters. A monitor is an outsider, so it may send
+// only alarms, without an expiry time and without the level Stopped, which would make
 // coordinators unready.
 func mayReport(role Role, f health.Finding) bool {
 	if role != RoleSigner && (f.Topic != health.Alarm || f.Level == health.Stopped || !f.Ends.IsZero()) {
@@ -85,8 +88,9 @@ func requestingSigner(ctx context.Context) (Identity, bool) {
 	return Identity{RoleSigner, name}, ok
 }
 
-// dispatch calls the method of api that matches q. Only signers may send anything but a
-// request for policies.
+// dispatch calls the method of api that matches q. Besides requests for policies, the
+// policy subject carries the signers' other requests, because it is the only API subject on
+// which signers may publish. dispatch refuses these from any other party.
 func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	switch signer, isSigner := requestingSigner(ctx); {
 	case q.Report == nil && q.Health == nil && q.Revocation == nil && q.Lost == nil:

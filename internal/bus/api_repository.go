@@ -2,13 +2,15 @@ package bus
 
 import "github.com/reprosign/reprosign/attest"
 
-// MaxPiece is the size of a file's pieces in bytes; the last one may be smaller.
+// MaxPiece is the size of a file's pieces in bytes. Messages have a limited size, so files
+// travel over the bus in pieces. The last piece may be smaller.
 const MaxPiece = 640 << 10
 
 // MaxRepositoryFiles bounds the files that a submission names.
 const MaxRepositoryFiles = 4096
 
-// RepositoryFile is a file that belongs to a repository index, or to a release request.
+// RepositoryFile identifies a file that travels over the bus, such as a package list of a
+// repository index or a source file of a release request.
 type RepositoryFile struct {
 	SHA256 attest.Digest `json:"sha256"`
 	Size   int64         `json:"size"` // bytes, at least 1
@@ -55,11 +57,12 @@ type IndexSubmission struct {
 	// every available form, and each rpm package whose entry is not in the last signed
 	// index.
 	Files []RepositoryFile `json:"files"`
-	// Check requests only the verdict: nothing is stored, decided or signed.
+	// Check requests only the signer's verdict: the request is not stored, decided or
+	// signed.
 	Check bool `json:"check,omitzero"`
-	// Continues makes the request conditional: it is not stored if another request for the
-	// index is waiting, or if the last signed index is not the one that Continues names.
-	// Older coordinators refuse it with [KindInvalid].
+	// Continues makes a new request conditional: it is not stored if another request for
+	// the index is waiting, or if another request than the one that Continues names was
+	// signed last. Older coordinators refuse it with [KindInvalid].
 	Continues *IndexBase `json:"continues,omitzero"`
 }
 
@@ -86,21 +89,29 @@ type IndexSubmitted struct {
 	// Missing lists the files that the coordinators do not have completely. The submission
 	// has no effect until the publisher uploads their pieces and submits again.
 	Missing []attest.Digest `json:"missing,omitzero"`
-	Verdict *IndexVerdict   `json:"verdict,omitzero"` // if it was only to be checked
+	Verdict *IndexVerdict   `json:"verdict,omitzero"` // set only if the submission has Check
 	// Ahead identifies the other request that prevented a submission with Continues from
 	// being stored.
 	Ahead attest.Digest `json:"ahead,omitzero"`
 }
 
-// IndexVerdict is the result of the signer's evaluation of an index.
+// IndexVerdict is the result of the signer's evaluation of an index. The numbers count the
+// packages that the index lists.
 type IndexVerdict struct {
+	// Rule says which packages must be covered, which means that the log has a decision to
+	// sign their files.
 	Rule     attest.IndexRule `json:"rule"`
 	Packages int              `json:"packages"`
 	Covered  int              `json:"covered"`
-	Exempt   int              `json:"exempt"`
-	Kept     int              `json:"kept"`
-	Refused  int              `json:"refused"` // packages that must not be listed
-	// Uncompared is as in [attest.Counts]. It is absent under every policy that older programs can read.
+	// Exempt counts the uncovered packages that the admins have permitted.
+	Exempt int `json:"exempt"`
+	// Kept counts the other uncovered packages that may stay because the last signed index
+	// had them.
+	Kept    int `json:"kept"`
+	Refused int `json:"refused"` // packages that must not be listed
+	// Uncompared counts the covered packages whose dependencies could not be compared with
+	// the index, as in [attest.Counts]. It is zero, and so omitted, under the policies that
+	// older programs can read; they would refuse the field.
 	Uncompared int `json:"uncompared,omitzero"`
 	// Problems lists the first packages that must not be listed. Uncovered lists the first
 	// packages that may be listed although nothing covers them. Each item includes the
@@ -119,7 +130,9 @@ type IndexTask struct {
 	Decision attest.Digest    `json:"decision,omitzero"` // a decision that is in the log
 }
 
-// IndexAnswer holds the verdict and, if the index may be signed, the sealed decision.
+// IndexAnswer is the signer's reply to an [IndexTask] that requests a verdict or a
+// decision. Decision is the signed decision. It is nil if the index must not be signed, or
+// if the task has Check set.
 type IndexAnswer struct {
 	Verdict  IndexVerdict     `json:"verdict"`
 	Decision *attest.Envelope `json:"decision,omitzero"`

@@ -6,9 +6,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Rollbacks returns the rollback permissions that the named index can use now, oldest
-// first: they have not expired, and no key theft has voided them. It trusts the coordinator
-// and verifies no signatures. Older coordinators refuse with [KindInvalid].
+// Rollbacks returns the rollback permissions that the named index can use now, in the order
+// in which the coordinators stored them. With such a permission, the admins allow an index
+// to offer an older version of a package again. It is usable until it expires, unless a
+// policy declares so many of its signing keys stolen that too few remain.
+//
+// Rollbacks trusts the coordinator and verifies no signatures. Older coordinators refuse
+// with [KindInvalid].
 func (c *Conn) Rollbacks(ctx context.Context, name IndexName) ([]attest.Rollback, error) {
 	reply, err := c.statusOnce(ctx, StatusRequest{Rollbacks: &name})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 // Found is the result of a search for releases. A dashboard's JSON has the same members.
 type Found struct {
-	Matches []Match `json:"matches,omitzero"` // newest first
+	Matches []Match `json:"matches,omitzero"` // queued requests first, then releases, then requests that ended without a release
 	More    bool    `json:"more,omitzero"`    // there may be matches that are not listed
 	// Notes say which parts of a package URL excluded releases, or could not be checked.
 	Notes []string `json:"notes,omitzero"`
@@ -21,13 +21,13 @@ type Matched string
 const (
 	MatchedRelease Matched = "release" // its id
 	MatchedRequest Matched = "request" // the digest of its request
-	MatchedFile    Matched = "file"    // the SHA-256 of a decided file
+	MatchedFile    Matched = "file"    // the SHA-256 of a file that the signer decided to sign
 	MatchedOther   Matched = "other"   // the SHA-256 of a built or published file that was not agreed on
 	MatchedSource  Matched = "source"  // the name of its source
 	MatchedPackage Matched = "package" // the name of one of its packages
 )
 
-// Match is a release that a search has found.
+// Match is a release that a search has found, or a request that has no release.
 type Match struct {
 	By     Matched       `json:"by"`
 	Digest attest.Digest `json:"digest,omitzero"` // the digest that matched
@@ -39,10 +39,10 @@ type Match struct {
 	Source       string        `json:"source"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
-	Part         string        `json:"part,omitzero"` // any or all, if it builds only these packages of a Debian source
+	Part         string        `json:"part,omitzero"` // "any" or "all" if it builds only the architecture-specific or the architecture-independent packages of a Debian source
 	State        string        `json:"state"`
 	Opened       attest.Time   `json:"opened"`
-	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked so
+	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked as insecure
 	Doubtful     bool          `json:"doubtful,omitzero"` // a part of the package URL could not be checked
 }
 

@@ -79,11 +79,12 @@ func (q StatusRequest) check() *Error {
 	return nil
 }
 
-// Status sends q and returns the reply. If q.WaitFor is set, it polls until the release has
-// reached that state or is final, q.WaitSeconds have passed, or ctx ends. In that case
-// q.WaitSeconds may exceed [MaxWait], and zero means no limit. It keeps polling while the
-// coordinators are unavailable. When the time is up, it returns the result of the last
-// poll.
+// Status sends q and returns the reply.
+//
+// If q.WaitFor is set, Status polls until the release has reached that state or is final,
+// q.WaitSeconds have passed, or ctx ends. In that case q.WaitSeconds may exceed [MaxWait],
+// and zero means no limit. Status keeps polling while the coordinators are unavailable.
+// When q.WaitSeconds have passed, it returns the result of the last poll.
 func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error) {
 	if q.WaitFor == "" {
 		return c.statusOnce(ctx, q)
@@ -100,11 +101,12 @@ func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error)
 		}
 		r, err := c.statusOnce(ctx, q)
 		switch {
+		// The coordinators are unavailable: poll again after a pause.
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
 		case err != nil, r.Release == nil, r.Release.Final, Reached(r.Release.State, q.WaitFor):
 			return r, err
 		case q.WaitSeconds == pollSeconds:
-			pauses.Reset() // the coordinator did the waiting
+			pauses.Reset() // the coordinator did the waiting, so the pause can be short
 		}
 		if !end.IsZero() && !time.Now().Before(end) {
 			return r, err
@@ -115,32 +117,38 @@ func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error)
 	}
 }
 
-// ListReleases returns at most [MaxList] releases, newest first, without votes and artifacts.
+// ListReleases returns at most [MaxList] releases, newest first, without votes and
+// artifacts. If q.State is "queued" or [ListEnded], it lists requests that have no release
+// instead, in the queue's order.
 func (c *Conn) ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{List: &q})
 	return r.List, err
 }
 
 // IndexStatus returns the status of the index whose request has the given digest. The error
-// is of [KindNotFound] if it was never requested. The coordinator waits up to waitSeconds,
-// at most [MaxWait], for the state or the reason to change.
+// is of [KindNotFound] if the request is unknown. While the state is [IndexWaiting], the
+// coordinator waits up to waitSeconds for the state or the reason to change. waitSeconds
+// must not exceed [MaxWait].
 func (c *Conn) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (IndexStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: waitSeconds})
 	return required(r.Index, err, KindInternal, "the coordinator's answer has no status of the index")
 }
 
-// LastIndexAPI is the part of a [StatusAPI] that older coordinators lack.
+// LastIndexAPI is the part of a [StatusAPI] that serves [Conn.LastIndex]. Older
+// coordinators lack it.
 type LastIndexAPI interface {
 	LastIndex(ctx context.Context, name IndexName) (*IndexStatus, *Error)
 }
 
-// LastIndex returns the last signed version of an index, or nil if none was signed.
+// LastIndex returns the status of the last signed version of an index, or nil if none was
+// signed.
 func (c *Conn) LastIndex(ctx context.Context, name IndexName) (*IndexStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{LastIndex: &name})
 	return r.Index, err
 }
 
-// IndexEvidence returns the evidence bundle of an index, unverified; nil unless it is signed.
+// IndexEvidence returns the evidence bundle of an index without verifying it. The result is
+// nil unless the index is signed.
 func (c *Conn) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Index: request, Evidence: true})
 	return r.Evidence, err
@@ -158,13 +166,15 @@ func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStat
 		func(s IndexStatus) (string, bool) { return s.Reason, s.State == IndexWaiting })
 }
 
-// await calls poll until waits reports that the status is no longer waiting, and returns
-// that status. It retries errors of [KindUnavailable] with backoff. what names the awaited
-// object in error messages.
+// await calls poll until isWaiting reports that the status is no longer waiting, and
+// returns that status. It retries errors of [KindUnavailable] with backoff. what names the
+// awaited object in error messages.
 func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSeconds int) (S, error), isWaiting func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
 	began := time.Now()
-	// After the reason has changed it may soon change again, so the next poll is short.
+	// Polls last one second at first. After [UsualSigning], their length doubles up to
+	// pollSeconds, and starts again at one second when the reason changes, because it may
+	// soon change again.
 	for waitSeconds, reported := 1, ""; ; {
 		status, err := poll(waitSeconds)
 		reason, waiting := isWaiting(status)
@@ -206,15 +216,16 @@ func (c *Conn) statusOnce(ctx context.Context, q StatusRequest) (StatusReply, er
 // stateOrder is the order of the states that every signed release passes.
 var stateOrder = []string{"building", "agreed", "logged", "signed"}
 
-// Reached reports whether a release in state has reached, or passed, wanted.
+// Reached reports whether state equals wanted, or comes after it in the order building,
+// agreed, logged, signed.
 func Reached(state, wanted string) bool {
 	i := slices.Index(stateOrder, wanted)
 	return state == wanted || i >= 0 && slices.Index(stateOrder, state) > i
 }
 
 // Proof returns the proof, in canonical JSON, that the decision at the given log index was
-// logged before its policy ended. The error is of [KindNotFound] until a later policy is
-// published.
+// logged before the next policy replaced its policy. The error is of [KindNotFound] until a
+// later policy is published.
 func (c *Conn) Proof(ctx context.Context, index int64) ([]byte, error) {
 	r, err := c.Status(ctx, StatusRequest{Proof: &index})
 	return r.Evidence, err

@@ -17,12 +17,14 @@ type SubmitAPI interface {
 	DeliveryAPI
 	RebuiltAPI
 
-	// Submit is called only with a non-nil q.Request. q.Claim and q.Files are optional.
+	// Submit verifies and stores a release request. It is called only with a non-nil
+	// q.Request. q.Claim and q.Files are optional.
 	Submit(ctx context.Context, publisher string, q SubmitRequest) SubmitReply
 	SubmitPolicy(ctx context.Context, publisher string, policy *attest.Envelope) (attest.Digest, *Error)
 	SubmitIndex(ctx context.Context, publisher string, q IndexSubmission) (*IndexSubmitted, *Error)
 	CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (*IndexSubmitted, *Error)
-	// UploadPiece is called only with a piece that has passed [Piece.Check].
+	// UploadPiece stores a piece of a file. It is called only with a piece that has passed
+	// [Piece.Check].
 	UploadPiece(ctx context.Context, publisher string, p Piece) *Error
 	// DownloadIndexPiece serves [Conn.OpenIndexFile].
 	DownloadIndexPiece(ctx context.Context, publisher string, p IndexPiece) ([]byte, *Error)
@@ -55,6 +57,8 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 	return r
 }
 
+// check returns an error unless q selects exactly one operation, and stays within that
+// operation's limits. Claim, Files and Urgent may only accompany Request.
 func (q SubmitRequest) check() *Error {
 	fieldsSet := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil, q.SignedIndex != nil)
 	switch {
@@ -72,8 +76,10 @@ func (q SubmitRequest) check() *Error {
 	return nil
 }
 
-// Submit sends a release request on behalf of publisher. It is idempotent: for a known
-// request, the reply has that request's newest release.
+// Submit sends a release request on behalf of publisher. Repeating it is safe: if the
+// request is already stored and still valid, the reply has its newest release. For a
+// request that is still queued, the reply has the request's digest in place of a release
+// id.
 func (c *Conn) Submit(ctx context.Context, publisher string, q SubmitRequest) (SubmitReply, error) {
 	return c.submit(ctx, publisher, requestTimeout, q)
 }
@@ -99,16 +105,19 @@ func (c *Conn) CheckIndex(ctx context.Context, publisher string, q IndexSubmissi
 	return c.submitIndex(ctx, publisher, checkTimeout, q)
 }
 
-// UploadPiece uploads, on behalf of publisher, a piece of a file that a release request or
-// an index names.
+// UploadPiece uploads, on behalf of publisher, a piece (a chunk of at most [MaxPiece]
+// bytes) of a file that a release request or an index names.
 func (c *Conn) UploadPiece(ctx context.Context, publisher string, p Piece) error {
 	_, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Piece: &p})
 	return err
 }
 
-// OpenIndexFile is [Conn.OpenFile] for a publisher of an index. It reads the signed index of a request, or
-// one of its lists. The coordinators keep these files until a later index is signed. Older
-// coordinators refuse the call, as [KindInvalid].
+// OpenIndexFile returns a reader for f, which is the signed index of request or one of its
+// package lists. publisher must be allowed to publish that index. As with [Conn.OpenFile],
+// the reader verifies the digest at the end.
+//
+// The coordinators serve these files until a later index is signed. Older coordinators
+// refuse with [KindInvalid].
 func (c *Conn) OpenIndexFile(ctx context.Context, publisher string, request attest.Digest, f RepositoryFile) (io.ReadCloser, error) {
 	return openPieces(ctx, f, func(ctx context.Context, p PieceOf) ([]byte, error) {
 		r, err := c.submitToNewer(ctx, publisher, SubmitRequest{SignedIndex: &IndexPiece{Request: request, PieceOf: p}})

@@ -10,20 +10,23 @@ import (
 const MaxHolders = 100
 
 // Withdrawable contains the information that a client needs to withdraw a file or a
-// release, or to lift a withdrawal.
+// release, or to lift (cancel) a withdrawal. A withdrawal is a signed statement that stops
+// a release or a file. The queried digest identifies a file, a release or a withdrawal.
 type Withdrawable struct {
-	// Holders are the decided releases that contain the file, in the log's order.
+	// Holders lists up to [MaxHolders] releases that contain the file and whose decision is
+	// in the log, in the order in which the decisions were stored.
 	Holders []Holder `json:"holders"`
-	// Withdrawals are the signed withdrawals that cover the file or the release's files. If
-	// the queried digest identifies a withdrawal, it is that withdrawal. Lifted withdrawals
-	// are omitted.
+	// Withdrawals lists the withdrawals in force that cover the file or the release's
+	// files, or that have the queried digest. If the digest is that of an approval that
+	// lifts withdrawals, it lists those lifted withdrawals instead.
 	Withdrawals []*attest.Envelope `json:"withdrawals"`
-	// Exemption is the period of the file's newest exemption, even if it has ended. It is
-	// set only on request.
+	// Exemption is the period of the file's most recently signed exemption, even if it has
+	// ended. An exemption permits an index to list a file without a decision. The field is
+	// set only by [Conn.Exemption].
 	Exemption *attest.Period `json:"exemption,omitzero"`
 }
 
-// Holder is a decided release that contains a file.
+// Holder is a release that contains a file, and that the signer has decided to sign.
 type Holder struct {
 	Release      attest.Digest `json:"release"`
 	Publisher    string        `json:"publisher"`
@@ -39,8 +42,8 @@ type WithdrawAPI interface {
 	ApprovedAPI
 	LostAPI
 
-	// Withdraw is called if none of q.Approval, q.Approved, q.Lost and q.About is set.
-	// q.Withdrawal may be nil.
+	// Withdraw verifies and stores q.Withdrawal, which may be nil. It is called if none of
+	// q.Approval, q.Approved, q.Lost and q.About is set.
 	Withdraw(ctx context.Context, q WithdrawRequest) WithdrawReply
 	SubmitApproval(ctx context.Context, approval *attest.Envelope) *Error
 	// Withdrawable leaves the field Exemption of its result nil.
@@ -48,7 +51,9 @@ type WithdrawAPI interface {
 	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *Error)
 }
 
-// Dispatch calls the method of api that matches q.
+// Dispatch calls the method of api that matches q. Several operations share the subject of
+// withdrawals: q.Approval is an approval by the admins (see [Conn.SubmitApproval]), and
+// q.Approved is a request to sign an approved file or tag.
 func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r WithdrawReply) {
 	switch {
 	case q.Approved != nil && countTrue(q.Withdrawal != nil, q.Approval != nil, !q.About.IsZero()) > 0:
@@ -76,15 +81,17 @@ func (c *Conn) Withdraw(ctx context.Context, q WithdrawRequest) (WithdrawReply, 
 	return r, replyError(err, r.Error)
 }
 
-// SubmitApproval delivers an approval that enough admins have signed: one that lifts
-// withdrawals, or one that exempts files from the rules of indexes.
+// SubmitApproval delivers an approval that enough admins have signed. It lifts withdrawals,
+// exempts files or package names from the rules of indexes, or permits an index to go back
+// to an older version.
 func (c *Conn) SubmitApproval(ctx context.Context, approval *attest.Envelope) error {
 	_, err := c.Withdraw(ctx, WithdrawRequest{Approval: approval})
 	return err
 }
 
-// Withdrawable returns the releases and withdrawals that concern about, the digest of a
-// file, a release or a withdrawal. Older coordinators refuse with [KindInvalid].
+// Withdrawable returns the releases and withdrawals that concern the digest about, which
+// identifies a file, a release or a withdrawal. Older coordinators refuse with
+// [KindInvalid].
 func (c *Conn) Withdrawable(ctx context.Context, about attest.Digest) (*Withdrawable, error) {
 	return c.callAbout(ctx, WithdrawRequest{About: about})
 }
