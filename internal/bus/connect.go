@@ -161,13 +161,13 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 // seed. The handler logs a failure unless it repeats the previous one, because the library
 // discards the error when it reconnects.
 func (c *Conn) nonceSigner(seed Seed) nats.SignatureHandler {
-	reported := "" // the library makes one call at a time
+	lastLogged := "" // the library makes one call at a time
 	return func(nonce []byte) ([]byte, error) {
 		signature, err := seed.sign(nonce)
 		if err == nil {
-			reported = ""
-		} else if reported != err.Error() {
-			reported = err.Error()
+			lastLogged = ""
+		} else if lastLogged != err.Error() {
+			lastLogged = err.Error()
 			c.log.Warn("signing in to nats failed", slog.Any("error", err))
 		}
 		return signature, err
@@ -224,8 +224,8 @@ func (c *Conn) options() []nats.Option {
 // party's public nkey, for messages.
 func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []nats.Option) error {
 	addresses := cfg.URL
-	waiting := false
-	refused := false
+	loggedUnreachable := false
+	loggedNotAdded := false
 	for {
 		nc, err := nats.Connect(addresses, options...)
 		if err == nil {
@@ -235,9 +235,9 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 		}
 		if errors.Is(err, ErrNotAdded) && cfg.Connecting != nil {
 			cfg.Connecting(c.notAddedError())
-			if !refused {
+			if !loggedNotAdded {
 				c.log.WarnContext(ctx, "waiting to be added", slog.Any("reason", c.notAddedError()), slog.String("nkey", public))
-				refused = true
+				loggedNotAdded = true
 			}
 			if err := retry.Sleep(ctx, admissionWait); err != nil {
 				return err
@@ -257,9 +257,9 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 		if cfg.Connecting != nil {
 			cfg.Connecting(fmt.Errorf("%w to %s: %w", errNotConnected, addresses, err))
 		}
-		if !waiting {
+		if !loggedUnreachable {
 			c.log.WarnContext(ctx, "nats unavailable, waiting for it", slog.String("url", addresses), slog.Any("error", err))
-			waiting = true
+			loggedUnreachable = true
 		}
 		if retry.Sleep(ctx, reconnectWait) != nil {
 			return wrapf(context.Cause(ctx), KindUnavailable, "connecting to NATS at %s: %v", addresses, err)

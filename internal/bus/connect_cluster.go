@@ -34,19 +34,19 @@ func (c *Conn) leaveIsolated() {
 		isolated = c.lacksMajority
 		gracePeriod = electionTime
 	}
-	moves := 0
+	switches := 0
 	for since := time.Now(); c.pause(pingPause); {
 		switch {
 		case !c.Connected() || c.nc.ConnectedClusterName() == "" || len(c.nc.Servers()) == 1:
 			since = time.Now()
 		case !isolated():
 			since = time.Now()
-			moves = 0
-		case time.Since(since) > retry.Backoff(gracePeriod, maxSwitchInterval, moves) && c.Connected():
+			switches = 0
+		case time.Since(since) > retry.Backoff(gracePeriod, maxSwitchInterval, switches) && c.Connected():
 			c.log.Warn("nats server reaches no majority or no coordinator, trying the next", slog.String("url", c.nc.ConnectedUrl()))
 			_ = c.nc.ForceReconnect() // fails only if the connection is closed
 			since = time.Now()
-			moves++
+			switches++
 		}
 	}
 }
@@ -98,8 +98,8 @@ func silentServers(info *jetstream.StreamInfo, silence time.Duration) (names []s
 		return nil
 	}
 	for _, peer := range info.Cluster.Replicas {
-		never := peer.Active == 0 && !peer.Current
-		if never || peer.Offline || peer.Active > silence {
+		neverSeen := peer.Active == 0 && !peer.Current
+		if neverSeen || peer.Offline || peer.Active > silence {
 			names = append(names, peer.Name)
 		}
 	}

@@ -36,7 +36,7 @@ type link struct {
 	net.Conn
 
 	unconfirmed atomic.Int64 // bytes that may still be on their way
-	quiet       atomic.Int64 // ticks of watch since the last read
+	quietTicks  atomic.Int64 // ticks of watch since the last read
 	silent      atomic.Bool
 	stop        context.CancelFunc // ends watch
 }
@@ -44,7 +44,7 @@ type link struct {
 // Read implements [net.Conn].
 func (l *link) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
-	l.quiet.Store(0)
+	l.quietTicks.Store(0)
 	if err != nil && l.silent.Load() {
 		err = &net.OpError{Op: "read", Net: "tcp", Addr: l.RemoteAddr(), Err: errSilent}
 	}
@@ -75,7 +75,7 @@ func (l *link) Close() error {
 func (l *link) watch(ctx context.Context, longestUpload time.Duration) {
 	for retry.Sleep(ctx, pingPause) == nil {
 		upload := time.Duration(l.unconfirmed.Load()/slowUpload) * time.Second
-		if time.Duration(l.quiet.Add(1))*pingPause > maxSilence+min(upload, longestUpload) {
+		if time.Duration(l.quietTicks.Add(1))*pingPause > maxSilence+min(upload, longestUpload) {
 			l.silent.Store(true)
 			_ = l.Close() // the library then connects to the next server
 		}

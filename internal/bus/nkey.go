@@ -43,15 +43,15 @@ type Seed struct {
 // from a systemd credential (see [config.ReadSecretFile]). An nkey is an Ed25519 key, so the
 // file may also select one in ssh-agent (see [config.ReadKeyFile]).
 func LoadSeed(path string) (Seed, error) {
-	data, held, err := config.ReadKeyFile(path)
+	data, agentKey, err := config.ReadKeyFile(path)
 	if err != nil {
 		return Seed{}, fmt.Errorf("reading the NATS seed: %w", err)
 	}
-	if held != nil {
+	if agentKey != nil {
 		if config.AgentKey(path) == nil { // a rebuilder must know of the socket, to hide it from builds
 			return Seed{}, fmt.Errorf("reading the NATS seed: the OpenSSH public key in %s must be in a regular file", path)
 		}
-		return seedInAgent(held)
+		return seedInAgent(agentKey)
 	}
 	defer clear(data)
 	pair, err := nkeys.FromSeed(bytes.TrimSpace(data))
@@ -67,14 +67,14 @@ func LoadSeed(path string) (Seed, error) {
 	return Seed{pair: pair}, nil
 }
 
-func seedInAgent(held *sshagent.Key) (Seed, error) {
-	raw, _ := held.Public().(ed25519.PublicKey)
+func seedInAgent(agentKey *sshagent.Key) (Seed, error) {
+	raw, _ := agentKey.Public().(ed25519.PublicKey)
 	public, err := nkeys.Encode(nkeys.PrefixByteUser, raw)
 	if err != nil {
-		return Seed{}, fmt.Errorf("encoding the nkey of %v: %w", held, err)
+		return Seed{}, fmt.Errorf("encoding the nkey of %v: %w", agentKey, err)
 	}
 	pair, err := nkeys.FromPublicKey(string(public))
-	return Seed{pair, held}, err
+	return Seed{pair, agentKey}, err
 }
 
 // Public returns the public nkey, as the policy names it.

@@ -62,23 +62,23 @@ type pieceResult struct {
 func (r *fileReader) prefetch() {
 	for ; len(r.ahead) < piecesAhead && r.requested < r.file.Pieces(); r.requested++ {
 		p := PieceOf{File: r.file, Number: r.requested}
-		answer := make(chan pieceResult, 1)
-		r.ahead = append(r.ahead, answer)
+		result := make(chan pieceResult, 1)
+		r.ahead = append(r.ahead, result)
 		go func() {
 			data, err := r.get(r.ctx, p)
-			answer <- pieceResult{data, err}
+			result <- pieceResult{data, err}
 		}()
 	}
 }
 
 // next waits for the next piece and makes it the current piece.
 func (r *fileReader) next() error {
-	answer := <-r.ahead[0]
+	result := <-r.ahead[0]
 	r.ahead = r.ahead[1:]
-	if answer.err != nil {
-		return answer.err
+	if result.err != nil {
+		return result.err
 	}
-	r.unread = answer.data
+	r.unread = result.data
 	r.hash.Write(r.unread)
 	r.prefetch()
 	return nil
