@@ -53,7 +53,7 @@ func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
 	if len(policies) == 0 {
 		return 0, errors.New("answer without policies says that there are more")
 	}
-	last, err := policy.ReadHead(policies[len(policies)-1].Payload) // it may be of a later format
+	last, err := policy.ReadHead(policies[len(policies)-1].Payload) // the policy may have a newer format, so parse only its head
 	if err != nil {
 		return 0, err
 	}
@@ -63,13 +63,15 @@ func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
 	return last.Serial, nil
 }
 
-// AskReceipts requests the receipts for a rebuilder's statements.
+// AskReceipts requests the receipts for a rebuilder's statements. A receipt is the
+// coordinator's signed confirmation that it has stored a statement.
 func (c *Conn) AskReceipts(ctx context.Context, rebuilder string, q ReceiptsRequest) (ReceiptsReply, error) {
 	r, err := callRetrying[ReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
 }
 
-// Complain sends a rebuilder's complaint, together with the proof that it is justified.
+// Complain sends a rebuilder's complaint that a decision has left out its statement,
+// together with the proof.
 func (c *Conn) Complain(ctx context.Context, rebuilder string, q ComplainRequest) (ComplainReply, error) {
 	r, err := callRetrying[ComplainReply](ctx, c, complainSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
@@ -84,8 +86,8 @@ func replyError(err error, problem *Error) error {
 	return err
 }
 
-// required returns *field, a mandatory field of a reply. It returns err if the call has
-// failed, and an error with the given kind and the message missing if field is nil.
+// required returns *field, a mandatory field of a reply. If err is not nil, it returns err.
+// If field is nil, it returns an error of the given kind, with missing as its message.
 func required[T any](field *T, err error, kind Kind, missing string) (zero T, _ error) {
 	if err != nil {
 		return zero, err
@@ -96,8 +98,9 @@ func required[T any](field *T, err error, kind Kind, missing string) (zero T, _ 
 	return *field, nil
 }
 
-// callOnce sends q on subject and decodes the reply, without applying the retry policy.
-// timeout starts once the connection's window has admitted the request.
+// callOnce sends q on subject and decodes the reply, without applying the retry policy. A
+// request for a piece of a file may first wait for room in the connection's [window];
+// timeout starts after that wait.
 func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (reply R, err error) {
 	payload, err := encode(q, MaxMessage)
 	if err != nil {
@@ -138,25 +141,25 @@ var errLost = errors.New("the connection to NATS was lost")
 // retryPolicy determines how long requests are retried. Every request of the API is safe to
 // send twice.
 type retryPolicy struct {
-	timeout time.Duration       // see Config.Patience
-	onWait  func(reason string) // see Config.Waiting
+	timeout time.Duration       // how long each request is retried; from Config.Patience
+	onWait  func(reason string) // told why a request is retried; from Config.Waiting, may be nil
 
 	mu    sync.Mutex
-	until time.Time     // see Conn.RepeatUntil
+	until time.Time     // retries continue at least until this time; set by Conn.RepeatUntil
 	lost  chan struct{} // closed when the connection is lost the next time
 }
 
 // RepeatUntil makes the connection retry requests until deadline if they fail temporarily:
 // the connection is lost, no reply arrives, or the error is of [KindUnavailable] or
-// [KindNotReady].
+// [KindNotReady]. It does not affect the calls that never retry, such as [Conn.Health].
 func (c *Conn) RepeatUntil(deadline time.Time) {
 	c.retries.mu.Lock()
 	defer c.retries.mu.Unlock()
 	c.retries.until = deadline
 }
 
-// remaining returns how much longer a request may be retried whose first attempt was at
-// begun.
+// remaining returns how much longer a request may be retried if its first attempt started
+// at begun.
 func (r *retryPolicy) remaining(begun time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,7 +179,8 @@ func (r *retryPolicy) notify(reason string) {
 	}
 }
 
-// disconnected aborts the requests that are in flight.
+// disconnected closes the channel from nextLoss, which aborts the requests that
+// [Conn.request] sent on the lost connection.
 func (r *retryPolicy) disconnected() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// windowPieces is how many full pieces a fast link carries at once.
+	// windowPieces is how many full pieces a fast link carries at once. A piece is a chunk
+	// of a file, of at most [MaxPiece] bytes, that travels in one message.
 	windowPieces = 8
 	// fastPieceTime is the longest transfer time of a piece on a link that counts as fast.
 	// At this speed, a full window still arrives within [PieceTimeout].
@@ -26,8 +27,8 @@ type window struct {
 
 func newWindow() *window { return &window{capacity: semaphore.NewWeighted(windowPieces * MaxPiece)} }
 
-// acquire blocks until the window has room for request. A request without a piece never
-// blocks. The caller must call leave when the request is done, with arrived set if it
+// acquire blocks until the window has room for request. It does not block if [pieceLength]
+// is 0. The caller must call leave when the request is done, with arrived set if it
 // succeeded; leave also updates the estimate of the link's speed.
 func (w *window) acquire(ctx context.Context, request any) (leave func(arrived bool), err error) {
 	length := min(pieceLength(request), MaxPiece)
@@ -35,6 +36,7 @@ func (w *window) acquire(ctx context.Context, request any) (leave func(arrived b
 		return func(bool) {}, nil
 	}
 	weight := length
+	// On a slow link, a full piece takes up the whole window.
 	if !w.fast.Load() {
 		weight *= windowPieces
 	}

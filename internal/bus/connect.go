@@ -27,7 +27,8 @@ const (
 	connectTimeout = 5 * time.Second
 	// failoverTimeout replaces connectTimeout if there are other addresses to try.
 	failoverTimeout = 3 * time.Second
-	// admissionWait is the pause between attempts of a party that is not added yet.
+	// admissionWait is the pause between attempts while the server does not know the
+	// party's key.
 	admissionWait = 2 * time.Second
 	// reconnectWait is the pause between attempts after a connection was lost;
 	// NATS adds jitter.
@@ -36,15 +37,17 @@ const (
 	publishTimeout = 10 * time.Second
 	// closeTimeout limits the wait for flushing the connection or draining a subscription.
 	closeTimeout = 2 * time.Second
-	// maxAsync bounds the unacknowledged messages of one call to publish.
+	// maxAsync bounds the unacknowledged messages of one batch that is published to
+	// JetStream.
 	maxAsync = 256
 )
 
 // ErrNotAdded says that the bus does not know a party's key.
 var ErrNotAdded = nats.ErrAuthorization
 
-// NotAddedYet is in the message of a party that waits because of [ErrNotAdded]. It identifies that
-// wait in the health checks of another process, which have only the text.
+// NotAddedYet is a phrase in the error message of a party that waits because of
+// [ErrNotAdded]. Other processes see only the text of that party's health checks, and
+// recognize the wait by this phrase.
 const NotAddedYet = "is not added yet"
 
 var errNotConnected = errors.New("not connected")
@@ -53,7 +56,7 @@ var errNotConnected = errors.New("not connected")
 type Config struct {
 	URL      string // nats://, tls://, ws:// or wss://, several separated by commas; no secrets in it
 	CAFile   string // PEM roots for TLS; empty means the system's
-	SeedFile string // nkey seed, see LoadSeed
+	SeedFile string // the file with the party's private NATS key (nkey seed); see LoadSeed
 	Identity Identity
 	Logger   *slog.Logger // nil discards
 	Once     bool         // fail at once if the server is unreachable
@@ -76,27 +79,29 @@ type Config struct {
 	Metrics prometheus.Registerer
 }
 
-// Conn is a party's connection to the bus. It reconnects indefinitely; calls that are made
-// meanwhile wait as long as their contexts and timeouts allow. It is safe for concurrent
-// use.
+// Conn is a party's connection to the bus. It reconnects indefinitely. A call that is made
+// meanwhile waits for the connection, within its context and its timeout or retry time.
+// Conn is safe for concurrent use.
 type Conn struct {
-	id        Identity
-	log       *slog.Logger
-	retries   retryPolicy
-	nc        *nats.Conn
-	js        jetstream.JetStream
-	links     linkDialer
-	down      atomic.Pointer[error] // why there is no connection
+	id      Identity
+	log     *slog.Logger
+	retries retryPolicy
+	nc      *nats.Conn
+	js      jetstream.JetStream
+	links   linkDialer
+	down    atomic.Pointer[error] // why there is no connection; points to nil while there is one
+	// prober checks individual servers, denials routes permission violations to the waiting
+	// calls, and replica tracks this process's health for failover.
 	prober    prober
 	denials   denials
 	replica   *replica
-	detour    atomic.Pointer[detour] // a single one suffices: a party calls either coordinators or signers
+	detour    atomic.Pointer[detour] // where to send requests after a failover; one suffices, as a party calls either coordinators or signers
 	exchanges atomic.Int64           // number of requests in flight
 	window    *window
 	metrics   *metrics
 	closed    chan struct{}
 	once      sync.Once
-	events    atomic.Pointer[jetstream.StreamConfig] // as set by EnsureStreams
+	events    atomic.Pointer[jetstream.StreamConfig] // configuration of the events stream, as set by EnsureStreams
 }
 
 // Connect connects to the bus and authenticates with the party's nkey. While the server is
@@ -125,7 +130,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c.setDown(errNotConnected)
 	options := append(c.options(), nats.Nkey(seed.Public(), c.nonceSigner(seed)))
-	if c.id.isOutside() && c.id.Role != RoleBus { // the proxy of a coordinator is for witnesses and webhooks
+	if c.id.isOutside() && c.id.Role != RoleBus { // only parties on other networks use a proxy; a coordinator's proxy is for witnesses and webhooks
 		options = append(options, proxyOptions(cfg.URL)...)
 	}
 	if cfg.CAFile != "" {
@@ -137,7 +142,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if c.id.Role == RoleBus { // only its own server knows its key
 		options = append(options, nats.IgnoreDiscoveredServers())
 	}
-	if c.id.isOutside() { // coordinators and signers are near the bus, and must fail over quickly
+	if c.id.isOutside() { // allow time for slow uploads; coordinators and signers are near the bus, and must fail over quickly
 		c.links.longestUpload = maxUpload
 	}
 	if cfg.Metrics != nil {

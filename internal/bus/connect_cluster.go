@@ -23,10 +23,10 @@ const (
 	maxSwitchInterval = 15 * time.Second
 )
 
-// leaveIsolated reconnects to the next server whenever the current server seems cut off
-// from its cluster. It runs until the connection is closed. An isolated server still
-// responds to pings, so a coordinator checks that the server reaches a majority of the
-// cluster, and other parties check that it reaches a coordinator.
+// leaveIsolated reconnects to the next server whenever the current server has seemed cut
+// off from its cluster for a grace period. It runs until the connection is closed. An
+// isolated server still responds to pings, so a coordinator checks that the server reaches
+// a majority of the cluster, and other parties check that it reaches a coordinator.
 func (c *Conn) leaveIsolated() {
 	isolated := c.lacksCoordinator
 	gracePeriod := isolationTimeout
@@ -37,6 +37,7 @@ func (c *Conn) leaveIsolated() {
 	switches := 0
 	for since := time.Now(); c.pause(pingPause); {
 		switch {
+		// Without a connection or another server in a cluster, there is nothing to switch.
 		case !c.Connected() || c.nc.ConnectedClusterName() == "" || len(c.nc.Servers()) == 1:
 			since = time.Now()
 		case !isolated():
@@ -52,7 +53,8 @@ func (c *Conn) leaveIsolated() {
 }
 
 // lacksCoordinator reports whether the server knows no coordinator. It sends an empty
-// request, which a coordinator refuses without any work.
+// request, which a coordinator refuses without any work, on a subject that the party's role
+// may use.
 func (c *Conn) lacksCoordinator() bool {
 	subject := subjectLog
 	switch c.id.Role {
@@ -67,7 +69,8 @@ func (c *Conn) lacksCoordinator() bool {
 }
 
 // lacksMajority reports whether the votes stream is unreachable, has no leader, or has lost
-// contact with most of its replicas.
+// contact with most of its replicas. A stream that does not exist yet does not count as
+// unreachable.
 func (c *Conn) lacksMajority() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), isolationTimeout)
 	defer cancel()
@@ -81,7 +84,8 @@ func (c *Conn) lacksMajority() bool {
 }
 
 // MissingServers returns the names of the cluster's servers that should replicate the
-// votes, but are down or cut off. Only coordinators may call it.
+// votes, but are down or cut off. The list is empty while the stream has no leader. Only
+// coordinators may call it.
 func (c *Conn) MissingServers(ctx context.Context) ([]string, error) {
 	info, err := c.streamInfo(ctx, StreamVotes)
 	if err != nil {

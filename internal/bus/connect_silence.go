@@ -15,10 +15,10 @@ import (
 )
 
 // A frozen or unreachable server does not close the connection, so only its silence reveals
-// the fault. The library counts unanswered pings, but on a slow link these queue behind a
-// large message, and its timer waits for a blocked write. So [link] counts bytes instead:
-// any received byte is a sign of life, and unconfirmed sent bytes extend the allowed
-// silence.
+// the fault. The NATS client library counts unanswered pings, but on a slow link these
+// queue behind a large message, and its timer waits for a blocked write. So [link] counts
+// bytes instead: any received byte is a sign of life, and sent bytes that the server has
+// not confirmed extend the allowed silence.
 const (
 	pingPause  = time.Second
 	maxSilence = 5 * time.Second
@@ -37,8 +37,9 @@ type link struct {
 
 	unconfirmed atomic.Int64 // bytes that may still be on their way
 	quietTicks  atomic.Int64 // ticks of watch since the last read
-	silent      atomic.Bool
-	stop        context.CancelFunc // ends watch
+	// silent is true once watch has closed the link because of silence.
+	silent atomic.Bool
+	stop   context.CancelFunc // ends watch
 }
 
 // Read implements [net.Conn].
@@ -52,8 +53,8 @@ func (l *link) Read(p []byte) (int, error) {
 }
 
 // Write implements [net.Conn]. It hides the error if the server has closed the connection,
-// and leaves it to Read to report that. After a failed write, the library would not read
-// the server's message that it has refused the key.
+// and leaves it to Read to report that. A server that refuses a key sends the reason and
+// closes the connection, and the library would not read that reason after a failed write.
 func (l *link) Write(p []byte) (int, error) {
 	l.unconfirmed.Add(int64(len(p)))
 	n, err := l.Conn.Write(p)
@@ -84,7 +85,9 @@ func (l *link) watch(ctx context.Context, longestUpload time.Duration) {
 
 // linkDialer makes the links of one [Conn].
 type linkDialer struct {
-	next          nats.CustomDialer
+	next nats.CustomDialer
+	// longestUpload limits how much unconfirmed bytes extend the allowed silence. Zero
+	// allows no extension.
 	longestUpload time.Duration
 	newest        atomic.Pointer[link]
 }
@@ -130,7 +133,8 @@ func (c *Conn) ping() {
 	}
 }
 
-// pause waits, and reports whether the connection is still open.
+// pause waits for d and returns true. It returns false as soon as the connection is closed
+// for good.
 func (c *Conn) pause(d time.Duration) bool {
 	select {
 	case <-c.closed:

@@ -87,7 +87,7 @@ func (c *Conn) cancelOnDenial(ctx context.Context, what operation, prefix string
 
 // classify wraps err, an error of NATS or of the context, in an error that has a [Kind].
 // format and args describe the call. ctx is the call's context; if [Conn.cancelOnDenial]
-// has canceled it, the denial replaces err.
+// has canceled it, the denial replaces err. classify returns nil if err is nil.
 func (c *Conn) classify(ctx context.Context, err error, format string, args ...any) error {
 	if err == nil {
 		return nil
@@ -107,7 +107,9 @@ func (c *Conn) classify(ctx context.Context, err error, format string, args ...a
 		return wrapf(err, KindInvalid, "%s: message is too large", what)
 	case errors.As(err, &api) && api.ErrorCode == notStored && strings.Contains(api.Description, "per subject"):
 		return wrapf(err, KindUnavailable, "%s: too many votes of this rebuilder are waiting; no more are accepted until a coordinator has stored some", what)
-	case errors.Is(err, nats.ErrNoResponders): // Its text says the same in terms of NATS, and would become a release's reason.
+	// Omit err: its text says the same in NATS terms, and users would see it in a release's
+	// status.
+	case errors.Is(err, nats.ErrNoResponders):
 		return wrapf(nil, KindUnavailable, "%s: service unavailable", what)
 	case errors.Is(err, jetstream.ErrNoStreamResponse):
 		return wrapf(err, KindUnavailable, "%s: service unavailable", what)

@@ -29,8 +29,8 @@ func Servers(addresses string) (all []*url.URL) {
 }
 
 // proxyOptions returns the options that route connections through the proxy that the
-// environment names. It returns nil unless a proxy applies to one of the tls:// or wss://
-// addresses.
+// environment names. It returns nil unless a proxy applies to at least one tls:// or wss://
+// address.
 func proxyOptions(addresses string) []nats.Option {
 	all := Servers(addresses)
 	proxied := func(u *url.URL) bool { return (u.Scheme == "tls" || u.Scheme == "wss") && proxy.For(u.Host) != nil }
@@ -45,10 +45,11 @@ func proxyOptions(addresses string) []nats.Option {
 // have a proxy for their downloads that cannot reach the bus.
 type proxyDialer struct {
 	proxyFor func(address string) *url.URL
-	greets   bool // the server speaks first, as it does without WebSocket
+	greets   bool // the server sends the first bytes, as NATS does except over WebSocket
 }
 
-// Dial implements [nats.CustomDialer]. If both ways fail, the error is the proxy's.
+// Dial implements [nats.CustomDialer]. If both the tunnel and the direct connection fail,
+// it returns the tunnel's error.
 func (d proxyDialer) Dial(network, address string) (net.Conn, error) {
 	ctx := context.Background() // the library has none
 	direct := net.Dialer{Timeout: connectTimeout}
@@ -73,7 +74,9 @@ func (d proxyDialer) tunnel(ctx context.Context, via *url.URL, address string) (
 	if err != nil {
 		return nil, err
 	}
-	// A proxy that inspects TLS accepts every tunnel, and then waits for the client to speak.
+	// A proxy that inspects TLS accepts every tunnel, and then waits for the client to
+	// speak. Such a tunnel never delivers the server's greeting, so wait for that here,
+	// while the direct fallback is still possible.
 	if d.greets {
 		if err := t.AwaitGreeting(ctx); err != nil {
 			return nil, fmt.Errorf("waiting for %s behind the proxy %s: %w", address, via.Host, err)

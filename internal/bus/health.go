@@ -51,10 +51,10 @@ func (p prober) probe(ctx context.Context, address string) health.Server {
 	return s
 }
 
-// CheckStreams returns an error if the bus cannot store tasks or votes: it has lost the
-// streams or its cluster's majority, or has turned JetStream off, as it does when its disk
-// is full. Otherwise it returns the result of [Conn.MissingServers]. Only coordinators may
-// call it.
+// CheckStreams returns an error if the bus cannot describe the streams of tasks and votes,
+// for example because it has lost them, or has turned JetStream off, as it does when its
+// disk is full. Otherwise it returns the result of [Conn.MissingServers]. Only coordinators
+// may call it.
 func (c *Conn) CheckStreams(ctx context.Context) (missing []string, err error) {
 	if err := c.Down(); err != nil {
 		return nil, err

@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// These are the NATS users with which a host of the bus keeps its server in line with the
-// policy. No policy lists them: each server admits only the keys of its own host. Two users
-// are needed because a user belongs to a single account.
+// Each host that runs a NATS server for the bus also runs a process that fetches new
+// policies, rewrites the server's accounts from them, and reloads the server. That process
+// connects as these two NATS users. No policy lists them: each server admits only the keys
+// of its own host. Two users are needed because a user belongs to a single account.
 var (
 	// Follower asks coordinators and other hosts for policies.
 	Follower = Identity{RoleBus, "follower"}
@@ -23,7 +24,8 @@ var (
 
 const (
 	systemAccount = "$SYS"
-	// subjectHosts exists only in the account of the followers.
+	// subjectHosts is where the hosts ask each other for policies. It exists only in the
+	// account of [Follower].
 	subjectHosts = "hosts.v1.policy"
 
 	// hostsTimeout is how long to wait for the other hosts. A host does not reply if it has
@@ -78,8 +80,8 @@ func (c *Conn) AskHosts(ctx context.Context, after uint64) (*attest.Envelope, er
 }
 
 // AnswerHosts subscribes to the requests of [Conn.AskHosts] and returns. Until the
-// connection is closed, each request is answered with the result of next. If that is nil,
-// no reply is sent.
+// connection is closed, it calls next for each request, and replies with the policy that
+// next returns. If that is nil, it sends no reply.
 func (c *Conn) AnswerHosts(next func(after uint64) *attest.Envelope) error {
 	_, err := c.nc.Subscribe(subjectHosts, func(m *nats.Msg) {
 		var q PolicyRequest

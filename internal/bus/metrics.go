@@ -6,8 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics count what passes one connection, by the first token of the subject
-// (task, vote, receipt, event, api, signer, log).
+// metrics holds the Prometheus metrics of one connection. Messages are counted by topic,
+// the first token of the subject, such as task, vote or api.
 type metrics struct {
 	*metric.Set
 

@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 )
 
-// GenerateNKey makes the key with which one party connects: a seed, to be
-// written to a file of mode 0600 on the party's machine, and the public key for
-// the policy.
+// GenerateNKey creates an nkey, the NATS key pair with which one party connects. It returns
+// the private key, called the seed, which belongs in a file of mode 0600 on the party's
+// machine, and the public key for the policy.
 func GenerateNKey() (seed []byte, public string, err error) {
 	pair, err := nkeys.CreateUser()
 	if err != nil {
@@ -29,7 +29,7 @@ func GenerateNKey() (seed []byte, public string, err error) {
 	if public, err = pair.PublicKey(); err != nil {
 		return nil, "", fmt.Errorf("creating an nkey: %w", err)
 	}
-	// Seed shares no memory with the pair's, which is wiped.
+	// Copy the seed, because it shares memory with pair, which is wiped on return.
 	return bytes.Clone(seed), public, nil
 }
 
@@ -48,6 +48,8 @@ func LoadSeed(path string) (Seed, error) {
 		return Seed{}, fmt.Errorf("reading the NATS seed: %w", err)
 	}
 	if agentKey != nil {
+		// AgentKey recognizes only a regular file, not a pipe. A rebuilder relies on it to
+		// find the agent's socket.
 		if config.AgentKey(path) == nil { // a rebuilder must know of the socket, to hide it from builds
 			return Seed{}, fmt.Errorf("reading the NATS seed: the OpenSSH public key in %s must be in a regular file", path)
 		}
@@ -95,9 +97,9 @@ func (s Seed) String() string { return s.Public() }
 // GoString implements fmt.GoStringer and keeps the seed out of %#v output.
 func (s Seed) GoString() string { return s.Public() }
 
-// isNonce matches the authentication challenges of NATS. A key in ssh-agent may have other
-// uses, and the server chooses the bytes to sign, so they must be restricted. No statement,
-// SSH login or digest has this form.
+// isNonce matches the authentication challenges of NATS. The server chooses the bytes to
+// sign, and a key in ssh-agent may have other uses, so a malicious server could otherwise
+// obtain a signature for another purpose. No statement, SSH login or digest has this form.
 var isNonce = regexp.MustCompile(`^[A-Za-z0-9_-]{8,24}$`).Match
 
 func (s Seed) sign(nonce []byte) ([]byte, error) {

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// piecesAhead is how many pieces of a file are prefetched. Each takes some 2 MB of memory.
+// piecesAhead is how many pieces of a file are prefetched. A piece is a chunk of at most
+// [MaxPiece] bytes that travels in one message. Downloading one takes some 2 MB of memory.
 const piecesAhead = 4
 
 // OpenFile returns a reader for a file that the coordinators store. The reader verifies the
@@ -23,8 +24,8 @@ func (c *Conn) OpenFile(ctx context.Context, f RepositoryFile) (io.ReadCloser, e
 // download returns a piece of a file. It is called concurrently.
 type download func(context.Context, PieceOf) ([]byte, error)
 
-// openPieces returns a reader that downloads f with get and verifies its digest. It waits
-// for the first piece.
+// openPieces returns a reader that downloads f with get and verifies its digest at the end.
+// It waits for the first piece, so that a missing file is reported at once.
 func openPieces(ctx context.Context, f RepositoryFile, get download) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &fileReader{get: get, ctx: ctx, cancel: cancel, file: f, hash: sha256.New()}
