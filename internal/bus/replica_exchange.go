@@ -74,12 +74,12 @@ type exchange struct {
 	inbox   string
 	timer   *time.Timer // for the next probe
 
-	attempt attempt
-	probes  int
-	losses  int
-	failed  []string  // replicas that have replied with KindUnavailable
-	refusal *nats.Msg // the last such reply
-	unable  string    // an unhealthy replica's reason; cleared when a healthy one responds
+	attempt      attempt
+	probes       int
+	losses       int
+	failed       []string  // replicas that have replied with KindUnavailable
+	refusal      *nats.Msg // the last such reply
+	unableReason string    // an unhealthy replica's reason; cleared when a healthy one responds
 }
 
 // attempt is the part of an exchange's state that is reset when the request is resent.
@@ -136,14 +136,14 @@ func (x *exchange) run(ctx context.Context, incoming <-chan *nats.Msg) (answer *
 			err = ctx.Err()
 		}
 	}
-	if errors.Is(err, context.DeadlineExceeded) && x.unable != "" {
-		return nil, Errorf(KindUnavailable, "%s", x.unable)
+	if errors.Is(err, context.DeadlineExceeded) && x.unableReason != "" {
+		return nil, Errorf(KindUnavailable, "%s", x.unableReason)
 	}
 	return answer, err
 }
 
-// reply returns the reply subject of the current attempt.
-func (x *exchange) reply() string { return x.inbox + "." + strconv.Itoa(x.attempt.number) }
+// replySubject returns the reply subject of the current attempt.
+func (x *exchange) replySubject() string { return x.inbox + "." + strconv.Itoa(x.attempt.number) }
 
 // send starts a new attempt, with to as the value of forHeader. A reply to an earlier
 // attempt is still accepted.
@@ -161,7 +161,7 @@ func (x *exchange) send(to string) error {
 	} else {
 		x.probeAfter(fastProbe)
 	}
-	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: x.reply(), Header: header, Data: x.payload})
+	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: x.replySubject(), Header: header, Data: x.payload})
 }
 
 // probeAfter schedules the next probe after pause, or later if the connection has many
@@ -187,32 +187,32 @@ func (x *exchange) probe() error {
 		return nil // probes would pile up in the reconnect buffer
 	}
 	x.probes++
-	reply := x.reply() + probeMark + strconv.Itoa(x.probes) // NATS permits one answer on a subject
+	reply := x.replySubject() + probeMark + strconv.Itoa(x.probes) // NATS permits one answer on a subject
 	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: reply, Header: nats.Header{probeHeader: {x.name}}})
 }
 
 // handleMessage processes a message on the exchange's inbox. It returns the final reply or
 // an error, or nil and nil if the exchange continues.
 func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
-	reply, _, probed := strings.Cut(m.Subject, probeMark)
+	reply, _, isProbeReply := strings.Cut(m.Subject, probeMark)
 	from := m.Header.Get(replicaHeader)
 	state := m.Header.Get(stateHeader)
 	unavailable := m.Header.Get(micro.ErrorCodeHeader) == string(KindUnavailable)
 	if state == stateUnable {
-		x.unable = attest.CleanReason(string(m.Data))
+		x.unableReason = attest.CleanReason(string(m.Data))
 	}
 	switch {
 	// A regular reply ends the exchange, even if it belongs to an earlier attempt.
-	case !probed && state == "" && !unavailable && !noResponders(m):
+	case !isProbeReply && state == "" && !unavailable && !noResponders(m):
 		return m, nil
 	// Other messages about earlier attempts are stale.
-	case reply != x.reply():
+	case reply != x.replySubject():
 		return nil, nil
-	case probed && x.attempt.searching:
+	case isProbeReply && x.attempt.searching:
 		return x.handleSearchReply(from, state)
-	case probed && noResponders(m):
+	case isProbeReply && noResponders(m):
 		return nil, nil // a replica that is shutting down still replies to its pending requests
-	case probed:
+	case isProbeReply:
 		return nil, x.handleWatchReply(from, state)
 	case noResponders(m):
 		return nil, nats.ErrNoResponders
@@ -238,7 +238,7 @@ func (x *exchange) handleSearchReply(from, state string) (*nats.Msg, error) {
 	x.attempt.misses++
 	switch {
 	case (state == stateFree || state == stateWorking) && !slices.Contains(x.failed, from):
-		x.unable = ""
+		x.unableReason = ""
 		return nil, x.send(from)
 	case x.attempt.misses < enoughProbes:
 		return nil, x.probe()
@@ -255,7 +255,7 @@ func (x *exchange) handleWatchReply(from, state string) error {
 	if state == stateUnable || x.losses == maxLosses && from != x.attempt.to {
 		return nil
 	}
-	x.unable = ""
+	x.unableReason = ""
 	if state != stateFree { // an older replica reports no state, so it may have the request
 		x.attempt = attempt{number: x.attempt.number, to: x.attempt.to}
 		x.probeAfter(slowProbe)

@@ -311,16 +311,16 @@ func houseSubject(subject string) string {
 
 // importedServices are the subjects of the house that a party outside may publish to.
 func importedServices(id Identity) []string {
-	return slices.DeleteFunc(PermissionsOf(id).Publish, id.owns)
+	return slices.DeleteFunc(PermissionsOf(id).Publish, id.isLocalSubject)
 }
 
 // importedStreams are the subjects of the house that a party outside may subscribe to.
 func importedStreams(id Identity) []string {
-	return slices.DeleteFunc(PermissionsOf(id).Subscribe, id.owns)
+	return slices.DeleteFunc(PermissionsOf(id).Subscribe, id.isLocalSubject)
 }
 
-// owns reports whether a subject stays in the party's account. Its inbox needs no import, because
+// isLocalSubject reports whether a subject stays in the party's account. Its inbox needs no import, because
 // the messages come as answers to its requests.
-func (id Identity) owns(subject string) bool {
+func (id Identity) isLocalSubject(subject string) bool {
 	return subject == subjectHosts || strings.HasPrefix(subject, id.inbox())
 }

@@ -18,8 +18,8 @@ import (
 const (
 	// maxBacklog bounds the bytes of the requests that wait for their turn at one endpoint.
 	maxBacklog = 64 << 20
-	// waitingCost estimates the memory overhead of a queued request, in bytes.
-	waitingCost = 8 << 10
+	// queuedOverhead estimates the memory overhead of a queued request, in bytes.
+	queuedOverhead = 8 << 10
 )
 
 // handler handles one request and returns the reply to encode. problem is the error that
@@ -131,7 +131,7 @@ type limiter struct{ house, guests, backlog *semaphore.Weighted }
 // that frees its slot. A guest's request does not block. If the request is refused, refusal
 // has the reason and leave is nil.
 func (t limiter) acquire(ctx context.Context, guest bool, size int) (leave func(), refusal string) {
-	cost := int64(size + waitingCost)
+	cost := int64(size + queuedOverhead)
 	switch {
 	case ctx.Err() != nil:
 		return nil, stopping
