@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Time limits for replies. The server lets a service reply once to each message that it
-// received, within this time. Apart from that, a service may not publish to any inbox.
+// Time limits for replies. The NATS server lets a coordinator or signer reply once to each
+// message that it received, within this time. Apart from that, they may not publish to any
+// inbox.
 const (
 	// MaxAPITime is the limit for the request API. A status request may spend MaxWait
 	// seconds of it waiting.
@@ -31,8 +32,9 @@ type Permissions struct {
 }
 
 // PermissionsOf returns the NATS permissions of id. Only a coordinator can read votes or
-// call a signer. No party can publish a vote, a release request, a complaint or a request
-// for receipts under another party's name.
+// call a signer. The subjects for votes, release requests, complaints and requests for
+// receipts contain the sender's name, so no party can publish these under another party's
+// name.
 func PermissionsOf(id Identity) Permissions {
 	p := Permissions{Subscribe: []string{id.inbox() + ".>"}}
 	switch id.Role {
@@ -50,7 +52,8 @@ func PermissionsOf(id Identity) Permissions {
 		p.Subscribe = append(p.Subscribe, "api.v1.>", "$SRV.>", subjectLog+" "+logQueue)
 		p.Answer = MaxAPITime
 	case RoleSigner:
-		// A signer asks for the log, and for the policies before its pinned one.
+		// A signer reads the log. It uses the policy subject for older policies, and for
+		// its other requests to coordinators, such as health reports.
 		p.Publish = []string{subjectLog, subjectPolicy}
 		p.Subscribe = append(p.Subscribe, subjectDecide+" "+signerQueue, subjectSign+" "+signerQueue)
 		p.Answer = MaxSignerTime
@@ -66,6 +69,8 @@ func PermissionsOf(id Identity) Permissions {
 			p.Publish = []string{reloadSubject("*")}
 			break
 		}
+		// The followers of all hosts share one inbox prefix, and reply to each other
+		// through it.
 		p.Publish = []string{subjectPolicy, subjectHosts, id.inbox() + ".>"}
 		p.Subscribe = append(p.Subscribe, subjectHosts)
 	case RoleMonitor:
@@ -74,8 +79,9 @@ func PermissionsOf(id Identity) Permissions {
 	return p
 }
 
-// consumerSubjects are the subjects for reading one durable consumer. Acknowledgements
-// have a longer form where JetStream has a domain.
+// consumerSubjects returns the subjects that a party must publish to in order to read one
+// durable consumer. api is the prefix of the JetStream API. Acknowledgements have a longer
+// form where JetStream has a domain.
 func consumerSubjects(api, stream, consumer string) []string {
 	return []string{
 		api + ".CONSUMER.INFO." + stream + "." + consumer,
@@ -95,11 +101,12 @@ const (
 	RoleSigner      Role = "signer"
 	RoleRebuilder   Role = "rebuilder"
 	RolePublisher   Role = "publisher"
-	RoleBus         Role = "bus" // see [Follower] and [Reloader]
+	RoleBus         Role = "bus" // a host that keeps its NATS server in line with the policy; see [Follower] and [Reloader]
 	RoleMonitor     Role = "monitor"
 )
 
-// Identity is a party on the bus. Name is the name of its key in the policy.
+// Identity is a party on the bus. Name is the party's name in the policy, except for
+// [RoleBus], which no policy lists.
 type Identity struct {
 	Role Role
 	Name string

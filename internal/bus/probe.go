@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// ErrUntrusted says that the certificate authority does not vouch for the bus.
+// ErrUntrusted means that the server's certificate cannot be verified with the given
+// certificate authorities, or that the server has no TLS.
 var ErrUntrusted = errors.New("the certificate of the bus is not trusted")
 
 // Probe connects to address without a key, and returns an error if the server there is
@@ -42,7 +43,7 @@ func probe(address string, ca []byte, options ...nats.Option) error {
 	case err == nil:
 		nc.Close()
 		return nil
-	case errors.Is(err, nats.ErrAuthorization): // authentication comes after the TLS handshake
+	case errors.Is(err, nats.ErrAuthorization): // the TLS handshake has succeeded, and a probe without a key is expected to be refused
 		return nil
 	case untrusted:
 		err = fmt.Errorf("%w: %w", ErrUntrusted, certificate.Err)

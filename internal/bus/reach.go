@@ -10,10 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// Reach returns the addresses at which this machine reaches a bus: the given addresses, or else the result of
-// [OverHTTPS]. It needs no key. ca contains PEM certificates; empty means the system's certificates.
+// Reach returns the addresses at which this machine reaches the bus. It tries the given
+// comma-separated addresses first. If none works, and no certificate is untrusted, it tries
+// their [OverHTTPS] form, because a firewall may allow only port 443. It needs no key. ca
+// contains PEM certificates; empty means the system's certificates.
 //
-// The error is about the given addresses. It may wrap [ErrUntrusted], and errors of package proxy.
+// The error may wrap [ErrUntrusted] and errors of package proxy, but only for the given
+// addresses.
 func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
 	if err := checkURL(addresses); err != nil {
 		return "", err
@@ -28,15 +31,16 @@ func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
 		if webErr == nil {
 			return web, nil
 		}
-		// Not wrapped: a web server with another certificate may have that port.
+		// Keep only the text of webErr. An unrelated web server with another certificate
+		// may have port 443, which must not count as ErrUntrusted.
 		err = errors.Join(err, errors.New(webErr.Error()))
 	}
 	return "", err
 }
 
 // CheckTrust probes addresses without a proxy and without the fallback of [Reach]. It
-// returns an error only if no probe succeeds and a server's certificate is not trusted. The
-// error wraps [ErrUntrusted].
+// returns an error that wraps [ErrUntrusted] if no probe succeeds and at least one fails
+// with that error. It ignores all other failures.
 func CheckTrust(ctx context.Context, addresses string, ca []byte) error {
 	err := probeAny(ctx, addresses, func(address string) error { return probe(address, ca) })
 	if errors.Is(err, ErrUntrusted) {
@@ -45,8 +49,9 @@ func CheckTrust(ctx context.Context, addresses string, ca []byte) error {
 	return nil
 }
 
-// OverHTTPS returns the addresses for WebSocket on port 443 of the same servers. It returns ""
-// unless they are on other machines and have tls:// addresses.
+// OverHTTPS returns the addresses for WebSocket on port 443 of the same servers:
+// tls://bus.example:4222 becomes wss://bus.example:443. It returns "" if any address is a
+// loopback address or has another scheme than tls.
 func OverHTTPS(addresses string) string {
 	var web []string
 	for _, u := range Servers(addresses) {
@@ -59,12 +64,13 @@ func OverHTTPS(addresses string) string {
 }
 
 // probeAny calls tryAddress concurrently for each of the comma-separated addresses. It
-// returns nil as soon as one call succeeds, and the joined errors if all fail.
+// returns nil as soon as one call succeeds, the joined errors if all fail, and the cause of
+// ctx if that ends first.
 func probeAny(ctx context.Context, addresses string, tryAddress func(address string) error) error {
 	all := strings.Split(addresses, ",")
 	results := make(chan error, len(all))
 	for _, address := range all {
-		go func() { results <- tryAddress(address) }() // it ends by its time-outs
+		go func() { results <- tryAddress(address) }() // the goroutine may outlive this call, but ends by its own timeouts
 	}
 	var errs []error
 	for range all {

@@ -14,16 +14,17 @@ import (
 
 // A replica is one of several coordinator or signer processes that serve the same subjects.
 // NATS delivers each request to a random replica, healthy or not, and replicas are not
-// permitted to talk to each other. So the client finds a healthy replica itself, using
-// these headers, which older programs ignore. This file implements the replica's side, and
-// [exchange] implements the client's side.
+// permitted to talk to each other. So the client finds a healthy ("able") replica itself,
+// using these headers, which older programs ignore. This file implements the replica's
+// side, and [exchange] implements the client's side.
 const (
 	requestHeader = "Reprosign-Request" // a random name that identifies the request
-	forHeader     = "Reprosign-For"     // the addressee: a replica's name or anyAble; if absent, the receiver
+	forHeader     = "Reprosign-For"     // the addressee: a replica's name or anyAble; if absent, even an unhealthy replica handles the request
 	probeHeader   = "Reprosign-Probe"   // marks an empty message that queries the state of the named request
 	replicaHeader = "Reprosign-Replica" // the name of the replying replica
 	stateHeader   = "Reprosign-State"   // the reply to a probe, or to a request that the replica declines
 
+	// anyAble is the value of forHeader that addresses any healthy replica.
 	anyAble = "any"
 
 	// maxRequestName bounds the name of a request, in bytes.
@@ -44,7 +45,8 @@ const checkPause = time.Second
 type replica struct {
 	name string // new at each start: a restarted process has lost its requests
 
-	mu         sync.Mutex
+	mu sync.Mutex
+	// unable is the error of the last health check, or nil.
 	unable     error
 	changed    chan struct{}  // closed when the replica becomes able or unable
 	inProgress map[string]int // counts by request name, because a request may arrive twice
@@ -54,7 +56,8 @@ func newReplica() *replica {
 	return &replica{name: rand.Text(), changed: make(chan struct{}), inProgress: map[string]int{}}
 }
 
-// track records that the named request is in progress, until release is called.
+// track records that the named request is in progress, until release is called. It ignores
+// an empty or overlong name.
 func (r *replica) track(request string) (release func()) {
 	if request == "" || len(request) > maxRequestName {
 		return func() {}
@@ -81,6 +84,7 @@ func (r *replica) stateReply(header nats.Header) *nats.Msg {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
+	// The request has no addressee: it is from an older client, or a client's last resort.
 	case probe == "" && to == "":
 		return nil
 	case r.unable != nil:
@@ -116,12 +120,14 @@ func (r *replica) state() (changed <-chan struct{}, unable error) {
 }
 
 // WatchAbility calls check every second until ctx ends. While check fails, this coordinator
-// or signer consumes no votes, and handles only the requests that no other replica accepts.
-// The error of check is sent to clients, so it must not contain secrets.
+// or signer consumes no votes, and declines requests so that clients turn to another
+// replica. It still handles a request without an addressee, which a client sends as its
+// last resort. The error of check is sent to clients, so it must not contain secrets.
 func (c *Conn) WatchAbility(ctx context.Context, check func(context.Context) error) error {
 	for {
 		err := check(ctx)
 		switch {
+		// Log only a change between able and unable.
 		case ctx.Err() != nil, !c.replica.setUnable(err):
 		case err != nil:
 			c.log.WarnContext(ctx, "unable to work; other replicas take over, if there are any", slog.Any("reason", err))

@@ -17,14 +17,17 @@ import (
 
 const (
 	// firstProbe is how long a client waits for a reply before it probes which replica has
-	// the request. Probes then follow at the interval fastProbe, and at slowProbe once a
-	// replica has confirmed that it has the request.
+	// the request. A replica is one of several coordinator or signer processes that serve a
+	// subject. A probe is an empty message that NATS delivers to a random replica, which
+	// reports its state. Probes then follow at the interval fastProbe, and at slowProbe
+	// once a replica has confirmed that it has the request.
 	firstProbe = 500 * time.Millisecond
 	slowProbe  = 2 * time.Second
 	fastProbe  = 25 * time.Millisecond
 
-	// probeSpacing keeps all requests of a connection together at 200 probes a second. Otherwise
-	// probes would slow a busy bus further, and so cause more probes.
+	// probeSpacing keeps the timer-driven probes of all requests of a connection at about
+	// 200 a second. Otherwise probes would slow a busy bus further, and so cause more
+	// probes.
 	probeSpacing = 5 * time.Millisecond
 
 	// enoughProbes is the number of probes after which every replica has very likely been
@@ -48,9 +51,10 @@ const (
 	probeMark = ".probe." // in a reply subject, between the numbers of attempt and probe
 )
 
-// detour records the replica that took over a lost request. Later requests are addressed to
-// it. Its reply to a probe then shows at once that a request went elsewhere, and a frozen
-// replica that resumes declines such requests.
+// detour records the replica that took over a lost request. For detourTime, later requests
+// are addressed to it. If such a request goes to a frozen replica instead, a single probe
+// reply from the addressee reveals that. And if the frozen replica resumes, it declines the
+// request, so the work is not done twice.
 type detour struct {
 	replica string
 	until   time.Time
@@ -70,12 +74,14 @@ type exchange struct {
 	conn    *Conn
 	subject string
 	payload []byte
-	name    string // of the request
+	name    string // random; identifies the request in probes
 	inbox   string
 	timer   *time.Timer // for the next probe
 
-	attempt      attempt
-	probes       int
+	attempt attempt
+	// number of probes sent
+	probes int
+	// how often the request has counted as lost
 	losses       int
 	failed       []string  // replicas that have replied with KindUnavailable
 	refusal      *nats.Msg // the last such reply
@@ -85,7 +91,7 @@ type exchange struct {
 // attempt is the part of an exchange's state that is reset when the request is resent.
 type attempt struct {
 	number     int
-	to         string // see forHeader
+	to         string // the addressee: a replica's name, anyAble, or "" for whichever replica gets the request
 	searching  bool   // no replica has the request
 	misses     int    // consecutive probe replies that did not end the phase
 	unanswered int    // timer-driven probes since a healthy replica last replied
@@ -119,6 +125,8 @@ func (c *Conn) requestWithFailover(ctx context.Context, subject string, payload 
 	return x.run(ctx, incoming)
 }
 
+// run sends the request, and handles the messages from incoming until it has the final
+// reply or an error.
 func (x *exchange) run(ctx context.Context, incoming <-chan *nats.Msg) (answer *nats.Msg, err error) {
 	to := anyAble
 	if d := x.conn.detour.Load(); d != nil && time.Now().Before(d.until) {
@@ -136,6 +144,7 @@ func (x *exchange) run(ctx context.Context, incoming <-chan *nats.Msg) (answer *
 			err = ctx.Err()
 		}
 	}
+	// An unhealthy replica's reason tells the caller more than a timeout does.
 	if errors.Is(err, context.DeadlineExceeded) && x.unableReason != "" {
 		return nil, Errorf(KindUnavailable, "%s", x.unableReason)
 	}
@@ -187,7 +196,7 @@ func (x *exchange) probe() error {
 		return nil // probes would pile up in the reconnect buffer
 	}
 	x.probes++
-	reply := x.replySubject() + probeMark + strconv.Itoa(x.probes) // NATS permits one answer on a subject
+	reply := x.replySubject() + probeMark + strconv.Itoa(x.probes) // unique, because NATS permits only one reply on each subject
 	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: reply, Header: nats.Header{probeHeader: {x.name}}})
 }
 
@@ -252,18 +261,22 @@ func (x *exchange) handleSearchReply(from, state string) (*nats.Msg, error) {
 // the replica from if that is the addressee and does not have it, or if enough consecutive
 // replies indicate that the request was lost.
 func (x *exchange) handleWatchReply(from, state string) error {
+	// An unhealthy replica says nothing about where the request is. After maxLosses, the
+	// request is no longer moved, so only the addressee's replies matter.
 	if state == stateUnable || x.losses == maxLosses && from != x.attempt.to {
 		return nil
 	}
 	x.unableReason = ""
-	if state != stateFree { // an older replica reports no state, so it may have the request
+	if state != stateFree { // this replica has the request, or is too old to report a state and so may have it
 		x.attempt = attempt{number: x.attempt.number, to: x.attempt.to}
 		x.probeAfter(slowProbe)
 		return nil
 	}
 	if from == x.attempt.to {
-		return x.send(from) // the request would have reached it before the probe
+		return x.send(from) // the request went elsewhere; otherwise it would have arrived before the probe
 	}
+	// Probing has slowed down for lack of replies. A healthy replica has now replied, so
+	// speed up again.
 	if x.attempt.unanswered >= enoughProbes {
 		x.probeAfter(fastProbe)
 	}
@@ -277,6 +290,8 @@ func (x *exchange) handleWatchReply(from, state string) error {
 	return x.send(from)
 }
 
+// missesUntilLost returns after how many consecutive replies of other free replicas the
+// request counts as lost.
 func (x *exchange) missesUntilLost() int {
 	if x.subject == subjectSign {
 		return enoughSignerProbes

@@ -20,9 +20,9 @@ const serverPingPause = 2 * time.Second
 
 // ServerOptions are the parts of a NATS configuration that no policy decides.
 type ServerOptions struct {
-	// AccountsOnly leaves out everything but the accounts: a file for an
-	// include in the configuration of a cluster, which then must set
-	// max_payload to at least 4 MiB + 4 KiB and have a jetstream block.
+	// AccountsOnly makes [ServerConfig] write only the accounts, as a file for another
+	// configuration to include. That configuration must set max_payload to at least 4 MiB +
+	// 4 KiB, and have a jetstream block.
 	AccountsOnly bool
 	Listen       string // host:port; empty means 127.0.0.1:4222
 	WebSocket    string // host:port for WebSocket clients; empty means none
@@ -32,20 +32,26 @@ type ServerOptions struct {
 	SyncInterval time.Duration
 	// TLSCert and TLSKey are PEM files; empty means no TLS.
 	TLSCert, TLSKey string
-	// Follower and Reloader are the public nkeys of a host that follows the policy, or empty.
+	// Follower and Reloader are the public nkeys of the users [Follower] and [Reloader],
+	// with which the host applies new policies to its server. They are empty if the host
+	// does not do that.
 	Follower, Reloader string
 }
 
-// member is a party of the policy, with its public nkey.
+// member is a party that may connect to the server, with its public nkey (NATS key).
 type member struct {
 	Identity
 
 	nkey string
 }
 
-// ServerConfig returns the NATS configuration for the parties of a policy, in
-// the format of nats-server's configuration files. The same text configures
-// the embedded server of a single box. A new policy needs a reload.
+// ServerConfig returns the NATS configuration for the parties of a policy, in the format of
+// nats-server's configuration files. The same text configures an embedded server. After a
+// policy change, write it again and reload the server.
+//
+// Coordinators and signers share the NATS account HOUSE ("the house"). Every other party is
+// "outside": it has an account of its own, which imports from HOUSE the subjects that the
+// party may use.
 func ServerConfig(p *policy.Policy, o ServerOptions) (string, error) {
 	members, err := membersOf(p)
 	if err != nil {
@@ -74,7 +80,9 @@ func ServerConfig(p *policy.Policy, o ServerOptions) (string, error) {
 	return w.text.String(), nil
 }
 
-// SameParties reports whether two policies have the same accounts.
+// SameParties reports whether two policies list the same parties with the same nkeys, in
+// the same order, so that they give the same accounts. It returns false if either list is
+// invalid.
 func SameParties(a, b *policy.Policy) bool {
 	ofA, errA := membersOf(a)
 	ofB, errB := membersOf(b)
@@ -111,7 +119,7 @@ func membersOf(p *policy.Policy) ([]member, error) {
 		}
 		names[m.Identity] = true
 		if m.nkey == "" {
-			continue // has not connected yet, or never will
+			continue // a party without an nkey cannot connect
 		}
 		if !nkeys.IsValidPublicUserKey(m.nkey) {
 			return nil, fmt.Errorf("%s: %q is not a public user nkey", m, m.nkey)
@@ -161,7 +169,8 @@ func (w *configWriter) server(o ServerOptions) {
 	listen := cmp.Or(o.Listen, "127.0.0.1:4222")
 	w.line("listen: %s", w.quoted(listen))
 	w.line("max_payload: %d", maxPayload)
-	// A client cannot answer in the middle of a message, so it gets the time of a slow upload.
+	// A client cannot answer a ping while it is sending a message, so allow unanswered
+	// pings for as long as a slow upload takes.
 	w.line("ping_interval: %s", w.quoted(serverPingPause.String()))
 	w.line("ping_max: %d", maxUpload/serverPingPause)
 	w.open("jetstream")
@@ -213,6 +222,9 @@ func (w *configWriter) house(members []member) {
 	}
 	w.line("]")
 	w.line("exports: [")
+	// accounts maps each export, such as `service: "api.v1.status"`, to the accounts that
+	// may import it. order lists the exports as they first occur, so that the output is
+	// stable.
 	accounts := map[string][]string{}
 	var order []string
 	grant := func(kind, subject, account string) {
@@ -287,7 +299,8 @@ func (w *configWriter) user(m member) {
 	w.depth--
 }
 
-// list writes the subjects of a permission. An empty list would mean everything to NATS.
+// list writes the subjects of the permission name. NATS treats an empty list as allowing
+// everything, so list writes a denial of all subjects instead.
 func (w *configWriter) list(name string, subjects []string) {
 	if len(subjects) == 0 {
 		w.line("  %s: { deny: [\">\"] }", name)
@@ -319,8 +332,9 @@ func importedStreams(id Identity) []string {
 	return slices.DeleteFunc(PermissionsOf(id).Subscribe, id.isLocalSubject)
 }
 
-// isLocalSubject reports whether a subject stays in the party's account. Its inbox needs no import, because
-// the messages come as answers to its requests.
+// isLocalSubject reports whether subject stays in the party's own account, and so needs no
+// import. That holds for the subject on which the hosts of the bus talk to each other, and
+// for the party's inbox, where the server delivers replies without an import.
 func (id Identity) isLocalSubject(subject string) bool {
 	return subject == subjectHosts || strings.HasPrefix(subject, id.inbox())
 }

@@ -9,14 +9,14 @@ import (
 type HostOptions struct {
 	ServerOptions
 
-	Name     string // unique in its cluster
-	Accounts string // the file, relative to the directory of the configuration
+	Name     string // the server's name; unique in its cluster
+	Accounts string // path of the file with the accounts, relative to the directory of the configuration
 
 	// The rest is for a cluster.
 
 	Route  string   // host:port at which the other servers reach this one
 	Routes []string // host:port of the other servers, with the host names in their certificates
-	CAFile string   // for their certificates; empty means the system's
+	CAFile string   // authorities for the other servers' certificates; empty means the system's
 }
 
 // HostConfig returns the NATS configuration of a server. It does not depend on the policy,
@@ -37,7 +37,8 @@ func HostConfig(o HostOptions) (string, error) {
 }
 
 func (w *configWriter) cluster(o HostOptions) {
-	// NATS reports a malformed address.
+	// The errors are ignored, because NATS reports a malformed address when it loads the
+	// file.
 	host, _, _ := net.SplitHostPort(o.Listen)
 	_, port, _ := net.SplitHostPort(o.Route)
 	w.open("cluster")

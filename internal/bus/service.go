@@ -36,9 +36,10 @@ type endpoint struct {
 	// may time out.
 	limit  int
 	atOnce int
-	// guests, if not zero, is a separate concurrency limit for requests from accounts other
-	// than HOUSE. Requests beyond it are refused, not queued. Otherwise one party with many
-	// long polls would block the requests from HOUSE.
+	// guests, if not zero, is a separate concurrency limit for requests from outside the
+	// NATS account HOUSE, which coordinators and signers share. Requests beyond it are
+	// refused, not queued. Otherwise one party with many long polls would block the
+	// requests from HOUSE.
 	guests  int
 	timeout time.Duration // for handling one request
 	// callerRole, if set, is the only role within the account HOUSE whose requests are
@@ -60,8 +61,8 @@ type service struct {
 // request holds the details of a received request that are needed to reply to it.
 type request struct {
 	subject, reply string
-	reconnects     uint64 // of the connection, when it was received
-	codes          string // the value of codesHeader
+	reconnects     uint64 // the connection's number of reconnects when the request arrived
+	codes          string // the value of codesHeader, which says which reply fields the client understands
 }
 
 // begin runs do in a new goroutine. It returns false instead if the service has ended.
@@ -84,7 +85,8 @@ func (s *service) end() {
 }
 
 // newReceiver returns the callback for the messages of e. The callback does not block, so
-// that a busy replica still replies to probes at once and is not mistaken for a frozen one.
+// that a busy process still replies at once to the probes with which clients detect a
+// frozen one; see [exchange].
 func (s *service) newReceiver(e endpoint) func(subject, reply string, header nats.Header, data []byte) {
 	limits := limiter{
 		house:   semaphore.NewWeighted(int64(e.atOnce)),
@@ -178,6 +180,7 @@ func (s *service) handleRequest(e endpoint, r request, data []byte) {
 	answer, err := encode(value, MaxMessage, codeOptions(r.codes)...)
 	if err != nil {
 		problem = Errorf(KindInternal, "internal error in the service; see its log")
+		// encode returns an oversized message together with its error.
 		if len(answer) > MaxMessage {
 			problem = Errorf(KindInternal, "answer is too large for the bus; download it from the dashboard")
 		}
@@ -198,7 +201,8 @@ func (s *service) send(r request, answer []byte, problem *Error) {
 	}
 }
 
-// publish sends m as the single reply to r, and reports whether it was sent.
+// publish sends m as the single reply to r, and reports whether it was sent. It drops the
+// reply if the connection has been lost since r arrived.
 func (s *service) publish(r request, m *nats.Msg) bool {
 	// The server permits an answer only on the connection that got the request. On another
 	// one it would report a permission violation, for which operators have an alarm.
@@ -248,8 +252,8 @@ func headerText(s string) string {
 }
 
 // typedHandler returns a handler that decodes a request of at most limit bytes and passes
-// it to call. party is the last token of the request's subject. problemOf extracts the
-// error from a reply.
+// it to call. party is the last token of the request's subject, which names the sender on
+// subjects such as api.v1.submit.<publisher>. problemOf extracts the error from a reply.
 func typedHandler[Q, R any](limit int, call func(ctx context.Context, party string, q Q) R, problemOf func(R) *Error) handler {
 	return func(ctx context.Context, subject string, data []byte) (any, *Error) {
 		var q Q
@@ -310,8 +314,8 @@ func (c *Conn) serveMicro(ctx context.Context, config micro.Config, endpoints []
 	return c.untilDone(ctx)
 }
 
-// drain ends a subscription and returns when the messages that were on their
-// way to it have been handled.
+// drain ends a subscription, and waits up to closeTimeout until the messages that were on
+// their way to it have been handled.
 func (c *Conn) drain(sub *nats.Subscription) {
 	drained := make(chan struct{})
 	sub.SetClosedHandler(func(string) { close(drained) })
@@ -331,8 +335,8 @@ func (c *Conn) drain(sub *nats.Subscription) {
 	}
 }
 
-// untilDone blocks until ctx ends or the connection is closed. It returns nil if ctx ends
-// for a reason other than a permission violation.
+// untilDone blocks until ctx ends or the connection is closed. It returns an error if the
+// connection is closed or a permission violation has ended ctx, and nil otherwise.
 func (c *Conn) untilDone(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
