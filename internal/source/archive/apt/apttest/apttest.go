@@ -1,4 +1,5 @@
-// apt accepts such an archive; configure it with [Archive.SourcesList].
+// Package apttest serves a small signed Debian archive for tests. apt accepts such an
+// archive; configure it with [Archive.SourcesList].
 package apttest
 
 import (
