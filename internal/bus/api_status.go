@@ -119,7 +119,7 @@ func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error)
 
 // ListReleases returns at most [MaxList] releases, newest first, without votes and
 // artifacts. If q.State is "queued" or [ListEnded], it lists requests that have no release
-// instead, in the queue's order.
+// instead, in an order of their own.
 func (c *Conn) ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{List: &q})
 	return r.List, err
