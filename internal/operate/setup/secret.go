@@ -18,6 +18,9 @@ import (
 // can have 48 KB.
 const MaxCISecret = 10_000
 
+// ciSecret collects the files that a CI job needs to act as one party. It takes single
+// files and never a directory, which may also contain the keys of other parties.
+//
 // The methods that add a file keep the first error, which [ciSecret.encode] returns. A
 // string that they return is the file's name in the secret, for use in the packed settings.
 type ciSecret struct {

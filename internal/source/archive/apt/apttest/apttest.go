@@ -1,5 +1,12 @@
-// Package apttest serves a small signed Debian archive for tests. apt accepts such an
-// archive; configure it with [Archive.SourcesList].
+// Package apttest makes small signed package archives for tests, and serves them.
+//
+//	a := apttest.New(t, "trixie")
+//	a.Stock(t)
+//	a.Add(t, apttest.Package{Name: "hello", Version: "2.10-5", Fields: "Depends: libc6\n"})
+//	a.AddSource(t, apttest.Source{Name: "hello", Version: "2.10-5"})
+//	a.Publish(t, time.Now())
+//
+// apt accepts such an archive; configure it with [Archive.SourcesList].
 package apttest
 
 import (
