@@ -133,7 +133,7 @@ func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packagi
 // signature over artifact in b, or to all of them concatenated. Comparing bytes is enough,
 // because a certificate signs an artifact only once.
 func checkSignatureInEvidence(b *evidence.Bundle, artifact string, signature []byte) error {
-	if isAmong(b.Signatures, artifact, BinaryEnding, signature) {
+	if isSignatureOver(b.Signatures, artifact, BinaryEnding, signature) {
 		return nil
 	}
 	var signers []string

@@ -101,7 +101,7 @@ func DetachedBeside(path, artifact string, b *evidence.Bundle) (paths []string) 
 		if info, err := os.Stat(path + ending); err != nil || !info.Mode().IsRegular() {
 			continue
 		}
-		if data, err := userfile.ReadFile(path+ending, maxSignatureFile); err == nil && isAmong(b.Signatures, artifact, ending, data) {
+		if data, err := userfile.ReadFile(path+ending, maxSignatureFile); err == nil && isSignatureOver(b.Signatures, artifact, ending, data) {
 			paths = append(paths, path+ending)
 		}
 	}

@@ -250,8 +250,8 @@ func (d *directory) matchingRelease(f *GateFile, releases []*GateRelease) *GateR
 
 // checkHasArmored returns an error if armored, the entry for the NAME.asc of the file of,
 // is nil or is not a signature. remedy tells the user how to get the signature.
-func checkHasArmored(of, armored *GateFile, remedy string) error {
-	name := path.Base(of.name) + ArmoredEnding
+func checkHasArmored(signed, armored *GateFile, remedy string) error {
+	name := path.Base(signed.name) + ArmoredEnding
 	switch {
 	case armored == nil:
 		return failure.Advise(refusedf("its signature %s is missing", name), "%s", remedy)
@@ -265,26 +265,26 @@ func checkHasArmored(of, armored *GateFile, remedy string) error {
 // releases. It returns the release that contains the signature, and the signature file;
 // either may be nil. The signatures in the evidence are verified later, together with the
 // artifact.
-func (d *directory) checkSignature(of *GateFile, ending string, releases []*GateRelease) (*GateRelease, *GateFile) {
-	var has *GateRelease
-	f := d.checkBeside(of, ending, func(f *GateFile, data []byte) error {
+func (d *directory) checkSignature(signed *GateFile, ending string, releases []*GateRelease) (*GateRelease, *GateFile) {
+	var containing *GateRelease
+	f := d.checkBeside(signed, ending, func(f *GateFile, data []byte) error {
 		for _, r := range releases {
-			if isAmong(r.signatures, DecidedName(r.report, path.Base(of.name)), ending, data) {
-				has = r
+			if isSignatureOver(r.signatures, DecidedName(r.report, path.Base(signed.name)), ending, data) {
+				containing = r
 				f.Release = r.Release
 				return nil
 			}
 		}
-		return failure.Advise(errOtherSignature(of), "remove it; reprosign fetch %v --out %s writes the right signature", releases[0].Release, filepath.Dir(d.pathOf(f)))
+		return failure.Advise(errOtherSignature(signed), "remove it; reprosign fetch %v --out %s writes the right signature", releases[0].Release, filepath.Dir(d.pathOf(f)))
 	})
-	return has, f
+	return containing, f
 }
 
 // checkBeside returns the entry for of.name+ending, or nil if there is none. If the entry
 // is not classified yet, checkBeside marks it as a signature and stores the result of
 // compare as its error. A file that is too long is compared as empty.
-func (d *directory) checkBeside(of *GateFile, ending string, compare func(f *GateFile, data []byte) error) *GateFile {
-	f := d.entries[of.name+ending]
+func (d *directory) checkBeside(signed *GateFile, ending string, compare func(f *GateFile, data []byte) error) *GateFile {
+	f := d.entries[signed.name+ending]
 	if f == nil || f.Kind != "" {
 		return f
 	}
@@ -300,8 +300,8 @@ func (d *directory) checkBeside(of *GateFile, ending string, compare func(f *Gat
 	return f
 }
 
-func errOtherSignature(of *GateFile) error {
-	return refusedf("it differs from the signature over %s in the evidence", path.Base(of.name))
+func errOtherSignature(signed *GateFile) error {
+	return refusedf("it differs from the signature over %s in the evidence", path.Base(signed.name))
 }
 
 // isSignature reports whether data equals signature, in armored form if ending is
@@ -313,9 +313,9 @@ func isSignature(data []byte, ending string, signature []byte) bool {
 	return bytes.Equal(signature, data)
 }
 
-// isAmong reports whether data is exactly one of the signatures over artifact, or all of
+// isSignatureOver reports whether data is exactly one of the signatures over artifact, or all of
 // them concatenated. ending selects the armored or the binary form.
-func isAmong(signatures []evidence.Signature, artifact, ending string, data []byte) bool {
+func isSignatureOver(signatures []evidence.Signature, artifact, ending string, data []byte) bool {
 	var each [][]byte
 	for _, s := range signatures {
 		if s.Artifact == artifact {

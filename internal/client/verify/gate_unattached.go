@@ -14,7 +14,7 @@ import (
 // Unattached yields the path of each verified file that does not contain its signature yet,
 // together with the path of the file's evidence. dir is the directory that was verified.
 func (g *Gate) Unattached(dir string) iter.Seq2[string, string] {
-	return func(yield func(file, proof string) bool) {
+	return func(yield func(file, evidencePath string) bool) {
 		for _, f := range g.Files {
 			if f.Kind != KindArtifact || !f.Verified || f.Attached != "" {
 				continue
