@@ -26,21 +26,23 @@ const (
 	BinaryEnding  = ".sig"
 )
 
-// Directory verifies every file in and below dir. The directory passes only if it has at
-// least one artifact, and each file is one of these:
+// Directory verifies every file in and below dir, so that a publisher can check a directory
+// before uploading it. The directory passes only if it has at least one artifact, and each
+// file is one of these:
 //
 //   - an artifact, with the name and bytes of a signed release whose evidence is in the
 //     directory, and with NAME.asc beside it;
 //   - NAME.asc or NAME.sig beside such an artifact, with its signatures from the evidence;
-//   - such an artifact with signatures from the evidence attached, and without NAME.asc and
-//     NAME.sig;
-//   - valid evidence (*.evidence.json or *.rpm-evidence.json) of an expected release that
-//     has at least one artifact in the directory;
-//   - if approvals are accepted: an approved file with NAME.asc and NAME.evidence.json
-//     beside it, or either of those two files. The approved file counts as an artifact.
+//   - such an artifact (an rpm package or an EFI program) with signatures from the evidence
+//     embedded in it, and without NAME.asc and NAME.sig;
+//   - valid evidence (*.evidence.json or *.rpm-evidence.json) of a release that meets want
+//     and has at least one artifact in the directory;
+//   - if approvals.Accept is set: a file that people approved instead of rebuilding it,
+//     with NAME.asc and NAME.evidence.json beside it, or that file's signature or evidence.
+//     The approved file counts as an artifact.
 //
-// Each artifact is hashed in constant memory. Directory returns an error only if dir cannot
-// be listed; verification failures are reported in the [Gate].
+// Directory returns an error only if dir cannot be listed; verification failures are
+// reported in the [Gate].
 func Directory(dir string, trust evidence.Trust, want Expected, approvals Approvals) (*Gate, error) {
 	d := newDirectory(dir)
 	if err := d.list(); err != nil {
@@ -55,6 +57,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	// reads the evidence first, and the evidence then decides what each file is.
 	d.batch = evidence.NewBatch(trust)
 	for _, f := range d.gate.Files {
+		// An empty Kind means that the file is not classified yet.
 		if f.Kind == "" && isEvidenceName(f.Path) {
 			d.readEvidence(f, trust, want)
 		}
@@ -181,9 +184,10 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	}
 }
 
-// releasesNaming returns the releases that have an artifact with f's name. Expected
-// releases come first, starting with those whose evidence is in f's directory, because two
-// versions may contain the same file.
+// releasesNaming returns the releases that have an artifact with f's base name. Two
+// versions may contain the same file, so the likeliest come first: the releases that meet
+// the user's [Expected] and whose evidence is beside f, then the others that meet it, then
+// the rest.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 	var beside, expected, others []*GateRelease
 	for _, r := range d.byAssetName[AssetName(path.Base(f.name))] {
@@ -248,8 +252,8 @@ func (d *directory) matchingRelease(f *GateFile, releases []*GateRelease) *GateR
 	return releases[0]
 }
 
-// checkHasArmored returns an error if armored, the entry for the NAME.asc of the file of,
-// is nil or is not a signature. remedy tells the user how to get the signature.
+// checkHasArmored returns an error if armored, the entry for the NAME.asc beside signed, is
+// nil or is not classified as a signature. remedy tells the user how to get the signature.
 func checkHasArmored(signed, armored *GateFile, remedy string) error {
 	name := path.Base(signed.name) + ArmoredEnding
 	switch {
@@ -261,10 +265,10 @@ func checkHasArmored(signed, armored *GateFile, remedy string) error {
 	return nil
 }
 
-// checkSignature compares the file of.name+ending with the signatures in the evidence of
-// releases. It returns the release that contains the signature, and the signature file;
-// either may be nil. The signatures in the evidence are verified later, together with the
-// artifact.
+// checkSignature compares the detached signature signed.name+ending with the signatures in
+// the evidence of releases. It returns the first release that contains the signature, and
+// the entry of the signature file; either may be nil. It only compares bytes. The
+// signatures in the evidence are verified later, together with the artifact.
 func (d *directory) checkSignature(signed *GateFile, ending string, releases []*GateRelease) (*GateRelease, *GateFile) {
 	var containing *GateRelease
 	f := d.checkBeside(signed, ending, func(f *GateFile, data []byte) error {
@@ -280,9 +284,9 @@ func (d *directory) checkSignature(signed *GateFile, ending string, releases []*
 	return containing, f
 }
 
-// checkBeside returns the entry for of.name+ending, or nil if there is none. If the entry
-// is not classified yet, checkBeside marks it as a signature and stores the result of
-// compare as its error. A file that is too long is compared as empty.
+// checkBeside returns the entry for signed.name+ending, or nil if there is none. If the
+// entry is not classified yet, checkBeside marks it as a signature, passes its content to
+// compare, and stores the result as the entry's error.
 func (d *directory) checkBeside(signed *GateFile, ending string, compare func(f *GateFile, data []byte) error) *GateFile {
 	f := d.entries[signed.name+ending]
 	if f == nil || f.Kind != "" {
