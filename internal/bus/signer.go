@@ -53,19 +53,19 @@ func decide(ctx context.Context, signer Signer, q DecideRequest) DecideReply {
 
 // Dispatch calls the method of signer that matches q.
 func (q SignRequest) Dispatch(ctx context.Context, signer Signer) SignReply {
-	switch task := q.Index; {
-	case q.Approved != nil && task != nil:
+	switch indexTask := q.Index; {
+	case q.Approved != nil && indexTask != nil:
 		return SignReply{Error: Errorf(KindInvalid, "request is about an index and an approval, must be about one")}
 	case q.Approved != nil:
 		return q.Approved.dispatch(ctx, signer)
-	case task == nil:
+	case indexTask == nil:
 		return signer.Sign(ctx, q)
-	case !task.Decision.IsZero():
-		return signer.SignIndex(ctx, task.Request, task.Decision)
-	case task.Check:
-		return signer.CheckIndex(ctx, task.Request)
+	case !indexTask.Decision.IsZero():
+		return signer.SignIndex(ctx, indexTask.Request, indexTask.Decision)
+	case indexTask.Check:
+		return signer.CheckIndex(ctx, indexTask.Request)
 	default:
-		return signer.DecideIndex(ctx, task.Request)
+		return signer.DecideIndex(ctx, indexTask.Request)
 	}
 }
 
