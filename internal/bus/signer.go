@@ -7,10 +7,17 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Signer is the interface that a signer serves: Decide on signer.v1.decide, and the other
-// methods on signer.v1.sign. Clients use the methods of [Conn] and [SignerClient] with the
-// same names. Its methods are called concurrently. This package verifies nothing in a
-// request, and any envelope may be nil.
+// Signer is the interface that a signer serves to the coordinators over NATS: Decide on the
+// subject signer.v1.decide, and the other methods on signer.v1.sign. Clients use the
+// methods of [Conn] and [SignerClient] with the same names.
+//
+// Signing takes two steps. The signer first issues a decision, its permission to sign, and
+// signs only after the coordinator has logged that decision. Each step has one method for
+// releases, one for repository indexes, and one for files and tags that people have
+// approved instead of rebuilding them.
+//
+// The methods are called concurrently. This package verifies no signature in a request, and
+// the methods must expect nil envelopes.
 type Signer interface {
 	Decide(ctx context.Context, q DecideRequest) DecideReply
 	// Sign is called only if q.Index and q.Approved are nil.
@@ -22,12 +29,13 @@ type Signer interface {
 	SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) SignReply
 }
 
-// maxSignerRequests bounds the requests that a signer handles at one time.
+// maxSignerRequests limits the concurrent requests on each of a signer's two subjects.
 const maxSignerRequests = 4
 
 // ServeSigner serves the coordinators' requests until ctx ends. NATS distributes the
 // requests among the signers.
 func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
+	// Stop a little before the caller's timeout, so that the reply still reaches it.
 	const timeout = MaxSignerTime - 10*time.Second
 	serve := func(name, subject string, handle handler) endpoint {
 		return endpoint{
@@ -44,9 +52,12 @@ func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
 	})
 }
 
+// decide answers the probe of [SignerClient.ProbeFileWithdrawals] itself, and passes other
+// requests to signer.
 func decide(ctx context.Context, signer Signer, q DecideRequest) DecideReply {
 	if q.FileWithdrawals && len(q.Cases) == 0 {
-		return DecideReply{} // see ProbeFileWithdrawals: decoding the request proves the support
+		// An older signer fails to decode the probe, so an empty reply proves the support.
+		return DecideReply{}
 	}
 	return signer.Decide(ctx, q)
 }
@@ -69,7 +80,8 @@ func (q SignRequest) Dispatch(ctx context.Context, signer Signer) SignReply {
 	}
 }
 
-// Decide asks a signer for verdicts. The whole request has to fit MaxMessage.
+// Decide asks a signer for decisions on releases. The encoded request must fit
+// [MaxMessage].
 func (c *Conn) Decide(ctx context.Context, q DecideRequest) (DecideReply, error) {
 	return callRetrying[DecideReply](ctx, c, subjectDecide, MaxSignerTime, q)
 }
@@ -90,9 +102,9 @@ type SignerConn interface {
 // with Decide and Sign.
 type SignerClient struct{ Conn SignerConn }
 
-// ProbeFileWithdrawals returns nil if the signer supports withdrawals of files, and an
-// error of [KindInvalid] if it is too old. If there are several signers, it reaches only
-// one of them.
+// ProbeFileWithdrawals checks that the signer supports withdrawals of single files. A
+// signer that is too old refuses with [KindInvalid]. If there are several signers, the
+// probe reaches only one of them.
 func (c SignerClient) ProbeFileWithdrawals(ctx context.Context) error {
 	_, err := c.Conn.Decide(ctx, DecideRequest{FileWithdrawals: true})
 	return err

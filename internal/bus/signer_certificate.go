@@ -2,9 +2,11 @@ package bus
 
 import "context"
 
-// SignerCertificate returns a signer's certificate with the given fingerprint, in the form
-// that accompanies a signature. The result is empty if the signer that replies does not
-// have it. It does not retry. Older signers refuse with [KindInvalid].
+// SignerCertificate asks a signer for its certificate with the given fingerprint. The
+// result is empty if the signer that replies does not have it. It does not retry. Older
+// signers refuse with [KindInvalid].
+//
+// The query travels as a [DecideRequest] that has no cases (releases to decide).
 func (c *Conn) SignerCertificate(ctx context.Context, fingerprint string) ([]byte, error) {
 	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Certificate: fingerprint})
 	return r.Certificate, err

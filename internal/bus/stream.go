@@ -13,9 +13,11 @@ import (
 
 const (
 	// AckWait is how long a message may stay unacknowledged before JetStream redelivers it.
-	// A consumer that needs longer must extend it well before it ends. A task that is lost
-	// with a server is delayed by this much. AckWait must outlast the leader election that
-	// follows, or the tasks of running builds would be redelivered.
+	// A consumer that needs longer must report progress before then.
+	//
+	// The value is a compromise. If a NATS server fails while it delivers a task, the task
+	// is delayed by AckWait. But AckWait must outlast the leader election after that
+	// failure, or the tasks of running builds would be redelivered.
 	AckWait = 20 * time.Second
 	// voteAckWait replaces AckWait for votes, whose redelivery does no harm.
 	voteAckWait = 8 * time.Second
@@ -24,9 +26,9 @@ const (
 	// over all coordinators.
 	maxPending = 20_000
 
-	// maxReceipts limits the receipts that are kept for one rebuilder, because a flood of
-	// bad votes causes as many rejections. A rebuilder that has missed older receipts
-	// requests them with [Conn.AskReceipts].
+	// maxReceipts limits the receipts (the coordinator's signed replies to votes) that are
+	// kept for one rebuilder, because a flood of bad votes causes as many rejections. A
+	// rebuilder that has missed older receipts requests them with [Conn.AskReceipts].
 	maxReceipts = 16_384
 
 	// maxEvents limits the events that the server keeps in memory. Events are only hints: a
@@ -41,12 +43,13 @@ const (
 	noLimit = -1
 )
 
-// StreamOptions are the parts of the streams that an operator chooses.
+// StreamOptions are the configurable settings of the JetStream streams that carry build
+// tasks, votes, receipts and events.
 type StreamOptions struct {
 	// Replicas is the number of servers that keep each message: 1, or 3 in a cluster.
 	Replicas int
-	// MaxAge is how long tasks, votes and receipts are kept; longer than the
-	// longest deadline of a suite. Zero means DefaultMaxAge.
+	// MaxAge is how long messages are kept. It should exceed the longest time for which a
+	// suite accepts votes. Zero means [DefaultMaxAge].
 	MaxAge time.Duration
 	// MaxUnread limits the votes of one rebuilder that wait for a coordinator. JetStream
 	// refuses further votes of that rebuilder, which gets an error of [KindUnavailable],
@@ -58,7 +61,8 @@ type StreamOptions struct {
 // DefaultMaxAge is the MaxAge of streams when none is chosen.
 const DefaultMaxAge = 14 * 24 * time.Hour
 
-// DefaultMaxUnread is the MaxUnread when none is chosen: at most 2 GiB of each rebuilder.
+// DefaultMaxUnread is the default of MaxUnread. It allows at most 2 GiB of votes per
+// rebuilder.
 const DefaultMaxUnread = 2048
 
 // EnsureStreams creates the streams and the coordinators' consumer, or updates them to
@@ -87,6 +91,8 @@ func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 	votes.Name = StreamVotes
 	votes.Subjects = []string{"vote.*"}
 	votes.MaxMsgSize = MaxVote
+	// [Conn.Votes] purges the votes that are stored. At the limit, refuse a rebuilder's new
+	// votes instead of dropping its old ones.
 	votes.DenyPurge = false
 	votes.Discard = jetstream.DiscardNew
 	votes.DiscardNewPerSubject = true
@@ -144,7 +150,9 @@ func isJetStreamNotReady(err error) bool {
 	if !errors.As(err, &api) {
 		return KindOf(err) == KindUnavailable
 	}
-	const noPeers, notInCluster = 10005, 10074 // errors about placing the replicas
+	// JetStream's error codes for replicas that cannot be placed. More peers may still
+	// join, but a single server never becomes a cluster.
+	const noPeers, notInCluster = 10005, 10074
 	return api.ErrorCode == noPeers || api.Code >= http.StatusInternalServerError && api.ErrorCode != notInCluster
 }
 

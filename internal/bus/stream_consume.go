@@ -15,7 +15,8 @@ import (
 const (
 	// lookupTimeout is the timeout for looking up a consumer.
 	lookupTimeout = 5 * time.Second
-	// pullExpiry is how long a server sends messages to a reader that has fallen silent.
+	// pullExpiry is the lifetime of a pull request. It limits how long a server keeps
+	// sending messages to a reader that has died.
 	pullExpiry = 5 * time.Second
 	// pullHeartbeat is how often a server confirms that it has a reader's request.
 	pullHeartbeat = time.Second
@@ -69,8 +70,8 @@ func pull(consumer jetstream.Consumer, limits ...jetstream.PullMessagesOpt) (jet
 		jetstream.PullExpiry(pullExpiry), jetstream.PullHeartbeat(pullHeartbeat), jetstream.WithMessagesErrOnMissingHeartbeat(false))...)
 }
 
-// lookupConsumer returns the named consumer. It does not query the stream, which parties
-// outside the account HOUSE may not do.
+// lookupConsumer returns the named consumer. It does not query the stream, because
+// rebuilders have no permission for that.
 func (c *Conn) lookupConsumer(ctx context.Context, stream, name string) (jetstream.Consumer, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -90,8 +91,9 @@ func (c *Conn) countDelivery(m jetstream.Msg) uint64 {
 	return meta.NumDelivered
 }
 
-// logAckError logs err, if not nil, as a failure to acknowledge m. The message is then
-// redelivered, which every consumer must tolerate anyway.
+// logAckError logs err as a failure to acknowledge m, unless err is nil or the connection
+// is closed. The message may then be redelivered, which every consumer must tolerate
+// anyway.
 func (c *Conn) logAckError(m jetstream.Msg, err error) {
 	if err != nil && !errors.Is(err, nats.ErrConnectionClosed) {
 		c.log.Warn("nats acknowledgement lost", slog.String("subject", m.Subject()), slog.Any("error", err))

@@ -15,12 +15,15 @@ import (
 // keepPause is the interval between two checks of the streams.
 const keepPause = 2 * time.Second
 
-// KeepStreams recreates the streams whenever the bus has lost them, until ctx ends.
+// KeepStreams polls the streams of tasks, votes and receipts until ctx ends, and recreates
+// them if the NATS servers have lost them.
 //
-// refill must restore the rebuilders' consumers, and republish the tasks that are older
-// than age, the age of the task stream. It is called whenever KeepStreams finds streams
-// that it has not seen before, and is retried until it succeeds. That includes the streams
-// found at the start, because their creator may have crashed before it refilled them.
+// refill restores their content. Its argument age is the time since the task stream was
+// created. refill must recreate the rebuilders' consumers, and arrange that tasks which
+// were published before then are published again. It is called whenever KeepStreams finds
+// streams that it has not seen before, and is retried until it succeeds. That includes the
+// streams found at the start, because their creator may have crashed before it refilled
+// them.
 func (c *Conn) KeepStreams(ctx context.Context, o StreamOptions, refill func(ctx context.Context, age time.Duration) error) error {
 	k := streamKeeper{conn: c, options: o, refill: refill}
 	for failing := false; ; {
@@ -39,7 +42,7 @@ type streamKeeper struct {
 	conn    *Conn
 	options StreamOptions
 	refill  func(context.Context, time.Duration) error
-	filled  map[string]time.Time // when the streams of the last refill were created
+	filled  map[string]time.Time // creation time by stream name, as of the last successful refill
 }
 
 // restoreIfLost recreates missing streams, and calls refill if any stream was created since
@@ -64,8 +67,9 @@ func (k *streamKeeper) restoreIfLost(ctx context.Context) error {
 	return nil
 }
 
-// survey returns when each stream was created, and the age of the stream of tasks. Both come from
-// the clock of the bus, which need not agree with our clock.
+// survey returns when the streams of votes, receipts and tasks were created, and the age of
+// the task stream. The times come from the server's clock, which need not agree with ours.
+// It fails if one of these streams or the consumer of votes is missing.
 func (k *streamKeeper) survey(ctx context.Context) (created map[string]time.Time, age time.Duration, err error) {
 	created = map[string]time.Time{}
 	for _, name := range []string{StreamVotes, StreamReceipts, StreamTasks} {

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// PublishTask sends tasks of a suite to all rebuilders, and returns when the bus has stored them. The bus
-// drops a task that is sent again within two minutes. Agents recognise a later duplicate by its release.
+// PublishTask sends build tasks of a suite to all rebuilders, and returns when the bus has
+// stored them. The bus drops a task that is sent again within two minutes, JetStream's
+// default window. Rebuilders recognize a later duplicate by its release.
 func (c *Conn) PublishTask(ctx context.Context, suite string, tasks ...Task) error {
 	messages := make([]*nats.Msg, len(tasks))
 	for i, t := range tasks {
@@ -23,8 +24,9 @@ func (c *Conn) PublishTask(ctx context.Context, suite string, tasks ...Task) err
 		if err != nil {
 			return fmt.Errorf("publishing a task of suite %s: %w", suite, err)
 		}
-		// The bus drops a message whose ID it has already seen. An ID is safe here, unlike for votes, because
-		// only coordinators can publish tasks.
+		// JetStream deduplicates by this ID across the whole stream. That is safe because
+		// only coordinators can publish tasks. Votes have no ID, because one rebuilder
+		// could suppress another's vote with it.
 		m.Header = nats.Header{jetstream.MsgIDHeader: {t.Opening.Digest().String()}}
 		messages[i] = m
 	}
@@ -44,7 +46,8 @@ func (c *Conn) PublishVote(ctx context.Context, rebuilder string, votes ...Encod
 	return c.publish(ctx, voteSubject(rebuilder), messages)
 }
 
-// PublishReceipt sends sealed receipts or rejections to a rebuilder.
+// PublishReceipt sends a rebuilder the coordinator's signed receipts or rejections of its
+// votes.
 func (c *Conn) PublishReceipt(ctx context.Context, rebuilder string, envelopes ...*attest.Envelope) error {
 	messages := make([]*nats.Msg, len(envelopes))
 	for i, e := range envelopes {
@@ -91,8 +94,10 @@ func encodeMessage(subject string, v any, limit int) (*nats.Msg, error) {
 	return &nats.Msg{Subject: subject, Data: data}, nil
 }
 
-// publish sends messages, and returns when JetStream has acknowledged all of them. After an error, any of the
-// messages may have arrived, and the caller must send all of them again.
+// publish sends messages, and returns when JetStream has acknowledged all of them. prefix
+// is the start of their subjects, by which a permission error of the server is recognized.
+// After an error, any of the messages may have arrived, and the caller must send all of
+// them again.
 func (c *Conn) publish(ctx context.Context, prefix string, messages []*nats.Msg) error {
 	ctx, done := c.cancelOnDenial(ctx, publishing, prefix)
 	defer done()

@@ -10,12 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// receiptsAhead is how many receipts are fetched ahead.
+// receiptsAhead is how many receipts are prefetched. [Conn.Events] buffers as many events.
 const receiptsAhead = 64
 
-// Receipts passes the rebuilder's signed receipts and rejections to handle, one at a time,
-// until ctx ends. They are not verified. If handle returns an error, it is called again
-// with the same envelope after a backoff.
+// Receipts passes the coordinator's signed replies to the rebuilder's votes, receipts and
+// rejections, to handle, one at a time, until ctx ends. It drops malformed messages, but
+// verifies no signature. If handle returns an error, it is called again with the same
+// envelope after a backoff.
 //
 // The processes of one rebuilder share a consumer, so a process may receive the receipts
 // for another process's statements. It can request its own with [Conn.AskReceipts].
@@ -59,9 +60,9 @@ func (c *Conn) handleReceipt(ctx context.Context, m jetstream.Msg, handle func(*
 	}
 }
 
-// Events passes events to handle as they arrive, until ctx ends. Events are only hints:
-// those that are sent while the connection is down are not redelivered. So a caller that
-// waits for a release must also query its status at the start, and after a reconnection.
+// Events passes the state changes of releases to handle as they arrive, until ctx ends.
+// Events are only hints: they are lost while the connection is down, or if handle is too
+// slow. So a caller that waits for a release must also query its status.
 func (c *Conn) Events(ctx context.Context, handle func(Event)) error {
 	const all = "event.>"
 	ctx, done := c.cancelOnDenial(ctx, subscribing, all)

@@ -15,9 +15,9 @@ import (
 // takeWait is how long the request of [Conn.TakeTask] stays at the server.
 const takeWait = 250 * time.Millisecond
 
-// TaskMessage is a delivered task that has to be acknowledged. Call exactly one of Done and
-// Later. Otherwise the task is redelivered [AckWait] after the last Extend, possibly to
-// another process of the rebuilder.
+// TaskMessage is a request to build a release, as JetStream delivered it to a rebuilder.
+// Call exactly one of Done and Later. Otherwise the task is redelivered [AckWait] after its
+// delivery or the last Extend, possibly to another process of the rebuilder.
 type TaskMessage struct {
 	Task
 
@@ -32,12 +32,12 @@ type TaskMessage struct {
 // it more often than [AckWait], for instance every third of it.
 func (t TaskMessage) Extend() { t.conn.logAckError(t.msg, t.msg.InProgress()) }
 
-// Done acknowledges the task. Call it when the outcome is durable in the spool.
+// Done acknowledges the task, so that it is not delivered again. Call it only when the
+// outcome is safely on the rebuilder's disk.
 func (t TaskMessage) Done() { t.conn.logAckError(t.msg, t.msg.Ack()) }
 
 // Later returns the task to the bus, which redelivers it after d to any process of the
-// rebuilder that has a free slot. Any number of tasks may be postponed. They occupy no slot
-// and do not block other tasks.
+// rebuilder. Any number of tasks may be postponed; they do not block other tasks.
 func (t TaskMessage) Later(d time.Duration) { t.conn.logAckError(t.msg, t.msg.NakWithDelay(d)) }
 
 // Tasks passes the rebuilder's tasks to handle, with at most slots concurrent calls, until
@@ -108,7 +108,8 @@ func (c *Conn) Backlog(ctx context.Context, rebuilder string) (Backlog, error) {
 	})
 }
 
-// TakeTask returns a task that can be delivered now, or nil after a moment if there is none.
+// TakeTask returns the rebuilder's next task. It returns nil and no error if no task
+// arrives within a moment, or if the next message is malformed.
 func (c *Conn) TakeTask(ctx context.Context, rebuilder string) (*TaskMessage, error) {
 	return withTasks(ctx, c, rebuilder, func(consumer jetstream.Consumer) (*TaskMessage, error) {
 		m, err := consumer.Next(jetstream.FetchMaxWait(takeWait))

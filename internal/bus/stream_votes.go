@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// maxBatchBytes limits the size of the votes that a coordinator has queued or is storing. The same limit
-// applies separately to the votes that it has requested from the server. Without it, a batch of the largest
-// votes would take half a gigabyte.
+// maxBatchBytes limits the total size of the votes that a coordinator has queued or is
+// storing. The same limit applies separately to the votes that it has requested from the
+// server. Without it, a batch of the largest votes would take half a gigabyte.
 const maxBatchBytes = 8 << 20
 
 // awaitVotesTimeout bounds [Conn.AwaitVotes], so that its caller can answer within requestTimeout.
@@ -27,21 +27,23 @@ type Message struct {
 	Subject   string
 	Rebuilder string // the last token of Subject
 	Data      []byte // for DecodeVote
-	Delivered int    // 1 the first time
+	Delivered int    // the number of deliveries, including this one
 }
 
-// Votes passes votes to handle in batches until ctx ends, and acknowledges a batch when handle returns nil. It
-// waits for the first vote of a batch, and then adds only the votes that have already arrived, up to the
-// number batch. So a single vote is not delayed, and under load the batches are full. Each vote goes to one of
-// the coordinators.
+// Votes passes votes to handle in batches of at most batch votes until ctx ends, and
+// acknowledges a batch when handle returns nil. It waits for the first vote of a batch, and
+// then adds only the votes that have already arrived. So a single vote is not delayed, and
+// batches grow under load. The coordinators share the votes, and a vote may be delivered
+// more than once.
 //
-// An error from handle means that nothing can be stored at the moment. Votes then passes the same batch again,
-// in the same order and after a growing pause, until it is stored. If it returned each vote to the server
-// instead, the server would keep redelivering all votes while the database is unavailable. An invalid vote is
-// not an error: handle must record it and continue.
+// An error from handle means that nothing can be stored at the moment. Votes then passes
+// the same batch again, in the same order and after a growing pause, until it is stored. If
+// it returned each vote to the server instead, the server would keep redelivering all votes
+// while the database is unavailable. An invalid vote is not an error: handle must record it
+// and continue.
 //
-// While this replica cannot work (see [Conn.WatchAbility]), the votes go to the other replicas or wait on the
-// bus.
+// While this coordinator fails its readiness check (see [Conn.WatchAbility]), the votes go
+// to the other coordinators or wait on the bus.
 func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context, []Message) error) error {
 	return c.whileAble(ctx, func(ctx context.Context) error { return c.consumeVotes(ctx, batch, handle) })
 }
@@ -102,8 +104,9 @@ func (c *Conn) AwaitVotes(ctx context.Context) error {
 		if info.AckFloor.Stream >= last {
 			return nil
 		}
-		// The server does not move AckFloor past votes that have expired, so it is also enough that no vote is
-		// left to store.
+		// AckFloor, the sequence number up to which all votes are acknowledged, does not
+		// move past votes that have expired. So it is also enough that no vote is left to
+		// store.
 		if info.NumPending == 0 && info.NumAckPending == 0 {
 			return nil
 		}
@@ -132,8 +135,8 @@ func fillQueue(ctx context.Context, from jetstream.MessagesContext, queue chan<-
 	}
 }
 
-// queuedSize returns how many bytes of the queue's capacity a message uses. The result is at most the whole
-// capacity, because [fillQueue] would wait for ever for more.
+// queuedSize returns how many bytes of the queue's capacity a message uses. The result is
+// capped at the whole capacity, because [fillQueue] would otherwise wait forever.
 func queuedSize(m jetstream.Msg) int64 { return int64(min(len(m.Data()), maxBatchBytes)) }
 
 // collectBatch returns the first message and the messages that are already in the queue, up to limit in all.

@@ -2,15 +2,18 @@ package bus
 
 import "strings"
 
-// The JetStream streams, which are in the account HOUSE.
+// These are the names of the JetStream streams, with the subjects that each one stores.
 const (
-	StreamTasks    = "TASKS"    // task.>
-	StreamVotes    = "VOTES"    // vote.*
-	StreamReceipts = "RECEIPTS" // receipt.*
-	StreamEvents   = "EVENTS"   // event.>
+	StreamTasks    = "TASKS"    // task.REBUILDER.SUITE
+	StreamVotes    = "VOTES"    // vote.REBUILDER
+	StreamReceipts = "RECEIPTS" // receipt.REBUILDER
+	StreamEvents   = "EVENTS"   // event.SUITE.STATE
 )
 
 const (
+	// houseAccount is the NATS account of the coordinators and signers, which has the
+	// streams. They reach the JetStream API under the prefix houseAPI. Every other party
+	// has an account of its own, which imports that API under the prefix outsideAPI.
 	houseAccount = "HOUSE"
 	houseAPI     = "$JS.API"
 	outsideAPI   = "js"
@@ -46,12 +49,12 @@ func explainSubject(rebuilder string) string     { return "api.v1.explain." + re
 func tasksConsumer(rebuilder string) string    { return "reb-" + rebuilder }
 func receiptsConsumer(rebuilder string) string { return "rcpt-" + rebuilder }
 
-// lastToken returns the part of subject after the last dot. In a subject that belongs to a
-// party, this is the party's name, and the NATS server has checked that this party is the
-// sender.
+// lastToken returns the part of subject after the last dot. In a subject on which only one
+// party may publish, such as vote.REBUILDER, this is the sender's name, which the NATS
+// server has authenticated.
 func lastToken(subject string) string { return subject[strings.LastIndexByte(subject, '.')+1:] }
 
-// topic is the first token of a subject, as the label of metrics.
+// topic returns the first token of a subject, for use as a label of metrics.
 func topic(subject string) string {
 	first, _, _ := strings.Cut(subject, ".")
 	return first

@@ -11,8 +11,8 @@ var (
 	noUnknown     = json.RejectUnknownMembers(true)
 )
 
-// encode marshals v as deterministic JSON. If the result exceeds limit bytes, it is
-// returned together with an error.
+// encode marshals v as deterministic JSON, the format of the messages on the NATS bus. If
+// the result exceeds limit bytes, it is returned together with an error.
 func encode(v any, limit int, options ...json.Options) ([]byte, error) {
 	data, err := json.Marshal(v, append(options, deterministic)...)
 	if err != nil {
@@ -92,8 +92,8 @@ func DecodeTask(data []byte) (Task, error) {
 	return t, nil
 }
 
-// DecodeComplaint decodes a complaint with its proof, in the form that rebuilders store. It
-// does not verify signatures.
+// DecodeComplaint decodes a complaint (a rebuilder's proof that a decision left out its
+// statement) in the form that rebuilders store. It does not verify signatures.
 func DecodeComplaint(data []byte) (ComplainRequest, error) {
 	var q ComplainRequest
 	if err := decode(data, MaxRequest, &q); err != nil {

@@ -23,7 +23,8 @@ const repositoryURL = `"${repository:?}"`
 
 // Instructions are the setup instructions for all repositories of a policy.
 type Instructions struct {
-	// Checksum is the line that reprosign-verify enable prints for the same trust file.
+	// Checksum is the line that reprosign-verify enable prints for the same trust file (the
+	// file with the policy that users trust), so that users can compare the two.
 	Checksum     string
 	Repositories []Repository // one for each index of the policy
 }
@@ -38,11 +39,12 @@ func (all Instructions) Checkable() []Repository {
 type Repository struct {
 	Title string // such as "apt, index main of suite stable"
 	// Lines are shell commands that root runs in a directory with the files of reprosign
-	// trust export. The shell variable repository must contain the URL. The last line
-	// enables the check, so that a script fails if the machine is left without it. The
-	// commands keep an existing entry for the repository. Lines is nil for an rpm index.
+	// trust export. For a new entry, the shell variable repository must contain the URL.
+	// They add no second entry for a repository that the machine already uses. The last
+	// line enables the check, so that a script fails if the machine is left without it.
+	// Lines is nil for an rpm index.
 	Lines []string
-	Notes []string // sentences
+	Notes []string // remarks for the user, as full sentences
 	// Keys are the fingerprints of the keys that sign the index. The lines install their certificates.
 	Keys []string
 
@@ -51,16 +53,18 @@ type Repository struct {
 	FromGit     bool // whether the suite releases Git tags
 	Format      policy.IndexFormat
 	PublishedAs string // apt's distribution, or pacman's database
-	AptKeyring  string // where the lines for apt install the keys; a keyring package updates that file
+	AptKeyring  string // the file in which the lines for apt install the keys
 }
 
-// EnableLine returns the line that enables the check, for the repository at a URL.
+// EnableLine returns the last of r.Lines, which enables the check. For apt, url replaces
+// the shell variable in it. It must not be called for an rpm index.
 func (r Repository) EnableLine(url string) string {
 	return strings.Replace(r.Lines[len(r.Lines)-1], "--apt "+repositoryURL, words.Shell("--apt", url), 1)
 }
 
-// For returns the instructions for the pinned policy of a trust file. first is the earliest policy that is
-// known. The names on users' machines come from its log, so they stay the same after a restore.
+// For returns the instructions for the policy that a trust file pins. first is the earliest
+// known policy. File names on users' machines contain the name of its log, so that they
+// stay the same if the installation continues with a new log.
 func For(trust evidence.Trust, first *policy.Policy) (Instructions, error) {
 	newest, _, err := trust.Pinned()
 	if err != nil {
@@ -114,8 +118,10 @@ func (x index) repository() Repository {
 	return r
 }
 
-// aptLines add an entry only if apt has none for the URL and distribution, because apt refuses all its sources
-// if two such entries differ in Signed-By. apt itself lists the entries, so their files and formats do not matter.
+// aptLines returns the commands for apt. They add an entry only if apt has none for the URL
+// and distribution, because apt refuses all its sources if two such entries differ in
+// Signed-By. They ask apt for its entries, so it does not matter in which files and formats
+// these are.
 func (x index) aptLines(distribution, keyring string) []string {
 	const (
 		// To apt, URLs that differ only in scheme, credentials or the final slash are one repository.
@@ -140,7 +146,8 @@ func (x index) aptLines(distribution, keyring string) []string {
 	}
 }
 
-// AppendPacmanSection returns the command that adds a repository to pacman.conf. It takes the URL as a shell reads it.
+// AppendPacmanSection returns the command that adds a repository to pacman.conf. quotedURL
+// must already be quoted for the shell.
 func AppendPacmanSection(database, quotedURL string) string {
 	const section = `\n%s\nSigLevel = PackageNever DatabaseRequired\nServer = %s\n`
 	return words.Shell("printf", section, "["+database+"]") + " " + quotedURL + " >>/etc/pacman.conf"
@@ -168,7 +175,8 @@ func (x index) enableLine(location string) string {
 	return line + " --trust trust.json"
 }
 
-// sharesFormat reports whether another suite has an index of this format, so that enable cannot find the suite.
+// sharesFormat reports whether another suite has an index of this format. If so,
+// reprosign-verify enable needs --suite.
 func (x index) sharesFormat() bool {
 	for _, suite := range x.policy.Suites {
 		if suite.Name != x.suite.Name && slices.ContainsFunc(suite.Indexes, func(other policy.Index) bool { return other.Format == x.Format }) {
