@@ -163,10 +163,10 @@ func (o AttachOptions) selectSignatures(all []evidence.EmbeddedSignature, room i
 	}
 	// gpg prints fingerprints with spaces, and openssl with colons.
 	wanted := strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(o.Certificate))
-	by := certificatesOf(all)
-	i := slices.Index(by, wanted)
+	fingerprints := certificatesOf(all)
+	i := slices.Index(fingerprints, wanted)
 	if i < 0 {
-		return nil, failure.Advise(failure.Usagef("the evidence has no signature for it by certificate %s", o.Certificate), "--certificate takes %s", strings.Join(by, " or "))
+		return nil, failure.Advise(failure.Usagef("the evidence has no signature for it by certificate %s", o.Certificate), "--certificate takes %s", strings.Join(fingerprints, " or "))
 	}
 	return all[i : i+1], nil
 }

@@ -143,19 +143,19 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	var others []error
+	var failures []error
 	for _, raw := range keyring {
 		if err := k.importCertificate(raw, source); err != nil {
-			others = append(others, fmt.Errorf("%s: %w", path, err))
+			failures = append(failures, fmt.Errorf("%s: %w", path, err))
 		}
 	}
 	switch {
 	case len(keyring) == 0:
 		return fmt.Errorf("%s: it contains no certificate", path)
-	case len(others) < len(keyring):
+	case len(failures) < len(keyring):
 		return nil
 	}
-	return errors.Join(others...)
+	return errors.Join(failures...)
 }
 
 // readGiven imports the certificates from the files and the evidence that the user has

@@ -74,7 +74,7 @@ func (m manifest) write(root *os.Root) error {
 //
 // A web server serves the export, or at least its Web Key Directory, so the files are made
 // world-readable regardless of the umask.
-func update(o Options, files []File, now, before manifest) error {
+func update(o Options, files []File, next, before manifest) error {
 	if err := webfile.MakeDirectory(o.Dir); err != nil {
 		return fmt.Errorf("creating the directory: %w", err)
 	}
@@ -85,7 +85,7 @@ func update(o Options, files []File, now, before manifest) error {
 	defer root.Close()
 	var changed []File
 	for _, f := range files {
-		now.Files = append(now.Files, f.Name)
+		next.Files = append(next.Files, f.Name)
 		old, err := root.ReadFile(f.Name)
 		switch {
 		case err == nil && bytes.Equal(old, f.Data):
@@ -95,11 +95,11 @@ func update(o Options, files []File, now, before manifest) error {
 		}
 		changed = append(changed, f)
 	}
-	obsolete := slices.DeleteFunc(slices.Clone(before.Files), func(name string) bool { return slices.Contains(now.Files, name) })
+	obsolete := slices.DeleteFunc(slices.Clone(before.Files), func(name string) bool { return slices.Contains(next.Files, name) })
 
 	// Until the end, the manifest lists old and new files, so that an interrupted export can be repeated.
-	interim := now
-	interim.Files = slices.Concat(now.Files, obsolete)
+	interim := next
+	interim.Files = slices.Concat(next.Files, obsolete)
 	if err := interim.write(root); err != nil {
 		return err
 	}
@@ -113,10 +113,10 @@ func update(o Options, files []File, now, before manifest) error {
 			return err
 		}
 	}
-	if err := now.write(root); err != nil {
+	if err := next.write(root); err != nil {
 		return err
 	}
-	webfile.Repair(o.Dir, append(now.Files, manifestFile), o.Warn)
+	webfile.Repair(o.Dir, append(next.Files, manifestFile), o.Warn)
 	return nil
 }
 
