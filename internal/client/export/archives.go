@@ -6,7 +6,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// addArchives adds the certificates of the package archives, which publishers on other distributions lack.
+// addArchives adds a keyring with the OpenPGP certificates of the policy's archives, the
+// distribution repositories from which sources and build environments come. Publishers who
+// run another distribution lack these certificates. It warns of each archive for which it
+// finds none.
 func (k *keys) addArchives(c *collection, o Options) {
 	keyring := archive.FindCertificates(k.policy.Archives, o.Installation, o.Dir)
 	if keyring != nil {

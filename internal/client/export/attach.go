@@ -26,24 +26,26 @@ import (
 
 // AttachOptions are the parameters of [Attach].
 type AttachOptions struct {
-	File     string // path of the unsigned file, which may have any name
+	File string // path of the unsigned file, which may have any name
+	// Evidence is the path of the release's evidence bundle, which contains the signatures.
 	Evidence string
 	// Trust verifies the evidence. If Trust has no policy, the policy in the evidence is used. That
 	// detects damage, but not forgery.
 	Trust evidence.Trust
 	// Certificate is the fingerprint of the certificate whose signature is attached. If it
-	// is empty, all signatures are attached or, if the format has room for only one, that
-	// of the first certificate in [PreferredIn].
+	// is empty, as many signatures are attached as the format has room for, chosen by
+	// [PreferredIn].
 	Certificate string
-	Out         string // empty means that File is replaced
+	Out         string // path of the signed file; empty means that File is replaced
 	Force       bool   // overwrite Out if it exists
 }
 
 // AttachResult describes the signed file.
 type AttachResult struct {
-	Path       string             `json:"path"`
-	Release    attest.Digest      `json:"release"`
-	Artifact   attest.Artifact    `json:"artifact"` // as it was built
+	Path     string          `json:"path"`
+	Release  attest.Digest   `json:"release"`
+	Artifact attest.Artifact `json:"artifact"` // as it was built
+	// the kind of signature: Authenticode or rpm header
 	Attached   attest.Derivation  `json:"attached"`
 	Signatures []verify.Signature `json:"signatures"`
 	Trusted    bool               `json:"trusted"` // a trust file verified the evidence
@@ -51,8 +53,9 @@ type AttachResult struct {
 	Removed    []string           `json:"removed"` // paths of the deleted detached signatures of the unsigned file
 }
 
-// Attach puts signatures from the evidence of a release into an EFI program or an rpm package. It
-// requires no key and no server. After an error no file has changed.
+// Attach puts signatures from the evidence of a release into an EFI program or an rpm
+// package. It requires no key and no server. It verifies the result before it writes it
+// atomically to the destination.
 func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
 	from, err := userfile.Open(o.File)
 	if err != nil {
@@ -108,9 +111,9 @@ func (o AttachOptions) trustFor(bundle *evidence.Bundle) evidence.Trust {
 	return trust
 }
 
-// knownPolicies returns the policies of the trust file, and the later policies in the evidence that
-// follow from them. After a rotation the proof has the policy that retired the old key, even if the
-// trust file is older.
+// knownPolicies returns the policies of the trust file, and the later policies in the
+// evidence that follow from them. After a key rotation, bundle.Proof has the policy that
+// retired the old key, even if the trust file is older.
 func (o AttachOptions) knownPolicies(bundle *evidence.Bundle) (*policy.Chain, error) {
 	trust := o.trustFor(bundle)
 	if bundle.Proof == nil {
@@ -125,7 +128,7 @@ func (o AttachOptions) knownPolicies(bundle *evidence.Bundle) (*policy.Chain, er
 	return newest.Chain()
 }
 
-// selectForFile checks that from is unsigned and is exactly a file of the decision. It
+// selectForFile checks that from is unsigned and is exactly one of the release's files. It
 // returns the parsed file and the signatures to embed in it.
 func (o AttachOptions) selectForFile(from *os.File, report *evidence.Report, preferred []string) (*derive.SignedFile, *evidence.Embedded, error) {
 	file, err := derive.ReadSigned(from)
@@ -156,7 +159,7 @@ func (o AttachOptions) selectForFile(from *os.File, report *evidence.Report, pre
 }
 
 // selectSignatures returns the signature by o.Certificate or, if that is empty, up to room
-// signatures in the order of preferred.
+// signatures, chosen by [mostPreferred].
 func (o AttachOptions) selectSignatures(all []evidence.EmbeddedSignature, room int, preferred []string) ([]evidence.EmbeddedSignature, error) {
 	if o.Certificate == "" {
 		return mostPreferred(all, room, preferred), nil
@@ -171,7 +174,9 @@ func (o AttachOptions) selectSignatures(all []evidence.EmbeddedSignature, room i
 	return all[i : i+1], nil
 }
 
-// mostPreferred returns as many signatures as a file has room for.
+// mostPreferred returns all signatures if there are at most room. Otherwise it returns the
+// room signatures whose certificates come first in preferred, which must list all their
+// fingerprints.
 func mostPreferred(all []evidence.EmbeddedSignature, room int, preferred []string) []evidence.EmbeddedSignature {
 	if len(all) <= room {
 		return all
@@ -224,7 +229,8 @@ func noSignatureError(d attest.Derivation, report *evidence.Report) error {
 	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "%s", SignatureAdvice(d, report))
 }
 
-// SignatureAdvice says how to get a release with the signature that this release lacks.
+// SignatureAdvice returns advice on how to get a release with a signature of the kind d,
+// which the release in report lacks.
 func SignatureAdvice(d attest.Derivation, report *evidence.Report) string {
 	if derive.Allowed(report, d) {
 		return "the suite allows the signature, but the request did not ask for it; submit the source again with --trust and without " +
@@ -239,6 +245,7 @@ func SignatureAdvice(d attest.Derivation, report *evidence.Report) string {
 
 // destination is where the signed file goes.
 type destination struct {
+	// given is the path as the user wrote it.
 	given string
 	path  string      // given, with symlinks resolved
 	mode  fs.FileMode // of a new file, before the umask
@@ -305,11 +312,13 @@ func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 	}
 }
 
-// addRefusalCaveats adds a caveat for each reason why verify --dir would refuse the file at
-// path. These are not errors: firmware prescribes file names, and other people's signatures
-// must not be removed.
+// addRefusalCaveats adds a caveat if verify --dir would refuse the file at path because of
+// its name, or because a detached signature remains beside it. These are not errors:
+// firmware prescribes file names, and other people's signatures must not be removed.
 func (r *AttachResult) addRefusalCaveats(path string, report *evidence.Report) {
-	here := r.Artifact // a release may have these bytes under two names
+	// Check the file under its present name, because a release may have the same bytes
+	// under two names.
+	here := r.Artifact
 	here.Name = verify.DecidedName(report, filepath.Base(path))
 	if here.Name == "" || report.Covers(here) != nil {
 		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", outputname.Short(r.Artifact.Name)))
