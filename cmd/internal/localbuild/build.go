@@ -135,7 +135,7 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 // buildAndInspect builds src and compares the builds. If they agree, it inspects the files
 // and compares them with shipped, and if those agree too, it exports the files to Out.
 func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Shipped) (r *Result, err error) {
-	b, err := m.prepareJob(ctx, src)
+	prepared, err := m.prepareJob(ctx, src)
 	if err != nil {
 		return nil, err
 	}
@@ -152,9 +152,9 @@ func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Sh
 	firstDir := filepath.Join(dir, "first")
 	var first backend.Report
 	if m.Once {
-		first, err = b.buildOnce(ctx, r, firstDir)
+		first, err = prepared.buildOnce(ctx, r, firstDir)
 	} else {
-		first, err = b.buildTwice(ctx, r, firstDir, dir)
+		first, err = prepared.buildTwice(ctx, r, firstDir, dir)
 	}
 	if err != nil {
 		return nil, err
@@ -163,15 +163,15 @@ func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Sh
 		r.Dir = dir
 		return r, nil
 	}
-	m.warnOfNames(r.Same, b.work)
-	if r.Findings, err = b.inspectLog(firstDir + logSuffix); err != nil {
+	m.warnOfNames(r.Same, prepared.work)
+	if r.Findings, err = prepared.inspectLog(firstDir + logSuffix); err != nil {
 		return nil, err
 	}
-	if b.plan != nil {
-		r.Findings = append(r.Findings, b.inspect(src, r.Same, firstDir, first.Finished)...)
-		r.Systems = b.findSystems(r.Same, firstDir)
+	if prepared.plan != nil {
+		r.Findings = append(r.Findings, prepared.inspect(src, r.Same, firstDir, first.Finished)...)
+		r.Systems = prepared.findSystems(r.Same, firstDir)
 	}
-	r.Shipped = b.compareShipped(ctx, shipped, r.Same, firstDir, dir)
+	r.Shipped = prepared.compareShipped(ctx, shipped, r.Same, firstDir, dir)
 	if r.ShippedDiffer() > 0 {
 		r.Dir = dir
 		return r, nil

@@ -36,13 +36,13 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	if _, err := os.Lstat(path); err == nil {
 		return nil, "", failure.Advise(failure.Usagef("%s exists already, and is not replaced", path), "move it away, and run the command again to get a new build file")
 	}
-	packs, err := os.MkdirTemp("", "reprosign-init-")
+	packsDir, err := os.MkdirTemp("", "reprosign-init-")
 	if err != nil {
 		return nil, "", err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(packs)) }()
+	defer func() { err = errors.Join(err, os.RemoveAll(packsDir)) }()
 	onlyFiles := func(fs.FS) (gitsource.Selection, error) { return gitsource.Selection{LFS: gitsource.IgnoreLFS}, nil }
-	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Select: onlyFiles, Progress: &lineWriter{line: o.Step}})
+	head, err := gitsource.Fetch(ctx, o.Target, packsDir, gitsource.Options{Untagged: true, Select: onlyFiles, Progress: &lineWriter{line: o.Step}})
 	if err != nil {
 		return nil, "", err
 	}

@@ -64,43 +64,43 @@ func (m *machine) prepareJob(ctx context.Context, src *source) (*job, error) {
 	if m.DebianSource != "" {
 		return m.prepareDebian(ctx)
 	}
-	packs, err := os.MkdirTemp(m.scratch, "packs-")
+	packsDir, err := os.MkdirTemp(m.scratch, "packs-")
 	if err != nil {
 		return nil, err
 	}
-	g, err := recipe.FromGit(ctx, src.target, packs, recipe.GitOptions{
+	gitRecipe, err := recipe.FromGit(ctx, src.target, packsDir, recipe.GitOptions{
 		Fetch: gitsource.Options{Progress: &lineWriter{line: m.Step}},
 		Plan:  project.Options{Source: m.Source, Version: m.Version, Rules: m.Rules, Architecture: packaging.Architecture(runtime.GOARCH)},
 	})
 	if err != nil {
 		return nil, err
 	}
-	defer g.Close()
-	if g.Checked.Dirty {
+	defer gitRecipe.Close()
+	if gitRecipe.Checked.Dirty {
 		m.Progress.Warnf(dirtyCheckoutWarning)
 	}
 	if src.copy == nil { // For a copy, openSource has already done this on the original checkout.
-		m.warnOfHistory(g.Checked)
-		src.commit = m.readCommit(ctx, g.Checked)
+		m.warnOfHistory(gitRecipe.Checked)
+		src.commit = m.readCommit(ctx, gitRecipe.Checked)
 	}
-	from := fmt.Sprintf("tag %s, commit %.12s", g.Checked.Tag, g.Checked.Commit)
+	from := fmt.Sprintf("tag %s, commit %.12s", gitRecipe.Checked.Tag, gitRecipe.Checked.Commit)
 	if src.copy != nil {
 		from = "HEAD"
 	}
-	m.Step(fmt.Sprintf("%s %s from %s: %s", g.Source, g.Version, from, g.Builds))
-	if toolchain := g.Recipe.Parameters[project.ParamGo]; toolchain != "" {
+	m.Step(fmt.Sprintf("%s %s from %s: %s", gitRecipe.Source, gitRecipe.Version, from, gitRecipe.Builds))
+	if toolchain := gitRecipe.Recipe.Parameters[project.ParamGo]; toolchain != "" {
 		m.Step("Go toolchain: " + toolchain)
 	}
-	for _, warning := range g.Warnings() {
+	for _, warning := range gitRecipe.Warnings() {
 		m.Progress.Warnf("%s", warning)
 	}
-	archives, err := m.addEnvironment(ctx, g)
+	archives, err := m.addEnvironment(ctx, gitRecipe)
 	if err != nil {
 		return nil, err
 	}
-	m.files.add(g.Files)
-	work := backend.Job{Source: g.Source, Version: g.Version, Architecture: g.Architecture, Recipe: g.Recipe, Archives: archives}
-	return &job{m, work, g.Plan, m.review(g, src), g.Checked.Time, src.commit, g.Image != ""}, nil
+	m.files.add(gitRecipe.Files)
+	work := backend.Job{Source: gitRecipe.Source, Version: gitRecipe.Version, Architecture: gitRecipe.Architecture, Recipe: gitRecipe.Recipe, Archives: archives}
+	return &job{m, work, gitRecipe.Plan, m.review(gitRecipe, src), gitRecipe.Checked.Time, src.commit, gitRecipe.Image != ""}, nil
 }
 
 // addEnvironment pins the packages of a build, if it has any, and returns their archives.
