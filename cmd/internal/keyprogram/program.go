@@ -59,10 +59,14 @@ func ParseCommand(command string) ([]string, error) {
 	return words, nil
 }
 
-// program runs a key program.
+// program runs a key program: an executable, chosen by the operator, through which the
+// signer uses a key service such as Vault (docs/spec/key-program.md). Each request is one
+// run of the executable.
 type program struct {
 	command []string
-	secret  func() ([]byte, error)
+	// secret returns the program's login secret for the key service. It is called for each
+	// run.
+	secret func() ([]byte, error)
 
 	lifetime context.Context // canceled by close
 	close    context.CancelFunc
@@ -77,10 +81,13 @@ func newProgram(command []string, secret func() ([]byte, error)) *program {
 
 // request describes one run of the program.
 type request struct {
+	// operation is the protocol's verb, such as "sign", and id names the key in the
+	// service.
 	operation, id string
 	detail        string // the scheme for sign, or the type for create
-	input         []byte
-	timeout       time.Duration // zero means [requestTimeout]
+	// input is the program's standard input.
+	input   []byte
+	timeout time.Duration // zero means [requestTimeout]
 }
 
 func (r request) arguments() []string {

@@ -12,14 +12,17 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// The signature schemes of the protocol.
+// The signature schemes, as they are named in the arguments of a key program
+// (docs/spec/key-program.md).
 const (
 	schemeEd25519   = "ed25519"
 	schemeRSASHA512 = "rsa-pkcs1-sha512"
 	schemeRSASHA256 = "rsa-pkcs1-sha256"
 )
 
-// serviceKey is a key in the service, with the public key that it had when it was opened.
+// serviceKey is a key in a remote key service, such as Vault. It signs by running the key
+// program, the executable that talks to that service. public is the public key that the
+// service reported when the key was opened.
 type serviceKey struct {
 	device *Device
 	id     string
@@ -47,8 +50,8 @@ func (k *serviceKey) signSHA256(ctx context.Context, digest []byte) ([]byte, err
 	return k.sign(ctx, schemeRSASHA256, digest)
 }
 
-// sign returns a verified signature over digest, and records the result for the health
-// check.
+// sign returns a verified signature over digest. Unless ctx has ended, it records the
+// success or failure for the device's health check.
 func (k *serviceKey) sign(ctx context.Context, scheme string, digest []byte) ([]byte, error) {
 	signature, err := k.signAndVerify(ctx, scheme, digest)
 	if err == nil && scheme == schemeEd25519 {

@@ -32,8 +32,10 @@ type Options struct {
 	Target gitsource.Target
 	// DebianSource is the path of a .dsc or a .buildinfo to build in place of Target, or empty.
 	DebianSource string
-	Debian       recipe.DebianOptions
-	// Source and Version may be empty, as for submit.
+	// Debian holds the options for building DebianSource.
+	Debian recipe.DebianOptions
+	// Source and Version override the name and version of a release from Git. If they are
+	// empty, they are derived from the project and its tag.
 	Source, Version string
 	// Rules is the version of the build rules; zero means the newest. An earlier version
 	// reproduces the files of an earlier release.
@@ -49,9 +51,10 @@ type Options struct {
 	// Out is the directory that receives the built files if both builds agree. If it is
 	// empty, no files are written.
 	Out string
-	// Compare lists files, patterns or directories to compare with the built files, if both
-	// builds agree. If a file differs, nothing is written to Out, because that might
-	// overwrite the compared file.
+	// Compare lists the "shipped" files: the maintainer's own release files, as paths,
+	// patterns or directories. If both builds agree, they are compared with the built
+	// files. If a file differs, nothing is written to Out, because that might overwrite the
+	// compared file.
 	Compare []string
 
 	// Step is called when a step begins. It is required.
@@ -72,8 +75,8 @@ type Result struct {
 	// Dir is the directory with the files and logs of the builds. It is set only if the
 	// builds differ from each other, or from a file in Options.Compare.
 	Dir string
-	// Provisional is set if the built source is not that of a tag. A release may then have
-	// different files.
+	// Provisional is set if HEAD is untagged, or if uncommitted changes to the build file
+	// or its lock files were used. A release may then have different files.
 	Provisional bool
 	// Findings lists possible problems with the files. It is set only if both builds agree.
 	Findings []scaffold.Finding
@@ -86,8 +89,8 @@ type Result struct {
 }
 
 // Run builds the source twice, or once if Options.Once is set, and compares the results.
-// Differing files are reported in the result, not as an error. If a build fails, the error
-// is a [*BuildError]. Runs that share a cache wait for one another.
+// Differing files are reported in the result, not as an error. If Run fails because a build
+// failed, the error wraps a [*BuildError]. Runs that share a cache wait for one another.
 func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	defer o.Progress.Idle()
 	if err := cmp.Or(o.Rules, project.NewestRules).Check(); err != nil {
@@ -167,6 +170,7 @@ func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Sh
 	if r.Findings, err = prepared.inspectLog(firstDir + logSuffix); err != nil {
 		return nil, err
 	}
+	// Only a Git source has a plan.
 	if prepared.plan != nil {
 		r.Findings = append(r.Findings, prepared.inspect(src, r.Same, firstDir, first.Finished)...)
 		r.Systems = prepared.findSystems(r.Same, firstDir)

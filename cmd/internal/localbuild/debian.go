@@ -21,7 +21,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// IsDebianSource reports whether an argument names a file that describes a Debian build.
+// IsDebianSource reports whether arg ends in .dsc, .buildinfo or .changes and does not name
+// a Git source.
 func IsDebianSource(arg string) bool { return recipe.IsDSC(arg) && !gitsource.IsTarget(arg) }
 
 // checkSourceOptions refuses options that are meant for another kind of source.
@@ -38,6 +39,8 @@ func (o Options) checkSourceOptions() error {
 // prepareDebian makes the recipe for a .dsc or a .buildinfo as submit does.
 func (m *machine) prepareDebian(ctx context.Context) (*job, error) {
 	plan := m.planDSC
+	// Among the names that IsDebianSource accepts, only that of a .buildinfo is a target in
+	// an archive.
 	if formats.IsTarget(m.DebianSource) {
 		plan = m.planBuildinfo
 	}
@@ -58,8 +61,9 @@ func (m *machine) prepareDebian(ctx context.Context) (*job, error) {
 	return &job{machine: m, work: work}, nil
 }
 
-// planDSC returns the job for a .dsc. Its environment has the newest packages that satisfy
-// the build dependencies, unless Environment.None is set.
+// planDSC returns the job for a .dsc. Unless Environment.None is set, it resolves the build
+// dependencies against the archives' current packages, and pins the result as the job's
+// environment.
 func (m *machine) planDSC(ctx context.Context) (backend.Job, error) {
 	var q attest.Request
 	if err := recipe.Load(&q, m.DebianSource, m.Debian); err != nil {

@@ -30,8 +30,8 @@ type Difference struct {
 	// Cause is the likely reason for the difference, and Advice suggests a fix. Both may be
 	// empty.
 	Cause, Advice string
-	// Lines lists the archive members that differ. An "added" member exists only in the
-	// second build.
+	// Lines describes for the user which archive members differ, or why they were not
+	// compared. An "added" member exists only in the second build.
 	Lines []string
 
 	// sameMembers is true if the file is an archive with the same members in both builds.
@@ -69,6 +69,7 @@ func (m *machine) addDiffoscopeReports(ctx context.Context, different []Differen
 		m.Progress.Warnf("install diffoscope to see what differs (package diffoscope-minimal on Debian and Ubuntu)")
 		return
 	}
+	// An error is reported in the loop, where the hint can name the files.
 	worker, err := compare.New(compare.Config{Sandbox: m.box, Program: program})
 	compared := 0
 	for i, d := range different {
@@ -93,13 +94,15 @@ func (m *machine) addDiffoscopeReports(ctx context.Context, different []Differen
 		found := diffoscope.CauseOf(report, diffoscope.Options{})
 		different[i].Report = string(report)
 		different[i].Cause = found.Sentence
+		// The argument is false because neither file is a published package.
 		different[i].Advice = found.Kind.Advice(false)
 	}
 }
 
 // listMembers compares the archive members of each file that both builds made, and stores
 // the result in different. It complements diffoscope, which runs on only a few files and
-// whose reports are truncated. Full lists of members are written to the directory results.
+// whose reports are truncated. If a comparison is too long to show, its full text is
+// written to the directory results.
 func listMembers(ctx context.Context, different []Difference, firstDir, secondDir, results string) {
 	for i := range different {
 		d := &different[i]
@@ -118,8 +121,9 @@ func listMembers(ctx context.Context, different []Difference, firstDir, secondDi
 	}
 }
 
-// adviseNormalize recommends the setting normalize for the archives that differ only in
-// their metadata.
+// adviseNormalize sets the Cause of archives whose members are the same in both builds, and
+// recommends the build file's setting normalize for them. It skips Debian packages, and
+// does nothing for a Debian source or under version 1 of the build rules.
 func (j *job) adviseNormalize(different []Difference) {
 	if j.plan == nil || j.Rules == project.Rules1 {
 		return

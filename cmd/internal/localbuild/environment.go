@@ -29,9 +29,10 @@ type Environment struct {
 	Keyring string
 }
 
-// withKeyringDefault returns e with the first Git suite in the checkout's keyring/trust.json, so that
-// a local build has the tools of the release. It returns e unchanged if e names an environment, or
-// if the checkout has no such suite with package archives.
+// withKeyringDefault returns e with Suite and Policy set from the checkout's
+// keyring/trust.json, so that a local build has the tools of the release. It chooses the
+// first suite that builds from Git and has package archives. It returns e unchanged if e
+// already names an environment, or if no such suite is found.
 func (e Environment) withKeyringDefault(checkout gitsource.Target) Environment {
 	if e.None || e.Debian != "" || e.Suite != "" || checkout.Dir == "" {
 		return e

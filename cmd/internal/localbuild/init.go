@@ -24,9 +24,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// Init generates a build file for the HEAD of a checkout that has no build file, writes it,
-// and returns it with its path. It also writes the lock files and scripts that the build
-// file needs. kind has the same meaning as in [scaffold.Options].
+// Init generates a build file (.reprosign.yaml) for the HEAD of a checkout that has none,
+// writes it, and returns it with its path. It also writes the lock files and scripts that
+// the build file needs, unless they exist. kind names the template for the project's build
+// system; if it is empty, the build system is detected.
 func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, path string, err error) {
 	defer o.Progress.Idle()
 	if _, err := os.Lstat(filepath.Join(o.Target.Dir, ".git")); err != nil || o.Target.Dir == "" {
@@ -41,6 +42,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 		return nil, "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(packsDir)) }()
+	// Detecting the build system needs no content from Git LFS.
 	onlyFiles := func(fs.FS) (gitsource.Selection, error) { return gitsource.Selection{LFS: gitsource.IgnoreLFS}, nil }
 	head, err := gitsource.Fetch(ctx, o.Target, packsDir, gitsource.Options{Untagged: true, Select: onlyFiles, Progress: &lineWriter{line: o.Step}})
 	if err != nil {
@@ -88,14 +90,17 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	return file, path, userfile.Write(path, file.Text, false)
 }
 
-// releaseWorkflow is the path to which the quick start copies the workflow. If Git ignores it, a tag starts no release.
+// releaseWorkflow is the path at which the quick start guide installs the GitHub Actions
+// workflow that submits releases. If Git ignores the file, pushing a tag starts no release.
 const releaseWorkflow = ".github/workflows/reprosign.yml"
 
-// keyringControl describes the keyring's deb. Only a project with an apt repository has this file.
+// keyringControl is the Debian control file of the keyring package, which delivers the
+// project's public keys to apt users. Only a project with an apt repository has this file.
 const keyringControl = "keyring/control"
 
-// findKeyring returns the packages that the exported keyring/ in dir can make. It looks in the checkout
-// and not in the commit, because users commit the exported keys together with the build file.
+// findKeyring reports which keyring packages (deb, rpm) can be built from the directory
+// keyring/ in dir, which reprosign trust export writes. It looks in the checkout and not in
+// the commit, because users commit the exported keys together with the build file.
 func findKeyring(dir string) (scaffold.Keyring, error) {
 	isFile := func(name string) bool {
 		info, err := os.Lstat(filepath.Join(dir, name))
@@ -157,6 +162,8 @@ func writeSupportFiles(dir string, files map[string]string) error {
 	return nil
 }
 
+// archiveConfig returns the package archives in which the generator of the build file looks
+// up packages.
 func (o Options) archiveConfig() (archive.Config, error) {
 	if o.Environment.None {
 		return archive.Config{}, errors.New("--no-environment is given")

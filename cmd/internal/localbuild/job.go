@@ -31,8 +31,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// localFiles maps each file that a publisher would upload with the request to its local
-// path.
+// localFiles maps the digest and size of an input file to its path on this machine. It
+// stands in for the files that a publisher would upload with the request.
 type localFiles map[buildenv.File]string
 
 func (l localFiles) open(_ context.Context, f buildenv.File) (io.ReadCloser, error) {
@@ -54,7 +54,7 @@ type job struct {
 	findings []scaffold.Finding // problems found in the source tree
 	// committed is the time of the commit.
 	committed time.Time
-	commit    *archivediff.Commit // as in [source]
+	commit    *archivediff.Commit // the commit's files, for --compare; may be nil
 	inImage   bool                // the build file names a container image
 }
 
@@ -103,7 +103,9 @@ func (m *machine) prepareJob(ctx context.Context, src *source) (*job, error) {
 	return &job{m, work, gitRecipe.Plan, m.review(gitRecipe, src), gitRecipe.Checked.Time, src.commit, gitRecipe.Image != ""}, nil
 }
 
-// addEnvironment pins the packages of a build, if it has any, and returns their archives.
+// addEnvironment prepares the build environment of g. If the environment is made from
+// packages, it pins them in g's recipe and returns their archives. For a container image or
+// this machine's own tools, it returns no archives.
 func (m *machine) addEnvironment(ctx context.Context, g *recipe.Git) ([]policy.Archive, error) {
 	switch {
 	case g.Image != "":
@@ -213,6 +215,8 @@ func (j *job) advise(err error, report backend.Report) error {
 	return err
 }
 
+// backend returns the rebuilder's back-end for the job, set up to read uploaded sources
+// from local files.
 func (j *job) backend() backend.Backend {
 	fetcher := backend.Fetcher{Open: func(ctx context.Context, s attest.Source) (io.ReadCloser, error) {
 		return j.files.open(ctx, buildenv.File{SHA256: s.SHA256, Size: s.Size})
@@ -222,7 +226,8 @@ func (j *job) backend() backend.Backend {
 	}
 	defaults := backends.Defaults().Golang
 	sumDB := j.GoSumDB
-	// Only the toolchain is looked up, which reveals nothing about private modules.
+	// GOSUMDB=off is ignored. Users set it to hide their private modules, but only the Go
+	// toolchain is looked up here.
 	if sumDB == "" || sumDB == "off" {
 		sumDB = defaults.SumDB
 	}

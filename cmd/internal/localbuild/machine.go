@@ -34,11 +34,13 @@ const (
 	keptResults      = 3
 )
 
-// machine holds the local resources of one run: the locked cache directory, the sandbox and
-// the build environments.
+// machine holds the local resources of one run of reprosign build: the locked cache
+// directory, the sandbox and the build environments. The code calls an environment a root,
+// short for root file system.
 type machine struct {
 	Options
 
+	// dir is buildDir in the cache, and scratch is scratchDir in dir.
 	dir, scratch string
 	lock         *durable.Locked
 	box          *sandbox.Sandbox
@@ -133,9 +135,9 @@ func (m *machine) newResultsDir() (string, error) {
 	return os.MkdirTemp(parent, time.Now().UTC().Format("20060102-150405-"))
 }
 
-// ClearCache removes everything that builds store in Options.Cache. An unprivileged user
-// cannot do this with rm, because the files of build environments belong to subordinate
-// uids.
+// ClearCache removes the build environments, downloads, results and work files in the build
+// directory of Options.Cache. An unprivileged user cannot do this with rm, because the
+// files of build environments belong to subordinate uids.
 func ClearCache(ctx context.Context, o Options) error {
 	m, err := lockMachine(ctx, o)
 	if err != nil {

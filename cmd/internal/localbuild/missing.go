@@ -56,13 +56,16 @@ func missingProgramIn(line string) string {
 	return ""
 }
 
-// missingPrograms returns the first maxMissing distinct programs that log reports as not
-// found.
+// missingPrograms returns up to maxMissing distinct programs that log reports as not found,
+// in the order of the log. It leaves out a program with a relative path if make stopped
+// because of it.
 func missingPrograms(log io.Reader) ([]string, error) {
 	var programs []string
 	addedRelativePath := false // whether the previous line added a program with a relative path
 	lines := &lineWriter{line: func(line string) {
-		// If make dist stops at one of the project's own programs, the template builds that program and tries again.
+		// A relative path is one of the project's own programs. If make dist stops for lack
+		// of it, the build command that --init generates builds the program and tries
+		// again, so nothing is missing.
 		if addedRelativePath && makeStopped.MatchString(line) {
 			programs = programs[:len(programs)-1]
 		}
@@ -78,9 +81,9 @@ func missingPrograms(log io.Reader) ([]string, error) {
 	return programs, err
 }
 
-// inspectLog returns a finding for each program that the build log at path reports as not
-// found. A shell continues after such an error, so both builds can succeed and agree on an
-// incomplete file.
+// inspectLog returns a finding for each program that [missingPrograms] finds in the build
+// log at path. A shell continues after a program was not found, so both builds can succeed
+// and agree on an incomplete file.
 func (j *job) inspectLog(path string) ([]scaffold.Finding, error) {
 	log, err := os.Open(path)
 	if err != nil {
