@@ -37,14 +37,14 @@ var dottedNumber = regexp.MustCompile(`\d\.\d`)
 func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 	m.Progress.WarnOfRenamedAssets(job.Recipe, files)
 	q := attest.Request{Source: job.Source, Version: job.Version, Architecture: job.Architecture, Recipe: job.Recipe}
-	likeRelease := regexp.MustCompile(`\A` + regexp.QuoteMeta(job.Source) + `[-_]v?\d+\.\d`)
+	versionedName := regexp.MustCompile(`\A` + regexp.QuoteMeta(job.Source) + `[-_]v?\d+\.\d`)
 	for _, a := range files {
 		switch {
 		case a.Kind != packaging.File && a.Kind != packaging.Executable: // its metadata was compared with the version
 		case strings.Contains(a.Name, strings.TrimPrefix(job.Version, "v")):
 		case strings.Contains(strings.ReplaceAll(a.Name, "~", "-"), job.Version): // a tag cannot have the ~ of a pre-release
 		case job.Version == noVersion && dottedNumber.MatchString(a.Name): // an untagged project may know its version
-		case likeRelease.MatchString(a.Name):
+		case versionedName.MatchString(a.Name):
 			m.Progress.Warnf("%s has a name with a version other than %s; check the version in the project's files", a.Name, job.Version)
 			return
 		case outputname.Decided(q, a.Name, a.Kind) == a.Name:

@@ -132,8 +132,8 @@ func fewerProcessors(took time.Duration) string {
 			cpus = append(cpus, strconv.Itoa(cpu))
 		}
 	}
-	spared := rand.N(len(cpus)) //nolint:gosec // only so that several runs do not all take the same
-	return strings.Join(slices.Delete(cpus, spared, spared+1), ",")
+	omitted := rand.N(len(cpus)) //nolint:gosec // only so that several runs do not all take the same
+	return strings.Join(slices.Delete(cpus, omitted, omitted+1), ",")
 }
 
 // otherFileSystem returns a directory that has room for a build of size bytes and is on a

@@ -30,21 +30,21 @@ const settingsPollInterval = time.Second
 // A certificate that fails to load does not affect the others. It may be a retired
 // certificate whose file or key was deleted.
 type loader struct {
-	from    config.Source
-	state   signingkey.State
-	device  key.Device
-	replace func(signer.Certificate) error
-	counts  *deviceCounts
-	waiting *waitingSigner
-	log     *slog.Logger
+	from            config.Source
+	state           signingkey.State
+	device          key.Device
+	replaceInSigner func(signer.Certificate) error
+	counts          *deviceCounts
+	waiting         *waitingSigner
+	log             *slog.Logger
 
 	holdSecureBoot func(*authenticode.Certificate, key.SHA256Key) error
 
-	listed      []signingkey.Key                           // OpenPGP keys of the last readable settings
-	loaded      map[settings.Certificate][sha256.Size]byte // digests of the files
-	held        map[string]signingkey.Certificate          // by fingerprint, including those removed from the settings
-	revocations openpgp.Revocations
-	lastLogged  string // the last error
+	listedKeys    []signingkey.Key                           // OpenPGP keys of the last readable settings
+	loadedDigests map[settings.Certificate][sha256.Size]byte // digests of the files
+	held          map[string]signingkey.Certificate          // by fingerprint, including those removed from the settings
+	revocations   openpgp.Revocations
+	lastLogged    string // the last error
 }
 
 // watch reloads the settings and the certificates periodically until ctx is done. It backs
@@ -74,7 +74,7 @@ func (l *loader) watch(ctx context.Context) error {
 // has changed, the signer also returns that reason for signature requests.
 func (l *loader) report(ctx context.Context, err error) {
 	causedByDevice := isTemporary(err) || errors.Is(err, key.ErrMisconfigured)
-	if len(l.loaded) == 0 && causedByDevice {
+	if len(l.loadedDigests) == 0 && causedByDevice {
 		l.waiting.startWaiting(err)
 	} else {
 		l.waiting.stopWaiting()
@@ -91,11 +91,11 @@ func (l *loader) report(ctx context.Context, err error) {
 
 // loadAll loads the files that have changed since the last call.
 func (l *loader) loadAll(ctx context.Context, s settings.Signer) error {
-	if l.loaded == nil {
-		l.loaded = map[settings.Certificate][sha256.Size]byte{}
+	if l.loadedDigests == nil {
+		l.loadedDigests = map[settings.Certificate][sha256.Size]byte{}
 		l.held = map[string]signingkey.Certificate{}
 	}
-	l.listed = keyUses(s).OpenPGP
+	l.listedKeys = keyUses(s).OpenPGP
 	// Revocations come first, because loading a file can fail, or wait for the device.
 	errs := []error{l.applyRevocations(ctx)}
 	for _, entry := range s.Certificates {
@@ -115,20 +115,20 @@ func (l *loader) loadIfChanged(ctx context.Context, entry settings.Certificate) 
 		return err
 	}
 	digest := sha256.Sum256(data)
-	if digest == l.loaded[entry] {
+	if digest == l.loadedDigests[entry] {
 		return nil
 	}
 	if err := l.loadCertificate(ctx, entry, data); err != nil {
 		return err
 	}
-	l.loaded[entry] = digest
+	l.loadedDigests[entry] = digest
 	return nil
 }
 
 // applyRevocations rereads the revocations in all of the signer's certificate files, and
 // applies them to the loaded certificates.
 func (l *loader) applyRevocations(ctx context.Context) error {
-	l.revocations = signingkey.Revocations(l.listed, l.state)
+	l.revocations = signingkey.Revocations(l.listedKeys, l.state)
 	var errs []error
 	for fingerprint, before := range l.held {
 		c := before.With(l.revocations)
@@ -137,7 +137,7 @@ func (l *loader) applyRevocations(ctx context.Context) error {
 		}
 		// The signer must stop using the key even if the disk fails, and the revocation must be stored
 		// even if the signer refuses it. So neither step depends on the other.
-		errReplace := l.replace(signer.Certificate{Certificate: c.Certificate(), Revoked: true})
+		errReplace := l.replaceInSigner(signer.Certificate{Certificate: c.Certificate(), Revoked: true})
 		errStore := l.state.Use(c)
 		if err := errors.Join(errReplace, errStore); err != nil {
 			errs = append(errs, err)
@@ -177,7 +177,7 @@ func (l *loader) handToSigner(ctx context.Context, c signingkey.Certificate, id 
 	held := signer.Certificate{Certificate: c.Certificate(), Revoked: c.Revoked()}
 	// The signer must learn of a revocation at once, even if the device is unavailable.
 	if held.Revoked {
-		if err := l.replace(held); err != nil {
+		if err := l.replaceInSigner(held); err != nil {
 			return err
 		}
 	}
@@ -190,7 +190,7 @@ func (l *loader) handToSigner(ctx context.Context, c signingkey.Certificate, id 
 		return err
 	}
 	held.Key = k
-	if err := l.replace(held); err != nil {
+	if err := l.replaceInSigner(held); err != nil {
 		return err
 	}
 	l.counts.add(c.Fingerprint(), id)

@@ -76,7 +76,7 @@ func (in *installation) start(t *testing.T) *started {
 	s := &started{held: map[string]signer.Certificate{}}
 	s.state, s.device, s.log = signingkey.State(in.Path("state")), in.machine.device, slog.New(slog.NewTextHandler(&s.logged, nil))
 	s.counts, s.waiting = newDeviceCounts(t.Context(), s.device, s.state, nil, s.log), &waitingSigner{}
-	s.replace = func(c signer.Certificate) error {
+	s.replaceInSigner = func(c signer.Certificate) error {
 		s.held[c.Certificate.Fingerprint()] = c
 		return nil
 	}

@@ -49,9 +49,9 @@ type deviceCounts struct {
 	device key.Device
 	state  signingkey.State
 	log    *slog.Logger
-	// replaced reports whether the settings now name a different device. The signer keeps
+	// deviceReplaced reports whether the settings now name a different device. The signer keeps
 	// using the old device until it is restarted.
-	replaced func() bool
+	deviceReplaced func() bool
 
 	// neverCounts is set before the first collection if no device of this kind has a count.
 	neverCounts bool
@@ -68,7 +68,7 @@ type deviceCounts struct {
 }
 
 func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.State, replaced func() bool, log *slog.Logger) *deviceCounts {
-	return &deviceCounts{ctx: ctx, device: device, state: state, replaced: replaced, configured: map[string]string{}, ids: map[string]string{}, log: log}
+	return &deviceCounts{ctx: ctx, device: device, state: state, deviceReplaced: replaced, configured: map[string]string{}, ids: map[string]string{}, log: log}
 }
 
 // markUncounted records that the device counts no signatures for the certificates in u.
@@ -125,7 +125,7 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 		return
 	}
 	// Monitors must not mistake the old device's counts for the restored device's counts.
-	if !restore.Finished.Equal(before.Finished) || !restore.Finished.IsZero() && d.replaced() {
+	if !restore.Finished.Equal(before.Finished) || !restore.Finished.IsZero() && d.deviceReplaced() {
 		restore.Begun = restore.Finished
 	}
 	for id, n := range recorded {

@@ -103,7 +103,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		}
 		p.Measure(service, logCopy, promises, counts)
 		waiting := &waitingSigner{Signer: service}
-		certificates := loader{from: from, state: state, device: device, replace: service.Replace, holdSecureBoot: service.HoldSecureBoot, counts: counts, waiting: waiting, log: p.Log}
+		certificates := loader{from: from, state: state, device: device, replaceInSigner: service.Replace, holdSecureBoot: service.HoldSecureBoot, counts: counts, waiting: waiting, log: p.Log}
 		examiner := newExaminer(s, file, statementKey.VerifierKey, device, logCopy, service)
 		carrier := revocations.Carrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
 		carrier.Prepare(ctx)
@@ -132,7 +132,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			}
 			certificates.report(ctx, certificates.loadAll(ctx, s))
 			startAnswering()
-			p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loaded)))
+			p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loadedDigests)))
 			ready()
 			return certificates.watch(ctx)
 		})

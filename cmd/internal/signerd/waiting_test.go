@@ -13,7 +13,7 @@ func TestASignerThatCanLoadNoCertificateGivesTheDevicesReason(t *testing.T) {
 	in := install(t)
 	s := in.start(t)
 	for _, kind := range []error{key.ErrLocked, key.ErrMisconfigured} {
-		s.loaded, s.device = nil, &troubled{in.machine.device, []error{kind, kind}}
+		s.loadedDigests, s.device = nil, &troubled{in.machine.device, []error{kind, kind}}
 		s.report(t.Context(), s.loadAll(t.Context(), in.machine.settings))
 		for _, reply := range []bus.SignReply{
 			s.waiting.Sign(t.Context(), bus.SignRequest{}), s.waiting.CheckIndex(t.Context(), nil),
