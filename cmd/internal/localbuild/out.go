@@ -31,14 +31,15 @@ func checkOut(dir string) error {
 // dottedNumber matches a part of a typical version number, such as "1.2".
 var dottedNumber = regexp.MustCompile(`\d\.\d`)
 
-// warnOfNames warns about file names that GitHub would change. It also warns about the
-// first file whose name has a different version, or lacks the version and so would collide
-// with the next release.
+// warnOfNames warns about file names that GitHub would change in a release's assets. It
+// also warns about the first plain file or executable whose name has a different version,
+// or would collide with the next release because it lacks the version.
 func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 	m.Progress.WarnOfRenamedAssets(job.Recipe, files)
 	q := attest.Request{Source: job.Source, Version: job.Version, Architecture: job.Architecture, Recipe: job.Recipe}
 	versionedName := regexp.MustCompile(`\A` + regexp.QuoteMeta(job.Source) + `[-_]v?\d+\.\d`)
 	for _, a := range files {
+		// The cases without a body are names that need no warning.
 		switch {
 		case a.Kind != packaging.File && a.Kind != packaging.Executable: // its metadata was compared with the version
 		case strings.Contains(a.Name, strings.TrimPrefix(job.Version, "v")):
@@ -47,6 +48,8 @@ func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 		case versionedName.MatchString(a.Name):
 			m.Progress.Warnf("%s has a name with a version other than %s; check the version in the project's files", a.Name, job.Version)
 			return
+		// Decided returns the name that the log records. If it adds no version, the next
+		// release would use the same name.
 		case outputname.Decided(q, a.Name, a.Kind) == a.Name:
 			m.Progress.Warnf("the name %s lacks the version, so the next release cannot sign other content under it; put $REPROSIGN_VERSION into the name", a.Name)
 			return

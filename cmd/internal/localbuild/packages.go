@@ -10,9 +10,9 @@ import (
 )
 
 // checkPublishable returns an error if one of the built files in dir is a package that
-// clients could not use. Unless the build is for a claim, it also warns about other
-// problems that publish would refuse. The author can then fix the package before a release
-// has used up its version.
+// publish would refuse even in an empty repository. Unless [job.isForClaim] is true, it
+// also prints the warnings of a preview of the publication. The author can then fix the
+// package before a release has used up its version.
 func (j *job) checkPublishable(files attest.Artifacts, dir string) error {
 	var paths []string
 	for _, file := range files {
@@ -28,6 +28,7 @@ func (j *job) checkPublishable(files attest.Artifacts, dir string) error {
 	return nil
 }
 
-// isForClaim reports whether the files are built only to be passed to submit --claim. That command gives the
-// same warnings about the packages and the tree, so a CI job would print them twice.
+// isForClaim reports whether --once and --out are both set. A CI job uses them to build
+// files for submit --claim, which declares the publisher's own build. That command gives
+// the same warnings about the packages and the tree, so the job would print them twice.
 func (j *job) isForClaim() bool { return j.Once && j.Out != "" }

@@ -15,12 +15,15 @@ func (m *machine) review(g *recipe.Git, src *source) []scaffold.Finding {
 	s := scaffold.SourceOf(g.Checked)
 	s.Version = g.Version
 	if src.guessedVersion {
+		// A guessed version is no basis for warnings about the version.
 		s.Version = ""
 	}
 	return scaffold.Review(s, g.Summary(), m.Target.ProjectDir())
 }
 
-// inspect returns the findings about the tree, and those about the files in dir.
+// inspect returns the findings about the built files in dir, whose build ended at finished.
+// The findings about the source tree come first, unless submit --claim is going to print
+// them.
 func (j *job) inspect(src *source, files attest.Artifacts, dir string, finished time.Time) []scaffold.Finding {
 	version := j.work.Version
 	if src.guessedVersion {

@@ -13,13 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Shipped is the result of comparing a file of [Options.Compare] with the corresponding
-// built file.
+// Shipped is the result of comparing a shipped file with the corresponding built file. A
+// shipped file is one that the maintainer made by other means and named in
+// [Options.Compare].
 type Shipped struct {
 	Path   string
 	SHA256 attest.Digest
 	// Built is the name of the corresponding built file, or empty if there is none.
 	Built string
+	// Same is set if the content is identical, and the names differ at most in the version.
 	Same  bool
 	Lines []string // description of the differences
 	// Advice says what to do about each kind of difference.
@@ -57,9 +59,10 @@ func hashShipped(patterns []string) ([]Shipped, error) {
 	return all, nil
 }
 
-// readCommit reads the commit's files, so that --compare can check whether an added archive
-// member was committed. It returns nil if there is nothing to compare. A failure is only a
-// warning, because without the commit every added member is treated as suspect.
+// readCommit reads the commit's files, so that --compare can check whether an archive
+// member that only the shipped file has was committed. It returns nil if there is nothing
+// to compare. A failure is only a warning, because without the commit every such member is
+// treated as suspect.
 func (o Options) readCommit(ctx context.Context, s *gitsource.Source) *archivediff.Commit {
 	if len(o.Compare) == 0 {
 		return nil
@@ -72,8 +75,8 @@ func (o Options) readCommit(ctx context.Context, s *gitsource.Source) *archivedi
 }
 
 // compareShipped compares each shipped file with its counterpart among the built files in
-// dir, and returns a copy of shipped with the outcomes. Full lists of archive members are
-// written to the directory results.
+// dir, and returns a copy of shipped with the outcomes. If a comparison is too long to
+// show, its full text is written to the directory results.
 func (j *job) compareShipped(ctx context.Context, shipped []Shipped, built attest.Artifacts, dir, results string) []Shipped {
 	var givenNames, builtNames []string
 	for _, s := range shipped {
@@ -107,6 +110,7 @@ func (j *job) compareWithBuilt(ctx context.Context, s *Shipped, built attest.Art
 	}
 	if built.SHA256 == s.SHA256 {
 		if renamed {
+			// Without a difference or an error, Describe says that the content is the same.
 			s.Lines = append(s.Lines, archivediff.Describe(nil, nil)...)
 		}
 		return

@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// ShippedAdvice returns the advice for all files of [Options.Compare], without repetitions.
+// ShippedAdvice returns, without repetitions, the advice for all shipped files: the
+// maintainer's own release files that [Options.Compare] names for comparison with the built
+// files.
 func (r *Result) ShippedAdvice() (all []string) {
 	for _, s := range r.Shipped {
 		for _, advice := range s.Advice {
@@ -42,8 +44,10 @@ func adviceOnChanges(path, built string) string {
 	return "read every change before you ship the file; this shows them all: " + words.Shell("diffoscope", built, path)
 }
 
-// adviceOn returns advice for each kind of difference in d. All kinds are reported, because
-// one harmless difference does not prove that the others are harmless.
+// adviceOn returns advice for each kind of difference in d, which compares the shipped file
+// at path with the file at built. Added members are only in the shipped file, and missing
+// members only in the built file. All kinds are reported, because one harmless difference
+// does not prove that the others are harmless.
 func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []string) {
 	if d.SameMembers() {
 		return []string{"only the packing differs; ship the built file, or pack yours as the build does (docs/guides/release-from-git.md#make-your-own-tarball-match)"}

@@ -17,7 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// noVersion is the version of an untagged commit if the project states no version.
+// noVersion is the placeholder version of an untagged commit. It is used unless the user or
+// a built package states a version.
 const noVersion = "0.0.0"
 
 // source is the Git tag to build. Rebuilders build only tags, so an untagged HEAD or an
@@ -28,13 +29,15 @@ type source struct {
 	copy   *repository // nil if the user's tag is built
 	// guessedVersion is set if neither a tag nor the user gave the version.
 	guessedVersion bool
-	// commit is the user's commit, without the uncommitted files that a copy has. It may be nil; see [Options.readCommit].
+	// commit holds the files of the user's commit, without the uncommitted files that a
+	// copy has. Only --compare needs it. It is nil without that flag, or if the commit
+	// could not be read.
 	commit *archivediff.Commit
 }
 
-// openSource returns the source for o.Target. If the target is a checkout whose HEAD is
-// untagged, or whose build file or lock files have uncommitted changes, it creates a tagged
-// copy in scratch.
+// openSource returns the source for o.Target. If the target is a checkout and names no tag,
+// HEAD is built. If HEAD is untagged, or the build file or its lock files have uncommitted
+// changes, openSource creates a tagged copy in scratch.
 func openSource(ctx context.Context, o Options, scratch string) (*source, error) {
 	if o.Target.Dir == "" || o.Target.Tag != "" {
 		return &source{target: o.Target}, nil
@@ -71,6 +74,7 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	o.warnOfHistory(head)
 	r := &repository{
 		dir: filepath.Join(scratch, "copy", head.Name), date: fmt.Sprintf("@%d +0000", head.Time.Unix()),
+		// Version 1 of the build rules uses a separate commit and a lightweight tag.
 		amend:    o.Rules != project.Rules1,
 		annotate: o.Rules != project.Rules1 && (head.Annotated || head.Tag == ""),
 	}

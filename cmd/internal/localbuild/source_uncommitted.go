@@ -21,8 +21,9 @@ import (
 // paths relative to the root of the checkout.
 type uncommitted map[string][]byte
 
-// readUncommitted returns the checkout's build file and the lock files that it names,
-// omitting each file that is unchanged from commit.
+// readUncommitted returns those of the checkout's build file (.reprosign.yaml, whose
+// content is buildFile) and the lock files named in it that differ from commit. A deleted
+// file and a change of line endings do not count.
 func readUncommitted(t gitsource.Target, buildFile []byte, commit fs.FS) (uncommitted, error) {
 	changed := uncommitted{}
 	compare := func(name string, working []byte) {

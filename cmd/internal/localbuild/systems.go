@@ -11,6 +11,8 @@ import (
 // Systems describes which distributions can run the built programs. It is the zero value
 // for static programs.
 type Systems struct {
+	// Note is a sentence for the user that names the required C library and, for glibc, the
+	// distributions that have it.
 	Note string
 	// Advice explains how to support older distributions. It is empty unless a common
 	// distribution is excluded.
@@ -29,6 +31,8 @@ func (j *job) findSystems(files attest.Artifacts, dir string) Systems {
 	s := Systems{Note: needs.Sentence(j.work.Source)}
 	switch {
 	case !needs.ExcludesCommonSystems():
+	// Building on Debian 12 (bookworm) would not help: an image determines the glibc, or
+	// the programs already run there.
 	case j.inImage || !needs.NewerThan(glibc.Bookworm):
 		s.Advice = "to reach older systems, link statically, or name an image with an older glibc in .reprosign.yaml"
 	default:

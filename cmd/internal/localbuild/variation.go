@@ -42,7 +42,7 @@ func (j *job) runFirst(ctx context.Context, dir string) (backend.Report, *sandbo
 	if err != nil {
 		return backend.Report{}, nil, err
 	}
-	defer slot.Close() // the next run removes any leftovers
+	defer slot.Close() // the error is ignored: the next run removes any leftovers
 	report, err := j.run(ctx, slot, dir)
 	if err != nil {
 		return report, nil, err
@@ -97,9 +97,9 @@ func (j *job) runInNewSlot(ctx context.Context, dir string) (backend.Report, err
 	return j.run(ctx, slot, dir)
 }
 
-// openVariedSandbox opens the sandbox for the second build. It reports another kernel
-// version and, if possible, has fewer processors and another file system. size is the first
-// build's disk use in bytes, and took is its duration.
+// openVariedSandbox opens the sandbox for the second build. In that sandbox, uname reports
+// Linux 2.6 and, if possible, there are fewer processors and another file system. size is
+// the first build's disk use in bytes, and took is its duration.
 func (m *machine) openVariedSandbox(ctx context.Context, size int64, took time.Duration) (_ *sandbox.Sandbox, err error) {
 	cfg := sandbox.Config{Level: m.box.Level(), WorkDir: m.work, Launcher: []string{process.Find("setarch"), "--uname-2.6"}}
 	if cpus := fewerProcessors(took); cpus != "" {
@@ -119,8 +119,8 @@ func (m *machine) openVariedSandbox(ctx context.Context, size int64, took time.D
 }
 
 // fewerProcessors returns a CPU list for taskset with all but one of this process's CPUs.
-// It returns "" if no CPU can be spared, for example because the first build, which lasted
-// took, was slow.
+// It returns "" if the CPUs are unknown, if there is only one, or if there are few and
+// took, the duration of the first build, exceeds longBuild.
 func fewerProcessors(took time.Duration) string {
 	var set unix.CPUSet
 	if unix.SchedGetaffinity(0, &set) != nil || took > longBuild && runtime.NumCPU() < manyProcessors {
@@ -136,9 +136,9 @@ func fewerProcessors(took time.Duration) string {
 	return strings.Join(slices.Delete(cpus, omitted, omitted+1), ",")
 }
 
-// otherFileSystem returns a directory that has room for a build of size bytes and is on a
-// different type of file system than dir, or "" if there is none. Two builds on the same
-// file system would see directory entries in the same order.
+// otherFileSystem returns the first of /var/tmp, /tmp and /dev/shm that can hold and run a
+// build of size bytes and is on a different type of file system than dir, or "" if there is
+// none. Two builds on the same file system would see directory entries in the same order.
 func otherFileSystem(dir string, size int64) string {
 	var own unix.Statfs_t
 	if unix.Statfs(dir, &own) != nil {

@@ -24,25 +24,28 @@ import (
 const settingsPollInterval = time.Second
 
 // loader passes the certificates in the settings to the signer, including those that are
-// added, extended or revoked while the signer runs. Other changes of the settings need a
-// restart.
+// added, extended or revoked while the signer runs. A certificate is the public part of a
+// signing key in the device. Other changes of the settings need a restart.
 //
 // A certificate that fails to load does not affect the others. It may be a retired
 // certificate whose file or key was deleted.
 type loader struct {
-	from            config.Source
-	state           signingkey.State
-	device          key.Device
+	from   config.Source
+	state  signingkey.State
+	device key.Device
+	// replaceInSigner gives the signer an OpenPGP certificate, in place of any earlier
+	// version.
 	replaceInSigner func(signer.Certificate) error
 	counts          *deviceCounts
 	waiting         *waitingSigner
 	log             *slog.Logger
 
+	// holdSecureBoot gives the signer a Secure Boot certificate and its key.
 	holdSecureBoot func(*authenticode.Certificate, key.SHA256Key) error
 
 	listedKeys    []signingkey.Key                           // OpenPGP keys of the last readable settings
-	loadedDigests map[settings.Certificate][sha256.Size]byte // digests of the files
-	held          map[string]signingkey.Certificate          // by fingerprint, including those removed from the settings
+	loadedDigests map[settings.Certificate][sha256.Size]byte // digest of each file when it was last loaded
+	held          map[string]signingkey.Certificate          // chosen version of each certificate by fingerprint, including those removed from the settings
 	revocations   openpgp.Revocations
 	lastLogged    string // the last error
 }
@@ -70,8 +73,9 @@ func (l *loader) watch(ctx context.Context) error {
 }
 
 // report logs err, the result of a reload, unless it repeats the previous error. If no
-// certificate has been loaded and the device is the cause, for example because its TLS key
-// has changed, the signer also returns that reason for signature requests.
+// OpenPGP certificate has been loaded and the device is the cause, for example because its
+// TLS key has changed, report also makes the signer refuse signature requests with the
+// device's fault. Otherwise it ends such refusals.
 func (l *loader) report(ctx context.Context, err error) {
 	causedByDevice := isTemporary(err) || errors.Is(err, key.ErrMisconfigured)
 	if len(l.loadedDigests) == 0 && causedByDevice {
@@ -89,7 +93,8 @@ func (l *loader) report(ctx context.Context, err error) {
 	}
 }
 
-// loadAll loads the files that have changed since the last call.
+// loadAll applies the known revocations, and loads the certificates in s that are new, have
+// changed, or failed to load before.
 func (l *loader) loadAll(ctx context.Context, s settings.Signer) error {
 	if l.loadedDigests == nil {
 		l.loadedDigests = map[settings.Certificate][sha256.Size]byte{}
@@ -149,6 +154,9 @@ func (l *loader) applyRevocations(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// loadCertificate parses data, the content of entry's file, stores the certificate in the
+// signer's state, and passes it to the signer. If data may not replace the version that was
+// used before, that version is kept.
 func (l *loader) loadCertificate(ctx context.Context, entry settings.Certificate, data []byte) error {
 	c, err := signingkey.Parse(entry.File, data)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// checkRequired reports the settings without which the signer cannot start.
+// checkRequired returns an error if s lacks a setting that the signer needs to start.
 func checkRequired(s settings.Signer) error {
 	certificate := ""
 	if len(s.Certificates) > 0 {
@@ -77,8 +77,9 @@ func checkLinkKey(s settings.Signer, version *policy.Version) error {
 	return err
 }
 
-// checkCertificate checks that the device has the key of a certificate, and that the policy
-// has the certificate.
+// checkCertificate checks that the device has the key of a certificate, and that a suite of
+// the policy version names the certificate. On success it returns a description for the
+// report. version is nil if the policy could not be read, which is an error too.
 func checkCertificate(ctx context.Context, device key.Device, configured settings.Certificate, s settings.Signer, version *policy.Version) (string, error) {
 	c, err := readCertificate(configured.File, s)
 	if err != nil {

@@ -41,16 +41,17 @@ var (
 )
 
 // deviceCounts is a Prometheus collector that exports how often each certificate's key was
-// used, by the device's own count. `reprosign log monitor` compares the counts with the log
-// and the recorded signatures (docs/design/invariants.md, 11). Every scrape queries the
-// device. If the query fails, unreadMetric is exported in place of the count.
+// used, by the device's own count. To detect secret signatures, `reprosign log monitor`
+// compares the counts with the log and with the recorded signatures, which commands made
+// outside the log and noted in the signer's state (docs/design/invariants.md, 11).
+// Restoring the device from a backup changes its counts, so restores are exported too.
 type deviceCounts struct {
 	ctx    context.Context // lifetime of the program; Collect receives no context
 	device key.Device
 	state  signingkey.State
 	log    *slog.Logger
-	// deviceReplaced reports whether the settings now name a different device. The signer keeps
-	// using the old device until it is restarted.
+	// deviceReplaced reports whether the settings now name a different NetHSM. The signer
+	// keeps using the old device until it is restarted.
 	deviceReplaced func() bool
 
 	// neverCounts is set before the first collection if no device of this kind has a count.
@@ -59,8 +60,9 @@ type deviceCounts struct {
 	// count. An id stays in the set while the device is unplugged or locked.
 	uncounted sync.Map
 
-	// configured is like ids, but is filled from the settings, for a device that has no
-	// count and may never have responded. It is complete before the first collection.
+	// configured is like ids, but is filled from the settings by markUncounted, so that it
+	// does not depend on a response from the device. It is complete before the first
+	// collection.
 	configured map[string]string
 
 	mu  sync.Mutex
@@ -124,7 +126,10 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 		d.log.WarnContext(ctx, "reading the recorded signatures failed", slog.Any("reason", err))
 		return
 	}
-	// Monitors must not mistake the old device's counts for the restored device's counts.
+	// The counts may be from the old device if a restore finished during this collection,
+	// or if the signer has not been restarted for the new device. Export the restore as
+	// still in progress, so that monitors do not mistake them for the restored device's
+	// counts.
 	if !restore.Finished.Equal(before.Finished) || !restore.Finished.IsZero() && d.deviceReplaced() {
 		restore.Begun = restore.Finished
 	}
@@ -137,7 +142,8 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 }
 
 // collectCounts queries the device, and returns for each certificate a metric with its
-// key's count, or with the reason why there is no count.
+// key's count, or with the reason why there is no count. It omits a certificate for which
+// the device returns key.ErrMisconfigured, as it does for a deleted key.
 func (d *deviceCounts) collectCounts(ctx context.Context) []prometheus.Metric {
 	ids := maps.Clone(d.configured)
 	d.mu.Lock()
@@ -162,7 +168,8 @@ func (d *deviceCounts) collectCounts(ctx context.Context) []prometheus.Metric {
 
 // count returns the device's signature count for the key id, or key.ErrNoCount if the key
 // has none. This can differ between keys and over time: gpg-agent can hold keys with and
-// without a count, and a key can move from a file to a card.
+// without a count, and a key can move from a file to a card. If the query fails for a key
+// that had no count before, the result is still key.ErrNoCount.
 func (d *deviceCounts) count(ctx context.Context, id string) (uint64, error) {
 	if d.neverCounts {
 		return 0, key.ErrNoCount

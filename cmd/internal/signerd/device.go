@@ -82,7 +82,8 @@ func probeDevice(ctx context.Context, device key.Device, list []settings.Certifi
 	return err
 }
 
-// checkDevice returns a health check that fails if the device is faulty or unreachable.
+// checkDevice returns a health check that fails if [probeDevice] does. A device that does
+// not count signatures passes.
 func checkDevice(device key.Device, list []settings.Certificate) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := probeDevice(ctx, device, list); !errors.Is(err, key.ErrNoCount) {
@@ -96,8 +97,8 @@ func checkDevice(device key.Device, list []settings.Certificate) func(context.Co
 const maxDeviceBackoff = 3 * time.Second
 
 // readCertificate reads the certificate in file, and applies the known revocations. It
-// returns an error if the certificate is revoked, or if the signer's state refuses this
-// version of it. It does not check expiry.
+// returns an error if the certificate is revoked, or if it may not replace the version that
+// the signer has used before. It does not check expiry.
 func readCertificate(file string, s settings.Signer) (*openpgp.Certificate, error) {
 	c, err := signingkey.Read(file)
 	if err != nil {

@@ -10,8 +10,10 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
+// Serve finds a device's metrics by a type assertion to this interface.
 var _ program.Measured = (*gpgagent.Device)(nil)
 
+// openGPGAgent returns the signing device that gpg-agent provides, such as an OpenPGP card.
 func openGPGAgent(s settings.Signer, log *slog.Logger) (key.Device, error) {
 	return gpgagent.Open(gpgagent.Config{
 		Socket: s.GPGAgent.Socket, State: s.State,

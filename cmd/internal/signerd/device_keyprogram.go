@@ -10,6 +10,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
+// openKeyProgram returns a signing device that reaches a key service, such as Vault, by
+// running the configured program. The file with the program's secret is read for each run.
 func openKeyProgram(s settings.Signer, _ *slog.Logger) (key.Device, error) {
 	readSecret := func() ([]byte, error) {
 		secret, err := config.ReadOptionalSecret(s.KeyProgram.Secret)

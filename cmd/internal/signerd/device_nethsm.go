@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
+// Serve finds a device's metrics by a type assertion to this interface.
 var _ program.Measured = (*nethsm.Device)(nil)
 
+// netHSMDevice adds methods to the settings of a NetHSM, a signing device on the network.
 type netHSMDevice settings.NetHSM
 
 func openNetHSM(s settings.Signer, log *slog.Logger) (key.Device, error) {
@@ -51,10 +53,13 @@ func (s netHSMDevice) readPassphrase() (string, error) {
 	return parsePassphrase(data), nil
 }
 
-// parsePassphrase returns the passphrase in the content of a file. If the content can be read in several
-// ways, it returns the first two readings as [nethsm.Changing] does, so that the client tries both.
+// parsePassphrase returns the passphrase in saved, the content of a file. The content can
+// be ambiguous, for example if it ends in white space that may or may not belong to the
+// passphrase. parsePassphrase then joins the first two readings with [nethsm.Changing], so
+// that the client tries both.
 func parsePassphrase(saved []byte) string {
 	whole := string(secrettext.Whole(saved))
+	// While the passphrase is being changed, the file already holds such a pair.
 	if _, next := nethsm.SplitChanging(whole); next != "" {
 		return whole
 	}
