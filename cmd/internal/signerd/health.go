@@ -75,14 +75,14 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	if err == nil {
 		configured = current
 	}
-	outdated := e.file.examine(current, err)
+	settingsFindings := e.file.examine(current, err)
 	deviceErr := probeDevice(ctx, e.device, configured.Certificates)
-	device := deviceFindings(deviceErr, e.settings.NetHSM.URL != "")
-	works := health.Worst(device) != health.Stopped
-	if !works && err == nil && len(outdated) > 0 {
-		device[0].Advice = outdated[0].Advice // the settings changed, so waiting does not help
+	ofDevice := deviceFindings(deviceErr, e.settings.NetHSM.URL != "")
+	deviceWorks := health.Worst(ofDevice) != health.Stopped
+	if !deviceWorks && err == nil && len(settingsFindings) > 0 {
+		ofDevice[0].Advice = settingsFindings[0].Advice // the settings changed, so waiting does not help
 	}
-	held, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, works)
+	held, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, deviceWorks)
 	// A signer that has halted, or is still reading the log, may not know the newest policy.
 	checkpoint, newest, err := e.logCopy.Verified(ctx)
 	if err == nil {
@@ -90,10 +90,10 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, held, now),
-			e.examineSecureBoot(ctx, &newest.Policy, keyUses(configured), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
+			e.examineSecureBoot(ctx, &newest.Policy, keyUses(configured), deviceWorks), health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
 	unlogged := e.examineRevocations(ctx, keyUses(configured).OpenPGP)
-	return health.Merge(findings, unusable, unlogged, device, outdated)
+	return health.Merge(findings, unusable, unlogged, ofDevice, settingsFindings)
 }
 
 // examineLog catches up with the log and returns a finding about the result. Otherwise an
@@ -107,23 +107,23 @@ func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHead
 		hasRPMHeaders = v.HasRPMHeaders()
 		return nil
 	})
-	halted := e.logCopy.Ready(ctx)
+	errHalted := e.logCopy.Ready(ctx)
 	f = health.Finding{Level: health.Stopped, Topic: health.Signer}
 	switch {
-	case errors.Is(halted, ledger.ErrShrunk):
+	case errors.Is(errHalted, ledger.ErrShrunk):
 		f = health.Forked("the signer has verified more entries than the database has")
 		f.Advice += "; if that is done, the next log only waits for its witnesses"
-		f.Detail = halted.Error()
-	case errors.Is(halted, ledger.ErrForked):
+		f.Detail = errHalted.Error()
+	case errors.Is(errHalted, ledger.ErrForked):
 		f = health.Forked("the signer has verified other entries than the database has")
-		f.Detail = halted.Error()
-	case errors.Is(halted, translog.ErrPinNotLogged):
+		f.Detail = errHalted.Error()
+	case errors.Is(errHalted, translog.ErrPinNotLogged):
 		f.Text = "the signer has halted until its pinned policy is in the log"
-		f.Detail = halted.Error()
+		f.Detail = errHalted.Error()
 		f.Advice = "if the log waits for witnesses, as after a restore, the signer continues when they cosign; otherwise submit that policy"
-	case halted != nil:
+	case errHalted != nil:
 		f.Text = "the signer has halted"
-		f.Detail = halted.Error()
+		f.Detail = errHalted.Error()
 		f.Advice = "`reprosign doctor` on its machine names the reason; docs/operate/troubleshooting.md, \"The signer has halted\", says what to do"
 	case err != nil:
 		// The error is temporary, or another finding reports its cause.

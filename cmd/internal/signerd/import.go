@@ -40,46 +40,46 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 	if err != nil {
 		return err
 	}
-	old, err := signingkey.ReadExisting(signingkey.ExistingSource{File: i.SecretKey, Fingerprint: i.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+	existing, err := signingkey.ReadExisting(signingkey.ExistingSource{File: i.SecretKey, Fingerprint: i.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
 		return readPassphrase(ctx, i.Passphrase, "passphrase", question)
 	}})
 	if err != nil {
 		return err
 	}
-	defer old.Forget()
-	if err := keyUses(s).CheckOpenPGP(i.Key, old.Certificate().SigningKey()); err != nil {
+	defer existing.Forget()
+	if err := keyUses(s).CheckOpenPGP(i.Key, existing.Certificate().SigningKey()); err != nil {
 		return err
 	}
-	written, err := i.isWritten(old.Certificate())
+	written, err := i.isWritten(existing.Certificate())
 	if err != nil {
 		return err
 	}
-	old.Describe(stderr)
-	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
+	existing.Describe(stderr)
+	session, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
 		text, err := readPassphrase(ctx, i.AdminPassphrase, "admin-passphrase", "Passphrase of "+i.Admin+" on the device")
 		return parsePassphrase(text), err
 	}})
 	if err != nil {
 		return err
 	}
-	defer held.Close()
-	if err := held.Import(ctx, i.Key, old, written); err != nil {
+	defer session.Close()
+	if err := session.Import(ctx, i.Key, existing, written); err != nil {
 		return err
 	}
-	if err := old.KeepSubkeys(i.Out, func(format string, args ...any) { fmt.Fprintf(stderr, format+"\n", args...) }); err != nil {
+	if err := existing.KeepSubkeys(i.Out, func(format string, args ...any) { fmt.Fprintf(stderr, format+"\n", args...) }); err != nil {
 		return err
 	}
 	if !written { // written last, so that its existence proves that the device has signed
 		const mode = 0o644
-		if err := durable.Install(i.Out, old.Certificate().Armor(), mode); err != nil {
+		if err := durable.Install(i.Out, existing.Certificate().Armor(), mode); err != nil {
 			return fmt.Errorf("the key is imported, but writing the certificate failed; run the command again: %w", err)
 		}
 	}
 	fmt.Fprintf(stderr, `The device signs with this key, and %s contains its certificate. What you have to do now:
 - Add a table [[certificate]] with this file and key = %q to the signer's configuration, and the fingerprint on standard output to the policy.
 `, i.Out, i.Key)
-	old.Advise(stderr)
-	_, err = fmt.Fprintln(stdout, old.Certificate().Fingerprint())
+	existing.Advise(stderr)
+	_, err = fmt.Fprintln(stdout, existing.Certificate().Fingerprint())
 	return err
 }
 

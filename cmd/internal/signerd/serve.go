@@ -73,11 +73,11 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			return err
 		}
 		defer conn.Close()
-		used, err := ledger.Begun(s.State)
+		ledgerExists, err := ledger.Begun(s.State)
 		if err != nil {
 			return err
 		}
-		promises, err := promise.Open(promise.Config{Directory: s.State, Used: used, Log: p.Log})
+		promises, err := promise.Open(promise.Config{Directory: s.State, Used: ledgerExists, Log: p.Log})
 		if err != nil {
 			return err
 		}

@@ -86,7 +86,7 @@ func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust
 	if err != nil {
 		return err
 	}
-	if len(files) > 1 && f.forOneFile() {
+	if len(files) > 1 && f.hasSingleFileFlags() {
 		return failure.Usagef("--name and --signature are for one file; you passed %d", len(files))
 	}
 	results := verify.Files(files, args[last], trust, f.options)

@@ -42,7 +42,7 @@ func (f *flags) check(cmd *cobra.Command, args []string) error {
 	if err := console.RefuseEmpty(cmd, "dir", "tag", "evidence", "suite", "source", "version"); err != nil {
 		return err
 	}
-	aboutFiles := len(args) > 0 || f.forOneFile()
+	aboutFiles := len(args) > 0 || f.hasSingleFileFlags()
 	switch {
 	case cmd.Flags().Changed("operators") && f.options.Expected.Operators < 1:
 		return fmt.Errorf("--operators is %d, must be at least 1", f.options.Expected.Operators)
@@ -69,4 +69,4 @@ func (f *flags) check(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-func (f *flags) forOneFile() bool { return f.options.Name != "" || f.options.Signature != "" }
+func (f *flags) hasSingleFileFlags() bool { return f.options.Name != "" || f.options.Signature != "" }
