@@ -22,13 +22,14 @@ import (
 )
 
 // examiner runs the signer's health checks. It detects conditions that prevent signing now,
-// or soon will.
+// or soon will. Among other things it checks the ledger (logCopy), the signer's verified
+// copy of the log.
 type examiner struct {
 	*health.Recent
 
 	settings settings.Signer
 	file     settingsFile
-	key      attest.VerifierKey // the statement key
+	key      attest.VerifierKey // the key with which the signer signs its decisions
 	device   key.Device
 	logCopy  *ledger.Ledger
 	service  *signer.Signer
@@ -83,7 +84,8 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 		ofDevice[0].Advice = settingsFindings[0].Advice // the settings changed, so waiting does not help
 	}
 	held, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, deviceWorks)
-	// A signer that has halted, or is still reading the log, may not know the newest policy.
+	// findings[0] is logFinding. A signer that has halted, or is still reading the log, may
+	// not know the newest policy, so the checks that need the policy are then skipped.
 	checkpoint, newest, err := e.logCopy.Verified(ctx)
 	if err == nil {
 		e.checkpoint.Store(&checkpoint)
@@ -96,13 +98,15 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	return health.Merge(findings, unusable, unlogged, ofDevice, settingsFindings)
 }
 
-// examineLog catches up with the log and returns a finding about the result. Otherwise an
-// idle ledger would detect an outdated database only when its request for new entries times
-// out. hasRPMHeaders reports whether the log contains a decision about an rpm header.
+// examineLog makes the ledger catch up with the log, and returns a finding about the
+// result. Without this request, an idle ledger would notice that the coordinator's database
+// has lost entries only when its long poll times out. hasRPMHeaders reports whether the log
+// contains a decision about an rpm header; it is false if the ledger could not be queried.
 func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHeaders bool) {
 	const timeout = 5 * time.Second // leaves time for the device's check
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	// The query requires no minimum log size, and asks about no particular entry.
 	err := e.logCopy.Ask(ctx, 0, nil, func(v ledger.View) error {
 		hasRPMHeaders = v.HasRPMHeaders()
 		return nil
@@ -138,10 +142,10 @@ func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHead
 	return f, hasRPMHeaders
 }
 
-// examineCertificates returns the certificates that the signer can sign with or knows to be
-// revoked, and findings about configured files that it cannot use. A faulty key is reported
-// in KeyFault. If deviceWorks is false, the keys cannot be checked, and their certificates
-// count as held.
+// examineCertificates returns in held the loaded certificates, and those configured
+// certificates that are revoked, have a faulty key (see KeyFault), or are expected to load
+// soon. unusable has the findings about configured files that the signer cannot use. If
+// deviceWorks is false, the keys cannot be checked, and are assumed to be sound.
 func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Certificate, configured []settings.Certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
 	for _, c := range loaded {
 		held = append(held, keyhealth.Held{Certificate: c})
@@ -153,6 +157,8 @@ func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Ce
 			unusable = append(unusable, keyhealth.Unusable(c.File, err))
 			continue
 		}
+		// i is negative if the certificate is not among those found so far, which means
+		// that the signer has not loaded it.
 		i := slices.IndexFunc(held, func(h keyhealth.Held) bool { return h.Fingerprint() == file.Fingerprint() })
 		if i >= 0 {
 			held[i].File = c.File

@@ -26,7 +26,8 @@ type Import struct {
 	Key, Out                           string // key id in the device, and output file for the certificate
 }
 
-// Run imports the key, and prints its fingerprint. After an interruption it continues where it stopped.
+// Run imports the key, writes its certificate to i.Out, and prints its fingerprint. If it
+// is interrupted, running it again completes the import.
 func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
 	m, err := OpenMachine(i.Settings, environ, stderr)
 	if err != nil {
@@ -63,6 +64,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 		return err
 	}
 	defer session.Close()
+	// If the certificate is written, an earlier run has already made the test signature.
 	if err := session.Import(ctx, i.Key, existing, written); err != nil {
 		return err
 	}

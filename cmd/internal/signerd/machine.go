@@ -41,8 +41,9 @@ func OpenMachine(file string, environ []string, stderr io.Writer) (*Machine, err
 	if err != nil {
 		return nil, &program.UsageError{Err: err}
 	}
-	// Only the systemd service receives credentials. A command that is run by hand reads
-	// the file from which the unit loads them.
+	// Settings can name a secret as a systemd credential, which only the service receives.
+	// A command that is run by hand reads the file from which the unit loads that
+	// credential.
 	for _, d := range settings.Devices() {
 		if _, err := config.SecretFile(d.Secret(s)); err != nil {
 			d.SetSecret(&s, filepath.Join(filepath.Dir(file), "private", "signer", "passphrase"))
@@ -54,7 +55,7 @@ func OpenMachine(file string, environ []string, stderr io.Writer) (*Machine, err
 // FindMachine searches for signer.toml where reprosign init puts it, and opens it as
 // [OpenMachine] does. It prefers settings that list the certificate in the given file, and
 // otherwise uses the first that it finds. If it finds none, it returns a Machine without
-// settings. It ignores files that another user could change.
+// settings. It ignores files that a user other than root or the current user could change.
 func FindMachine(certificate string, environ []string, stderr io.Writer) (*Machine, error) {
 	fingerprint, err := signingkey.Fingerprint(certificate)
 	if err != nil {
@@ -188,6 +189,7 @@ func adviseStart(err error) error {
 	return err
 }
 
+// readFacts calls take for each entry in the signer's copy of the log.
 func (m *Machine) readFacts(take func(translog.Fact) error) error {
 	return ledger.ReadFacts(m.settings.State, take)
 }

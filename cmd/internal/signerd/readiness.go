@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// readinessTimeout limits how long the readiness check waits for the ledger, and again for
-// the device. After a timeout, another signer is preferred.
+// readinessTimeout limits how long the readiness check waits for the ledger (the signer's
+// verified copy of the log), and again for the device. A signer that fails the check tells
+// the bus, so that requests go to another signer if there is one.
 const readinessTimeout = 5 * time.Second
 
 // checkReady returns an error if this signer cannot work because of its ledger or its
@@ -29,8 +30,8 @@ func (e *examiner) checkReady(ctx context.Context) error {
 	return checkDeviceWorks(func() error { return probeDevice(ctx, e.device, s.Certificates) }, e.service.Signatures)
 }
 
-// checkLedgerReady returns an error if the ledger has halted or has not caught up with the
-// log, or if the newest policy does not name this signer's key.
+// checkLedgerReady returns an error if the ledger has halted or stays busy for
+// readinessTimeout, or if the newest policy does not name this signer's key.
 func (e *examiner) checkLedgerReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
 	defer cancel()

@@ -19,9 +19,10 @@ func currentKeys(file settingsFile, keys []signingkey.Key) func() []signingkey.K
 	}
 }
 
-// examineRevocations returns a finding for each revocation that is not in the log yet, and
-// so is unknown to other signers. It uses the signer's copy of the log, so it works while
-// no coordinator is reachable.
+// examineRevocations returns a finding for each certificate revocation in the signer's
+// files that is not in the log yet, and so may be unknown to other signers. It uses the
+// signer's copy of the log, so it works while no coordinator is reachable. It returns nil
+// if that copy cannot be queried.
 func (e *examiner) examineRevocations(ctx context.Context, keys []signingkey.Key) []health.Finding {
 	logged, err := e.logCopy.Revocations(ctx)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // openSecureBoot opens the key id for Secure Boot. It returns an error if an OpenPGP
-// certificate in uses has the same key.
+// certificate in uses has the same key, because a Secure Boot key must sign nothing else.
 func openSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses, id string) (key.SHA256Key, error) {
 	k, err := key.OpenSHA256(ctx, device, id)
 	if err != nil {
@@ -60,8 +60,9 @@ func (l *loader) loadSecureBoot(ctx context.Context, uses signingkey.Uses, entry
 	return nil
 }
 
-// examineSecureBoot reports on the certificates for Secure Boot. If the whole device fails, it does
-// not open their keys, because the failure would say nothing about any one key.
+// examineSecureBoot returns the health findings about the certificates for Secure Boot. It
+// ignores temporary errors of the device, and does not open the keys if deviceWorks is
+// false, because a failure of the whole device says nothing about any one key.
 func (e *examiner) examineSecureBoot(ctx context.Context, p *policy.Policy, uses signingkey.Uses, deviceWorks bool) []health.Finding {
 	return keyhealth.OfSecureBoot(p, uses.SecureBoot, func(id string, c signingkey.X509) error {
 		if !deviceWorks {
@@ -74,7 +75,9 @@ func (e *examiner) examineSecureBoot(ctx context.Context, p *policy.Policy, uses
 	})
 }
 
-// checkSecureBoot is [checkCertificate] for a table [[secure_boot]].
+// checkSecureBoot checks that the device has the key of entry, a table [[secure_boot]] of
+// the settings, and returns a description for the report. version is the newest policy, or
+// nil if it is unknown.
 func checkSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses, entry signingkey.Key, version *policy.Version) (string, error) {
 	c, err := signingkey.ReadX509(entry.File)
 	if err != nil {
@@ -86,8 +89,9 @@ func checkSecureBoot(ctx context.Context, device key.Device, uses signingkey.Use
 		return "", err
 	}
 	found := fmt.Sprintf("%s is key %q in the device, for Secure Boot", c.Fingerprint(), entry.ID)
-	// It is no error if the policy does not name the certificate. The table of a removed certificate
-	// stays in the settings, so that monitors go on counting for a key that firmware still trusts.
+	// It is not an error if the policy does not name the certificate. After a certificate
+	// is removed from the policy, its table stays in the settings, so that monitors still
+	// get the signature count of a key that firmware trusts.
 	namesCertificate := func(s policy.Suite) bool { return slices.Contains(s.SecureBoot, c.Fingerprint()) }
 	if version != nil && !slices.ContainsFunc(version.Suites, namesCertificate) {
 		found += fmt.Sprintf("; policy %d does not name it, so it signs nothing", version.Serial)

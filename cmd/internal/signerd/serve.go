@@ -56,6 +56,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 	}
 	file := watchSettings(from)
 	connect := p.Bus(bus.RoleSigner, s.Name)
+	// Declare the readiness checks now. Each is supplied below, when its component exists.
 	logReady := p.Expect("log")
 	deviceReady := p.Expect("hsm")
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
@@ -73,6 +74,9 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			return err
 		}
 		defer conn.Close()
+		// A promise is the record on disk that prevents a second signature over the same
+		// bytes. If the ledger, the signer's verified copy of the log, already exists, the
+		// promises must exist too.
 		ledgerExists, err := ledger.Begun(s.State)
 		if err != nil {
 			return err
@@ -105,6 +109,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		waiting := &waitingSigner{Signer: service}
 		certificates := loader{from: from, state: state, device: device, replaceInSigner: service.Replace, holdSecureBoot: service.HoldSecureBoot, counts: counts, waiting: waiting, log: p.Log}
 		examiner := newExaminer(s, file, statementKey.VerifierKey, device, logCopy, service)
+		// The carrier submits the revocations in the signer's files to the log.
 		carrier := revocations.Carrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
 		carrier.Prepare(ctx)
 		group, ctx := errgroup.WithContext(ctx)

@@ -28,7 +28,8 @@ func keyUses(s settings.Signer) signingkey.Uses {
 	return u
 }
 
-// readRevocations returns all revocations that are in the signer's files now.
+// readRevocations returns the OpenPGP revocations in the signer's certificate files and
+// state directory. It skips files that cannot be read.
 func readRevocations(s settings.Signer) openpgp.Revocations {
 	return signingkey.Revocations(keyUses(s).OpenPGP, signingkey.State(s.State))
 }
@@ -55,8 +56,8 @@ func (f settingsFile) deviceReplaced() bool {
 	return err == nil && s.NetHSM.URL != f.first.NetHSM.URL
 }
 
-// examine returns a warning if the signer could not restart with the current settings, or
-// would then configure its device differently. current and readErr are the results of
+// examine returns a warning if the settings can no longer be read, or if a restarted signer
+// would configure its device differently. current and readErr are the results of
 // [settingsFile.read].
 func (f settingsFile) examine(current settings.Signer, readErr error) []health.Finding {
 	finding := health.Finding{Level: health.Warning, Topic: health.Signer, Name: "settings"}
@@ -83,7 +84,7 @@ func sameDevice(a, b settings.Signer) bool {
 			return false
 		}
 	}
-	a.NetHSM.Tag = b.NetHSM.Tag // The signer does not use these two.
+	a.NetHSM.Tag = b.NetHSM.Tag // The signer does not use Tag and Boot, so ignore them.
 	a.NetHSM.Boot = b.NetHSM.Boot
 	return a.NetHSM == b.NetHSM && a.Softkey == b.Softkey && a.State == b.State
 }

@@ -64,6 +64,8 @@ func (p Program) verify(ctx context.Context, f *flags, args []string) error {
 		if ctx.Err() != nil {
 			return failure.Newf(failure.Interrupted, "interrupted")
 		}
+		// gate is the verdict on the directory. A file that fails is recorded in gate, not
+		// returned in err.
 		if err != nil {
 			return err
 		}
@@ -72,12 +74,15 @@ func (p Program) verify(ctx context.Context, f *flags, args []string) error {
 		bundle := cmp.Or(f.evidence, verify.TagEvidence(f.tag))
 		read := func() ([]byte, error) { return gitsource.ReadTag(ctx, ".", f.tag) }
 		result := verify.Tag(f.tag, read, bundle, trust, f.options.Expected, f.options.Approvals)
+		// There is one result, so several is false.
 		return p.printVerified([]verify.Result{result}, bundle, false, f.output)
 	}
 	return p.verifyFiles(ctx, f, args, trust)
 }
 
 func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust evidence.Trust) error {
+	// The last argument is the evidence file. For a single argument, flags.check has found
+	// it.
 	if len(args) == 1 {
 		args = append(args, f.foundEvidence)
 	}
@@ -98,7 +103,8 @@ func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust
 }
 
 // watchReading returns a function that wraps the reader of a large file, so that its
-// progress is shown and ctx can interrupt it.
+// progress is shown and ctx can interrupt it. The function returns the readers of small
+// files unchanged.
 func watchReading(ctx context.Context, progress Progress) func(path string, size int64, file io.Reader) io.Reader {
 	const large = 64 << 20 // bytes; a smaller file takes less than a second
 	return func(path string, size int64, file io.Reader) io.Reader {

@@ -55,8 +55,8 @@ func (p Program) printVerified(results []verify.Result, bundle string, several b
 	return p.ReportButWorst(failures, failure.StatusOf)
 }
 
-// printChecks prints the checks of a file and the verdict. It prints the checks of the evidence
-// only for the first file.
+// printChecks prints the checks of a file and, if it is verified, the verdict. All files
+// share the checks of the evidence, so those are printed only if first is true.
 func (p Program) printChecks(r *verify.Result, first bool) {
 	steps, caveats := r.Steps, r.Caveats
 	if !first {
@@ -88,8 +88,8 @@ func (p Program) printChecks(r *verify.Result, first bool) {
 	}
 }
 
-// Verdict returns the prefix of every line that reports the successful verification of
-// rebuilt files.
+// Verdict returns the words that begin the report of a successful verification. unwitnessed
+// means that the policy does not require enough independent witnesses to cosign the log.
 func Verdict(unwitnessed bool) string {
 	if unwitnessed {
 		return "verified, unwitnessed"
@@ -97,8 +97,8 @@ func Verdict(unwitnessed bool) string {
 	return "verified"
 }
 
-// BuiltOnce returns the suffix of a verdict on the given number of files, n of which are
-// not reproduced. It is empty if n is 0.
+// BuiltOnce returns the suffix of a verdict on the given number of files, n of which were
+// built only once, with no second build to compare. It is empty if n is 0.
 func BuiltOnce(n, files int) string {
 	switch {
 	case n == 0:

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// GateDocument is the JSON output for a directory.
+// GateDocument is the JSON output of verify --dir. A [verify.Gate] is the verdict on a
+// whole directory, which serves as a gate before the directory is uploaded.
 type GateDocument struct {
 	Schema string `json:"schema"`
 	verify.Gate
@@ -40,6 +41,8 @@ func (p Program) printGate(g *verify.Gate, dir, output string) error {
 	return g.Err()
 }
 
+// printGateChecks prints the main checks of each release and approval in g. The verdicts
+// follow only if the whole directory is verified.
 func (p Program) printGateChecks(g *verify.Gate) {
 	var verdicts []string
 	printed := map[attest.Digest]bool{} // a release may have its evidence in several files

@@ -29,8 +29,10 @@ func (s Settings) ReadTrust() (evidence.Trust, error) {
 	return verify.ReadTrust(s.Trust)
 }
 
-// AdviseUpdate adds advice to run reprosign evidence update if err means that the evidence
-// file bundle needs a proof. It returns other errors unchanged.
+// AdviseUpdate adds advice to run reprosign evidence update if err wraps
+// [evidence.ErrNeedsProof]. That error means that keys or rules have changed since the
+// decision, so the evidence file, bundle, needs an additional proof from the log. Other
+// errors are returned unchanged.
 func (s Settings) AdviseUpdate(err error, bundle string) error {
 	if !errors.Is(err, evidence.ErrNeedsProof) {
 		return err
