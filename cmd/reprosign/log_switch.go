@@ -210,7 +210,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 // hintLogSteps prints the numbered steps that lead to the log's new key. newest is the file
 // with the current policy. out is the file to which next was written, or empty for standard
 // output.
-func (a *app) hintLogSteps(url, newest, out string, next policy.Policy) {
+func (a *app) hintLogSteps(url, currentFile, out string, next policy.Policy) {
 	unsigned, signed := out, fmt.Sprintf("policy-%d.json", next.Serial)
 	if unsigned == "" {
 		unsigned = fmt.Sprintf("policy-%d.yaml", next.Serial)
@@ -222,8 +222,8 @@ func (a *app) hintLogSteps(url, newest, out string, next policy.Policy) {
 		steps = append(steps, fmt.Sprintf("witnesses: add %s to logs, keep the old key there, and restart; at least %d of them must do so: %s", next.Log.Key, next.Witnesses.Quorum, strings.Join(next.Witnesses.Names(), ", ")))
 	}
 	steps = append(steps,
-		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s (each further admin: reprosign countersign %[5]s --key KEY)", next.Admins.Threshold, words.Names(next.Admins.Keys), unsigned, newest, signed),
-		fmt.Sprintf("ask publishers to submit nothing, and then: reprosign log switch %s --policy %s --next %s --dir DIR --wait", url, newest, signed))
+		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s (each further admin: reprosign countersign %[5]s --key KEY)", next.Admins.Threshold, words.Names(next.Admins.Keys), unsigned, currentFile, signed),
+		fmt.Sprintf("ask publishers to submit nothing, and then: reprosign log switch %s --policy %s --next %s --dir DIR --wait", url, currentFile, signed))
 	for i, step := range steps {
 		a.Hintf("%d. %s", i+1, step)
 	}
