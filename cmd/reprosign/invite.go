@@ -66,7 +66,9 @@ admin key.`,
 	return cmd
 }
 
-// currentInvitation returns an invitation without secrets, with the coordinator's newest policy.
+// currentInvitation returns an invitation, the file with which a new party joins in the
+// given role. It contains the bus's address and the coordinator's newest policy, but no
+// secrets.
 func (a *app) currentInvitation(ctx context.Context, role string) ([]byte, error) {
 	conn, err := a.connect(ctx)
 	if err != nil {
@@ -82,6 +84,8 @@ func (a *app) currentInvitation(ctx context.Context, role string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
+	// The invited machine needs the dashboard's public URL, so prefer that to the URL in
+	// the settings, unless --dashboard was given.
 	i.Dashboard = cmp.Or(place.PublicDashboard(), a.settings.Dashboard)
 	if a.settingFlags.Changed("dashboard") {
 		i.Dashboard = a.settings.Dashboard

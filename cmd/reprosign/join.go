@@ -15,6 +15,7 @@ import (
 type joinFlags struct {
 	setup.JoinOptions
 
+	// witness is --witness, which is short for --role witness.
 	witness  bool
 	identity identityFlags
 	hsm      hsmFlags
@@ -189,7 +190,8 @@ func (a *app) explainVote(j setup.Joined) {
 	}
 }
 
-// explainStart prints how to start the processes, unless systemd has started them.
+// explainStart prints how to start the role's processes. It prints nothing if the role has
+// none, or if they are installed as systemd services.
 func (a *app) explainStart(j setup.Joined) {
 	if j.System() || len(j.Outcome.Services) == 0 {
 		return
@@ -221,8 +223,8 @@ func (a *app) explainJoinedPublisher(j setup.Joined) {
 	}
 }
 
-// explainJoinedAdmin prints how a new admin signs a policy. The policy that adds the admin may be
-// accepted without that signature.
+// explainJoinedAdmin prints how to countersign a policy, if the join request includes an
+// admin key.
 func (a *app) explainJoinedAdmin(j setup.Joined) {
 	if j.Request.Admin == nil {
 		return
@@ -238,7 +240,8 @@ func (a *app) explainJoinedAdmin(j setup.Joined) {
 }
 
 // explainSchedule prints that a scheduled CI job can replace a permanently running
-// rebuilder.
+// rebuilder. It prints nothing for a systemd service, or for a further machine of an
+// existing rebuilder.
 func (a *app) explainSchedule(j setup.Joined) {
 	if j.System() || j.SharesKeys {
 		return

@@ -12,12 +12,15 @@ func (f *joinFlags) defineBus(cmd *cobra.Command) {
 	cmd.MarkFlagsRequiredTogether("tls-cert", "tls-key")
 }
 
+// explainJoinedBus prints how to add the parties' accounts to a NATS server that the
+// operator runs. It prints nothing if reprosign join has installed the server.
 func (a *app) explainJoinedBus(j setup.Joined) {
 	if j.RunsNATS() {
 		return
 	}
 	a.Printf("")
 	a.Printf("Replace the accounts and users in the configuration of your NATS server by this line, and restart the server:")
+	// The prefix makes the absolute path relative to /etc/nats.
 	a.Printf("  include %q", "../.."+j.BusAccounts())
 	a.Notef("NATS reads that path from the directory of its configuration, here /etc/nats")
 }

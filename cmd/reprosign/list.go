@@ -20,9 +20,11 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/mistake"
 )
 
-// releaseStates are the states that docs/design/states.md describes.
+// releaseStates are the values that --state accepts. See docs/design/states.md for their
+// meanings.
 var releaseStates = []string{"building", "held", "agreed", "logged", "signed", "conflict", "expired", "withdrawn", "stolen", bus.StateQueued}
 
+// listDocument is the JSON output of reprosign list.
 type listDocument struct {
 	Schema   string         `json:"schema"`
 	Releases []query.Listed `json:"releases"`
@@ -148,8 +150,8 @@ func (a *app) hintAtSuites(suite string) {
 	}
 }
 
-// hintAtQueue prints how many matching requests are queued. It ignores errors, because
-// older servers have no queue.
+// hintAtQueue prints how many matching requests wait in the queue for their release to be
+// opened. Older servers have no queue, so it ignores errors and results in other states.
 func (a *app) hintAtQueue(ctx context.Context, list query.Lister, filter query.Filter) {
 	filter.State = bus.StateQueued
 	filter.Limit = bus.MaxList
@@ -178,12 +180,15 @@ func (a *app) printList(releases []query.Listed, output string) error {
 			mark = " insecure"
 		}
 		if r.State == bus.StateQueued {
+			// The reason reads "position 3 of 7 in the queue for amd64; it is opened when
+			// …".
 			position, _, _ := strings.Cut(r.Reason, ";")
 			mark += ", " + position
 		}
 		if !r.Newest.IsZero() && r.Newest != r.Release {
 			mark += ", superseded by attempt " + r.Newest.Short()
 		}
+		// A request that has no release is listed under its own digest.
 		if r.Release == r.Request && r.Final {
 			mark += ", never opened"
 		}
@@ -195,6 +200,8 @@ func (a *app) printList(releases []query.Listed, output string) error {
 	return nil
 }
 
+// itemsDocument is the JSON output for items of any kind, such as releases, approvals,
+// indexes and withdrawals.
 type itemsDocument struct {
 	Schema string     `json:"schema"`
 	Items  []bus.Item `json:"items"`
@@ -222,7 +229,8 @@ func (a *app) listDependents(ctx context.Context, q admin.Reliance, since, outpu
 	return nil
 }
 
-// hintAtLift prints how the admins can lift the withdrawals among items.
+// hintAtLift prints how the admins can lift (undo) the withdrawals among items. It ignores
+// a withdrawal that blocks no files, because there is nothing to lift.
 func (a *app) hintAtLift(items []bus.Item) {
 	liftable := slices.DeleteFunc(slices.Clone(items), func(item bus.Item) bool {
 		return item.Kind != bus.ItemWithdrawal || item.State == bus.StateNoFiles
@@ -230,11 +238,15 @@ func (a *app) hintAtLift(items []bus.Item) {
 	if len(liftable) == 0 {
 		return
 	}
+	// A withdrawal cannot itself be withdrawn, but the digest is also the argument of
+	// withdraw lift.
 	newest, _ := admin.WithdrawAs(liftable[0])
 	a.Hintf("a withdrawal stays in force even if its key is declared stolen; the admins lift each withdrawal that a thief has signed, such as the newest of %s with `%s`",
 		words.Count(len(liftable), "withdrawal"), a.invocation().Here("withdraw", "lift", newest.String(), "--reason", "withdrawn by a thief", "--key", "KEY"))
 }
 
+// printItems prints items in the format output. The format "ids" is meant as input for
+// reprosign withdraw, so it leaves out the items that cannot be withdrawn, with a warning.
 func (a *app) printItems(items []bus.Item, output string) error {
 	if output == "json" {
 		return a.PrintJSON(itemsDocument{"reprosign/items/v1", items})

@@ -24,6 +24,8 @@ func (a *app) logCommand() *cobra.Command {
 		a.logVerifyCommand(), a.logMonitorCommand(), a.logRotateCommand(), a.logEndCommand(), a.logSwitchCommand())
 }
 
+// logVerifyDocument is the JSON output of reprosign log verify. Most fields are those of
+// [monitor.Report].
 type logVerifyDocument struct {
 	Schema     string           `json:"schema"`
 	Verified   bool             `json:"verified"`
@@ -81,6 +83,8 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
 	return cmd
 }
 
+// printLogVerified prints r and err, the results of verifying the log at the address log.
+// It returns err, with advice if the log did not verify.
 func (a *app) printLogVerified(log, output string, r *monitor.Report, err error) error {
 	if output == "json" {
 		if err := a.PrintJSON(logVerifyDocumentOf(log, r, err)); err != nil {
@@ -124,6 +128,8 @@ func logVerifyDocumentOf(log string, r *monitor.Report, err error) logVerifyDocu
 	return doc
 }
 
+// monitorDocument is the JSON output of reprosign log monitor --once. Raised are the new
+// alarms, and Standing are earlier alarms whose condition still holds.
 type monitorDocument struct {
 	Schema   string          `json:"schema"`
 	Raised   []monitor.Alarm `json:"raised"`

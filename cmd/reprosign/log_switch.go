@@ -161,9 +161,12 @@ over the lost withdrawals and file names that it can find.`,
 	})
 }
 
-// nextLogPolicy is [logkey.Rotate] or [logkey.End].
+// nextLogPolicy returns the unsigned policy that follows newest and gives the log the new
+// key. It is [logkey.Rotate] or [logkey.End].
 type nextLogPolicy func(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error)
 
+// nextLogPolicyCommand completes cmd, which has only its help texts, to a command that
+// writes the policy that change returns.
 func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cobra.Command {
 	var file, verifierKey, out, output string
 	var force bool
@@ -207,9 +210,9 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	return &cmd
 }
 
-// hintLogSteps prints the numbered steps that lead to the log's new key. newest is the file
-// with the current policy. out is the file to which next was written, or empty for standard
-// output.
+// hintLogSteps prints the numbered steps that lead to the log's new key. currentFile
+// contains the policy in force. out is the file to which next was written, or empty for
+// standard output.
 func (a *app) hintLogSteps(url, currentFile, out string, next policy.Policy) {
 	unsigned, signed := out, fmt.Sprintf("policy-%d.json", next.Serial)
 	if unsigned == "" {

@@ -31,8 +31,9 @@ func (a *app) describeCommand(cmd *cobra.Command) mistake.Command {
 	return c
 }
 
-// explainMistake returns err, the error of cmd, with advice that is derived from the
-// command line.
+// explainMistake returns err, the error of cmd, with advice that is derived from line, the
+// command line. If a.argsParsed is false, the command failed before its action began, and
+// the result is a usage error.
 func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error {
 	if !a.argsParsed {
 		err = console.ExplainUsage(cmd, preferUnknownCommand(cmd, err))
@@ -45,7 +46,8 @@ func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error
 	if !a.argsParsed {
 		return failure.New(failure.Usage, c.Explain(err))
 	}
-	// Somebody who only verifies files needs no configuration.
+	// Blame the missing configuration only if the command uses the bus. Somebody who only
+	// verifies files needs no configuration.
 	usesBus := cmd.Flags().Lookup("nats-url") != nil
 	if errors.Is(err, verifycmd.ErrNoTrust) && usesBus && a.isUnconfigured() {
 		return mistake.NoConfiguration("no trust file", "--trust FILE")
@@ -92,8 +94,8 @@ func (a *app) isUnconfigured() bool {
 }
 
 // startAdvice returns advice on starting the installation that the configuration file
-// belongs to. It returns "" unless that installation is in a single directory and none of
-// its processes is running.
+// belongs to. It returns "" unless that installation is in a single directory and appears
+// to be stopped.
 func (a *app) startAdvice() string {
 	file, _ := a.configFile() // an error here would already have ended the command
 	dir := mistake.StoppedInstallation(file)
@@ -104,7 +106,8 @@ func (a *app) startAdvice() string {
 }
 
 // newAddressAdvice returns advice on updating the configuration after the bus has moved to
-// another address, or "".
+// another address. It returns "" unless a publisher has joined in the directory of the
+// configuration file.
 func (a *app) newAddressAdvice() string {
 	file, _ := a.configFile() // an error here would already have ended the command
 	if file == "" {
