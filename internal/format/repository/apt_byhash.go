@@ -111,7 +111,7 @@ func keepReplacedLists(published, next string, lists []string, isOwn map[string]
 // returns none if there is no index.
 func listsByDigest(dir string) []string {
 	var names []string
-	for _, prefix := range []string{usualLists, installerLists} {
+	for _, prefix := range []string{regularLists, installerLists} {
 		found, _ := fs.Glob(os.DirFS(dir), path.Join("*", prefix+"*", byHash, "SHA256", "[0-9a-f]*")) // The pattern is valid.
 		names = append(names, found...)
 	}

@@ -32,7 +32,7 @@ var knownArchitectures = []string{
 // Prefixes of the list directories in a component. Packages for Debian's installer have
 // their own lists, because they would damage an installed system.
 const (
-	usualLists     = "binary-"
+	regularLists   = "binary-"
 	installerLists = "debian-installer/binary-"
 )
 
@@ -86,19 +86,19 @@ func (p indexEntry) ownList() string {
 	if strings.HasSuffix(p.file, installerEnding) {
 		return path.Join(MainComponent, installerLists+p.architecture, "Packages")
 	}
-	return path.Join(MainComponent, usualLists+p.architecture, "Packages")
+	return path.Join(MainComponent, regularLists+p.architecture, "Packages")
 }
 
 func listsOf(packages []indexEntry, architectures []string) []packageList {
-	var usual, installer []indexEntry
+	var regular, installer []indexEntry
 	for _, p := range packages {
 		if strings.HasSuffix(p.file, installerEnding) {
 			installer = append(installer, p)
 		} else {
-			usual = append(usual, p)
+			regular = append(regular, p)
 		}
 	}
-	lists := listsBelow(usualLists, usual, architectures)
+	lists := listsBelow(regularLists, regular, architectures)
 	if len(installer) > 0 {
 		lists = append(lists, listsBelow(installerLists, installer, architectures)...)
 	}

@@ -68,13 +68,13 @@ func ClientsArchitecture(format policy.IndexFormat, name string) string {
 // ArchitectureWarning returns a warning if no usual client of format has the architecture
 // of the package, and otherwise "". The warning refers to the file as name.
 func (p PackageFile) ArchitectureWarning(format policy.IndexFormat, name string) string {
-	right := ClientsArchitecture(format, p.Architecture)
-	if right == p.Architecture {
+	clientsName := ClientsArchitecture(format, p.Architecture)
+	if clientsName == p.Architecture {
 		return ""
 	}
 	problem := fmt.Sprintf("%s has the architecture %s, so no usual machine installs it; ", name, p.Architecture)
-	if right != "" {
-		return problem + fmt.Sprintf("build it with %s, which is the name that %s uses", right, format)
+	if clientsName != "" {
+		return problem + fmt.Sprintf("build it with %s, which is the name that %s uses", clientsName, format)
 	}
 	command := "dpkg --print-architecture"
 	if format == policy.IndexRPM {

@@ -219,10 +219,10 @@ func (r *Repository) newestSigned() string {
 
 // highestIndexNumber returns the highest number of a stored index for which fits returns
 // true.
-func (r *Repository) highestIndexNumber(fits func(n int) bool) (highest int, found bool) {
+func (r *Repository) highestIndexNumber(matches func(n int) bool) (highest int, found bool) {
 	entries, _ := os.ReadDir(r.indexes) // a copy may lack the directory
 	for _, e := range entries {
-		if n, err := strconv.Atoi(e.Name()); err == nil && n >= highest && fits(n) {
+		if n, err := strconv.Atoi(e.Name()); err == nil && n >= highest && matches(n) {
 			highest = n
 			found = true
 		}

@@ -75,9 +75,9 @@ func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
 	return chosen
 }
 
-// chosenAmong extracts the fields that the publisher has set from all, the fields of a
+// publisherFields extracts the fields that the publisher has set from all, the fields of a
 // Release file.
-func chosenAmong(all deb822.Paragraph) deb822.Paragraph {
+func publisherFields(all deb822.Paragraph) deb822.Paragraph {
 	component := deb822.Field{Name: ComponentsField}
 	if name := strings.TrimPrefix(all.Get(ComponentsField), MainComponent+" "); name != MainComponent && isComponent(name) {
 		component.Value = name
@@ -94,7 +94,7 @@ func chosenAmong(all deb822.Paragraph) deb822.Paragraph {
 
 func (a apt) readFields(dir string) (deb822.Paragraph, error) {
 	all, err := readAllFields(dir)
-	return chosenAmong(all), err
+	return publisherFields(all), err
 }
 
 func readAllFields(dir string) (deb822.Paragraph, error) {
@@ -111,7 +111,7 @@ func ParseFields(index []byte) (deb822.Paragraph, error) {
 		return fieldsOfRepomd(repomd), nil
 	}
 	all, err := parseAllFields(index)
-	return chosenAmong(all), err
+	return publisherFields(all), err
 }
 
 func parseAllFields(release []byte) (deb822.Paragraph, error) {

@@ -65,7 +65,7 @@ func (r *Repository) readPredecessor(p *Predecessor) (err error) {
 		return err
 	}
 	p.SignedBy = all.Get("Signed-By")
-	p.Fields = withField(chosenAmong(all), deb822.Field{Name: ComponentsField, Value: firstComponent(p.Components)})
+	p.Fields = withField(publisherFields(all), deb822.Field{Name: ComponentsField, Value: firstComponent(p.Components)})
 	if p.Suite != r.name() && p.Codename != r.name() {
 		// The signer requires the name in one of the two fields, and apt accepts a new Suite.
 		p.Fields = withField(p.Fields, deb822.Field{Name: SuiteField, Value: r.name()})
