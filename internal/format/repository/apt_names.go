@@ -14,16 +14,20 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// These fields of a Release file have the words that follow the URL in a client's sources.list.
+// These fields of a Release file, apt's index, hold the names that follow the URL in a
+// client's sources.list. In "deb URL stable main", stable is the Suite or the Codename, and
+// main is one of the Components.
 const (
 	SuiteField      = "Suite"
 	CodenameField   = "Codename"
 	ComponentsField = "Components"
 )
 
-// directoryField names the index's own directory below dists, if it differs from the
-// Codename. A copy without symlinks has the index under both of its names, and nothing else
-// would show which directory was the symlink.
+// directoryField is a field of the Release file that names the index's own directory below
+// dists, if that name differs from the Codename. Clients may reach an index under two
+// names, its Suite and its Codename, one of which is a symlink to the other. A copy of the
+// repository from an object store has two real directories instead, and only this field
+// shows which one is the index's own.
 const directoryField = "X-Reprosign-Directory"
 
 // MainComponent is in every index, even if the publisher chose an additional component. The
@@ -41,12 +45,14 @@ func isComponent(name string) bool {
 	return directoryName.MatchString(name) && !aptFile.MatchString(name) && name != replacedLists && name != byHash
 }
 
-// componentsFor returns the components of an index with these fields. They all list the same packages.
+// componentsFor returns the components of an index: main, and the additional component that
+// the publisher has set in fields, if any. Both list the same packages.
 func componentsFor(fields deb822.Paragraph) []string {
 	return slices.Compact([]string{MainComponent, cmp.Or(fields.Get(ComponentsField), MainComponent)})
 }
 
-// hasOwnComponents reports whether a Release file has main, and at most one further component with the same lists.
+// hasOwnComponents reports whether a Release file has components as this package writes
+// them: first main, and then at most one more, with the same files as main.
 func hasOwnComponents(release *repoindex.Release) bool {
 	components := release.Components
 	if len(components) == 0 || len(components) > 2 || components[0] != MainComponent {
@@ -55,7 +61,9 @@ func hasOwnComponents(release *repoindex.Release) bool {
 	return slices.Equal(filesOf(release, MainComponent), filesOf(release, components[len(components)-1]))
 }
 
-// TwinOfMain returns the component that this package has written beside main in an index file, or "".
+// TwinOfMain returns the additional component of the Release file index, which lists the
+// same packages as main. It returns "" if there is none, or if the file does not have the
+// form that this package writes.
 func TwinOfMain(index []byte) string {
 	release, err := repoindex.ParseRelease(index)
 	if err != nil || !hasOwnForm(release) || len(release.Components) == 1 {
@@ -87,8 +95,8 @@ func (a apt) nameIn(fields deb822.Paragraph, field string) string {
 }
 
 // FieldsUnder returns the fields of an earlier index that carry over to the next index,
-// which the policy calls name. If neither Suite nor Codename equals name, the policy has
-// renamed the index, and both are dropped.
+// which the policy calls name. It drops Suite and Codename if neither equals name, as
+// happens when the policy renames the index.
 func FieldsUnder(name string, fields deb822.Paragraph) deb822.Paragraph {
 	if fields.Get(SuiteField) == name || fields.Get(CodenameField) == name {
 		return fields
@@ -96,7 +104,9 @@ func FieldsUnder(name string, fields deb822.Paragraph) deb822.Paragraph {
 	return slices.DeleteFunc(slices.Clone(fields), isNameField)
 }
 
-// header returns the first fields of a Release file.
+// header returns the fields that precede Date in a Release file: the publisher's fields
+// except Components, with defaults for Suite and Codename, and directoryField if it is
+// needed.
 func (a apt) header(fields deb822.Paragraph) deb822.Paragraph {
 	header := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return isNameField(f) || f.Name == ComponentsField })
 	for _, field := range []string{SuiteField, CodenameField} {
@@ -110,13 +120,15 @@ func (a apt) header(fields deb822.Paragraph) deb822.Paragraph {
 	return header
 }
 
-// name returns the name that was passed to [Open].
+// name returns the name that was passed to [Open] for an apt or pacman index. Their
+// directory of indexes has that name with a leading dot.
 func (r *Repository) name() string { return filepath.Base(r.indexes)[len("."):] }
 
 // distribution returns the directory in which apt looks for a distribution.
 func (r *Repository) distribution(name string) string { return filepath.Join(r.dir, "dists", name) }
 
-// secondName returns the Suite or Codename that differs from the index's own name, or "".
+// secondName returns the Suite or Codename in fields that differs from the index's own name
+// and is valid as a directory name, or "".
 func (r *Repository) secondName(fields deb822.Paragraph) string {
 	for _, f := range fields {
 		if isNameField(f) && f.Value != r.name() && directoryName.MatchString(f.Value) {
@@ -127,8 +139,8 @@ func (r *Repository) secondName(fields deb822.Paragraph) string {
 }
 
 // linkSecondName creates a symlink so that clients can reach the published index by both
-// its Suite and its Codename. Several distributions can have the same Suite, so it leaves a
-// name that is already taken unchanged.
+// its Suite and its Codename. It replaces a directory that is only a copy of that symlink.
+// Any other existing entry stays, because several distributions can have the same Suite.
 func (r *Repository) linkSecondName() error {
 	fields, _ := r.writer.readFields(r.inIndexes(currentLink)) // [Repository.read] reports a damaged index.
 	name := r.secondName(fields)
@@ -152,8 +164,9 @@ func (r *Repository) linkSecondName() error {
 	return os.RemoveAll(r.inIndexes(draftDir))
 }
 
-// isCopiedLink reports whether dir is a copy that an object store has made in place of a
-// symlink to this index. After an interrupted upload, it may have only the lists.
+// isCopiedLink reports whether dir looks like a copy that an object store has made in place
+// of a symlink to this index. After an interrupted upload, such a copy may lack the Release
+// file, and is then recognized by its by-hash lists.
 func (r *Repository) isCopiedLink(dir string) bool {
 	if isLink(dir) {
 		return false
@@ -176,6 +189,8 @@ func (r *Repository) warnIfSecondNameIsStale() {
 	}
 }
 
+// isSameDistribution reports whether the directories a and b have readable Release files
+// with the same Codename.
 func isSameDistribution(a, b string) bool {
 	first, errA := readRelease(a)
 	second, errB := readRelease(b)

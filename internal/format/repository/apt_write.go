@@ -38,12 +38,15 @@ const (
 
 const releaseTime = "Mon, 02 Jan 2006 15:04:05 UTC"
 
-// packageList is the text of a list, with the directories in which clients find it.
+// packageList is the text of a Packages file, with the directories in which clients find
+// it.
 type packageList struct {
 	text []byte
 	dirs []string
 }
 
+// write writes an apt index of packages into dir: the Packages lists, and the unsigned
+// Release file with their checksums. A zero until means that the index never expires.
 func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, _ func(string) string) error {
 	architectures := architecturesOf(packages)
 	components := componentsFor(fields)
@@ -89,6 +92,8 @@ func (p indexEntry) ownList() string {
 	return path.Join(MainComponent, regularLists+p.architecture, "Packages")
 }
 
+// listsOf returns the lists of one component. Lists for the installer are included only if
+// there are packages for it.
 func listsOf(packages []indexEntry, architectures []string) []packageList {
 	var regular, installer []indexEntry
 	for _, p := range packages {

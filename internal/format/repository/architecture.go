@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// machineKind lists the names that different tools use for one architecture.
+// machineKind lists the names that different tools use for one architecture. The names are
+// used to warn about a package that was built with another tool's name, such as a deb for
+// x86_64, which apt would not install.
 type machineKind struct {
 	dpkg   string
 	pacman string // empty if the distributions with pacman do not agree on a name
@@ -52,8 +54,8 @@ func (k machineKind) isCalled(name string) bool {
 }
 
 // ClientsArchitecture translates the architecture name to the name that clients of format
-// use, such as aarch64 to arm64 for apt. It returns "" if apt or rpm does not know the
-// architecture. For pacman, an unknown name is returned unchanged.
+// use, such as aarch64 to arm64 for apt. For an unknown name, it returns "" for apt and
+// rpm, and name itself for pacman.
 func ClientsArchitecture(format policy.IndexFormat, name string) string {
 	switch format {
 	case policy.IndexPacman:
@@ -97,7 +99,9 @@ func rpmArchitecture(name string) string {
 
 func dpkgArchitecture(name string) string {
 	if name == "any" {
-		return "" // In Debian's sources, any means one package for each architecture, and so is not pacman's word for all.
+		// Do not translate pacman's "any" to "all": in Debian, it means one package for
+		// each architecture.
+		return ""
 	}
 	for _, k := range machineKinds {
 		if k.isCalled(name) {

@@ -15,9 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
-// Cache holds the packages of the last two indexes that were downloaded or written, so that one run does not
-// parse their lists again. The key is the content of the index file, which has the digests of all lists. A
-// pacman database has no lists, and is never cached.
+// Cache holds the parsed packages of two indexes, so that one run does not parse their
+// lists again. It keeps the last two that were stored by [Cache.Read] or
+// [Repository.Write]. The key is the content of the index file, which has the digests of
+// all lists. A pacman database has no separate lists, and is never cached.
 //
 // The zero value is an empty cache. A Cache is not safe for concurrent use.
 type Cache struct{ newest, previous cachedIndex }
@@ -89,7 +90,8 @@ func inListOrder(packages []indexEntry) []repoindex.Entry {
 	return entries
 }
 
-// cacheWritten adds the index that [Repository.Write] has written to path to the cache.
+// cacheWritten caches the index that [Repository.Write] has written to path, unless it is a
+// pacman database.
 func (r *Repository) cacheWritten(path string) error {
 	if r.format.SelfContained {
 		return nil
@@ -132,8 +134,8 @@ func (r *Repository) findCached(dir string) (*indexfile.Index, []indexEntry) {
 	return x, packages
 }
 
-// hasLists reports whether the lists in dir have their digests. Like [readLists], it reads only the first
-// of several equal lists.
+// hasLists reports whether the files in dir have the digests that lists states. Like
+// [readLists], it reads only the first of several lists with the same digest.
 func hasLists(dir string, lists []repoindex.File) bool {
 	isChecked := map[attest.Digest]bool{}
 	for _, f := range lists {

@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// A publisher can store packages in the pool before their index is signed. These functions store such
-// packages, and let a later run list them.
+// A publisher can store packages in the pool, the repository's directory of package files,
+// before their index is signed. These functions store such packages, and let a later run
+// carry them over into its own index.
 
 // StoreAdded moves the added packages and signatures into the pool at once, so that they stay there even
 // if no index is published. Call it after [Repository.Write].
@@ -31,10 +32,13 @@ func PoolFiles(dir string, kind policy.IndexFormat, index string) []string {
 	return slices.DeleteFunc(files, func(file string) bool { return !r.isPoolFile(file) })
 }
 
-// CarryOver lists a file of the pool in place of the lower versions that [Repository.Add] would replace.
-// Unlike Add, it never displaces a higher version, and displaces the same version only if isRenewal is true.
-// A file that is added later may replace the carried file. CarryOver reports whether the next index now lists
-// the file.
+// CarryOver lists file, which is already in the pool, in the next index, in place of the
+// entries that [Repository.Add] would replace. It reports whether it did so.
+//
+// It does nothing if one of these entries has a higher version, or if the index already has
+// [Repository.VersionsKept] newer versions. It replaces an entry of the same version only
+// if isRenewal is true, which means that file is the same rpm with the signature of a
+// current key. A file that is added later may replace the carried file.
 func (r *Repository) CarryOver(file string, isRenewal bool) (bool, error) {
 	p, err := r.describe(r.Path(file))
 	if err != nil {
@@ -55,8 +59,8 @@ func (r *Repository) CarryOver(file string, isRenewal bool) (bool, error) {
 	return true, nil
 }
 
-// IsDowngrade reports whether [Repository.Add] would replace a higher version with the package at path from.
-// It returns false for a file that Add would refuse as unreadable.
+// IsDowngrade reports whether adding the package at the path from would replace a higher
+// version. It returns false if it cannot read the package.
 func (r *Repository) IsDowngrade(from string) bool {
 	p, err := r.describe(from)
 	if err != nil {
@@ -66,8 +70,9 @@ func (r *Repository) IsDowngrade(from string) bool {
 	return slices.ContainsFunc(r.replacedBy(p), isHigher)
 }
 
-// NeededByWrite returns the packages that [Repository.Write] will read. Only pacman needs any: the packages
-// whose contents the published files database lacks.
+// NeededByWrite returns the package files that [Repository.Write] will read. Only pacman
+// needs any: its files database lists the contents of each package, so Write reads the
+// packages whose contents are not known yet.
 func (r *Repository) NeededByWrite() []string {
 	var files []string
 	for _, p := range r.packages {

@@ -18,7 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// Names in the directories draft and pending.
+// Names in the directories draft and pending. Changes to a repository collect in draft.
+// [Repository.Keep] renames it to pending, which survives the end of the process, and
+// [Repository.Publish] applies it.
 const (
 	changeFile = "change.json"
 	addedFiles = "added" // directory
@@ -29,8 +31,8 @@ const (
 type change struct {
 	Number  int       `json:"number"` // of the index; 0 if none was written
 	Date    time.Time `json:"date"`
-	Added   []string  `json:"added"`   // packages that were not in the repository before, and signatures
-	Removed []string  `json:"removed"` // packages whose files are deleted
+	Added   []string  `json:"added"`   // files to move into the pool: packages and signatures
+	Removed []string  `json:"removed"` // packages to delete, unless an index may still list them
 	Note    []byte    `json:"note"`
 	// Replaces has the names below dists under which clients get the [Predecessor].
 	Replaces []string `json:"replaces,omitempty"`
