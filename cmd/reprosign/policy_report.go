@@ -71,25 +71,25 @@ func (a *app) warnSignedAlready(admin string) { a.Warnf("%s has signed already",
 // which may be nil.
 func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []string) {
 	var replaced []string
-	var last policyedit.Tally
+	var lastListed policyedit.Tally
 	if before != nil {
 		replaced = replacedAdmins(before.Admins, d.Admins)
 	}
-	add := func(admins policy.Admins, whose, which string) {
+	add := func(admins policy.Admins, whose, oldOrNew string) {
 		t := policyedit.Count(admins, d.Envelope)
 		if t.Missing == 0 {
 			return
 		}
 		for i, name := range t.Pending {
 			if slices.Contains(replaced, name) {
-				t.Pending[i] += " (with the " + which + " key)"
+				t.Pending[i] += " (with the " + oldOrNew + " key)"
 			}
 		}
 		// The admins usually stay the same, and one signature then counts for both groups.
-		if last.Missing == t.Missing && slices.Equal(last.Pending, t.Pending) {
+		if lastListed.Missing == t.Missing && slices.Equal(lastListed.Pending, t.Pending) {
 			return
 		}
-		last = t
+		lastListed = t
 		lines = append(lines, fmt.Sprintf("%s from %s: %s", words.Count(t.Missing, "more signature"), whose, strings.Join(t.Pending, ", ")))
 	}
 	add(d.Admins, "its own admins", "new")

@@ -98,11 +98,11 @@ func (a *app) advanceTrust(accepted []*attest.Envelope) {
 // hintOutdatedTrust prints which trust files must be replaced now that the policy current
 // has superseded before.
 func (a *app) hintOutdatedTrust(before, current policy.Policy) {
-	if fault := policyedit.OutdatedTrust(&before, &current); fault != "" {
+	if drawback := policyedit.OutdatedTrust(&before, &current); drawback != "" {
 		a.Hintf("an older trust file %s; create CI's secret again with %s ci-secret, publish each repository, and then give the new trust.json to your users",
-			fault, a.commandPrefix())
+			drawback, a.commandPrefix())
 	}
-	if a.ownTrustFault(&current) != "" {
+	if a.ownTrustDrawback(&current) != "" {
 		a.Hintf("your own trust file is outdated too, so replace it first: cp trust/trust.json %s", shellPath(a.settings.Trust))
 	}
 }
@@ -125,14 +125,14 @@ func (a *app) refreshTrust(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	if fault := a.ownTrustFault(&current.Policy); fault != "" {
-		a.Warnf("your trust file is older than policy %d, and %s", current.Serial, fault)
+	if drawback := a.ownTrustDrawback(&current.Policy); drawback != "" {
+		a.Warnf("your trust file is older than policy %d, and %s", current.Serial, drawback)
 		a.hintReplacingTrust()
 	}
 }
 
-// ownTrustFault is [policyedit.OutdatedTrust] for the trust file of the settings. It returns "" if there is none.
-func (a *app) ownTrustFault(current *policy.Policy) string {
+// ownTrustDrawback is [policyedit.OutdatedTrust] for the trust file of the settings. It returns "" if there is none.
+func (a *app) ownTrustDrawback(current *policy.Policy) string {
 	trust, err := a.trust()
 	if err != nil {
 		return ""
