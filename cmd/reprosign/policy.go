@@ -61,7 +61,8 @@ FILE is a signed policy or a trust file. Its signatures are not verified; use re
 	return cmd
 }
 
-// policyToShow returns the policy in the file that the arguments name, or else the current policy.
+// policyToShow returns the policy in the file args[0]. Without arguments it returns the
+// coordinator's newest policy, or the trust file's policy if no bus is configured.
 func (a *app) policyToShow(ctx context.Context, args []string) (policy.Policy, error) {
 	if len(args) > 0 {
 		d, err := policyedit.Read(args[0])
@@ -84,7 +85,8 @@ func (a *app) policyToShow(ctx context.Context, args []string) (policy.Policy, e
 	return newest.Policy, nil
 }
 
-// newestPolicy returns the coordinator's newest policy that follows from the trust file.
+// newestPolicy fetches the coordinator's newest policy, and verifies that a chain of signed
+// policies links it to the policy in the user's trust file.
 func (a *app) newestPolicy(ctx context.Context, conn *bus.Conn) (*policy.Version, error) {
 	trust, err := a.trust()
 	if err != nil {
@@ -183,7 +185,7 @@ type policyCheckDocument struct {
 	Format   uint64              `json:"format"`
 	Issued   attest.Time         `json:"issued"`
 	Expires  attest.Time         `json:"expires"`
-	Signed   []string            `json:"signed"`  // admins that have signed
+	Signed   []string            `json:"signed"`  // the policy's own admins who have signed
 	Missing  int                 `json:"missing"` // signatures still needed from its own admins
 	Warnings []string            `json:"warnings"`
 	Changes  []policydiff.Change `json:"changes,omitzero"` // with --previous
@@ -214,6 +216,7 @@ func (a *app) printCheck(c policyedit.Checked) error {
 	}
 	explainPolicy(a.Stdout, c.Policy)
 	if c.Before != nil {
+		// List every field, including the serial and the dates.
 		a.explainChanges(a.Stdout, c.Before.Policy, c.Policy, true)
 	} else {
 		a.hintPrevious(c.Policy, "--previous")
@@ -230,7 +233,7 @@ func (a *app) printCheck(c policyedit.Checked) error {
 		return c.Unverified
 	}
 	a.Printf("Follows policy %d, whose admins have signed it too.", c.Before.Serial)
-	if c.Policy.Previous == c.Before.Envelope.Digest() { // serials may be skipped, as after a restore
+	if c.Policy.Previous == c.Before.Envelope.Digest() { // a direct successor may skip serials, as after a restore
 		return nil
 	}
 	if first, last := c.Before.Serial+1, c.Serial-1; first == last {
@@ -266,8 +269,9 @@ explains the whole policy there.`,
 	return cmd
 }
 
-// policySigning holds the options for signing a policy without a coordinator or a trust
-// file.
+// policySigning holds the options for signing a policy offline, without a coordinator or a
+// trust file. keys, previous and out are the paths of the admins' keys, of the previous
+// policy and of the result.
 type policySigning struct {
 	keys          []string
 	previous, out string
@@ -284,7 +288,8 @@ func (a *app) signPolicy(ctx context.Context, file string, s policySigning) erro
 	if c.BadPrevious != nil {
 		return c.BadPrevious
 	}
-	// Standard output may be the signed policy.
+	// Explain the policy on standard error, because the signed policy may go to standard
+	// output.
 	if c.Before != nil {
 		a.explainChanges(a.Stderr, c.Before.Policy, c.Policy, s.dryRun)
 	} else {

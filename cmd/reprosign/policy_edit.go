@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// editFlags holds the flags of policy edit that describe changes. If none is set, the
-// command opens an editor.
+// editFlags holds the flags of policy edit that describe changes. If neither one of them
+// nor a file is given, the command opens the policy in an editor.
 type editFlags struct {
 	renew     bool
 	operators policyedit.Operators
@@ -33,13 +33,15 @@ type editFlags struct {
 	confirmed policyedit.Confirmation
 }
 
+// isZero reports whether the flags request neither a change nor a renewal.
 func (e editFlags) isZero() bool {
 	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero() && e.approvals.IsZero() && e.services.IsZero() &&
 		e.derived.IsZero() && e.confirmed.Required == nil
 }
 
-// applySuiteFlag copies the value of --suite to all changes that use it. It returns a usage
-// error if --suite or --index is given without such a change.
+// applySuiteFlag copies the value of --suite, which is parsed into e.git.Suite, to the
+// other changes that use it. It returns a usage error if --suite or --index is given
+// without a change that uses it.
 func (e *editFlags) applySuiteFlag() error {
 	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
 	e.confirmed.Suite = e.git.Suite
@@ -264,8 +266,12 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 	if e.theft.Since > 0 {
 		a.Printf("A stolen key still counts for all entries of the log before entry %d, including entries that are not written yet.", e.theft.Since)
 	}
+	// A stolen key may appear only in an earlier policy, so the changes need the whole
+	// chain.
 	known, err := next.Known()
 	e.operators.Known = known
+	// reviewRPM changes nothing. It runs last, and warns of new keys that rpm or dnf cannot
+	// handle.
 	reviewRPM := setup.WarnOfRPMKeys(&next.Current.Policy, e.rotation.Signer, a.Warnf)
 	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM), err
 }

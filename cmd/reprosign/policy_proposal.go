@@ -23,7 +23,10 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// proposalFlags are the flags of all commands that create the next policy.
+// proposalFlags are the flags of the commands that propose the next policy, such as policy
+// edit and suite add. A [policyedit.Proposal] derives that policy from the policy in force,
+// has the admin review and sign it, and writes it to a file. Once enough admins have
+// signed, the file can be submitted.
 type proposalFlags struct {
 	current string // file with the policy in force; if empty, it is fetched from the coordinator
 	keys    []string
@@ -32,7 +35,7 @@ type proposalFlags struct {
 	dryRun  bool
 	output  string
 
-	ownKey    bool             // if keys is empty, sign with the admin key next to the settings
+	ownKey    bool             // if keys is empty, sign with the key from [app.ownAdminKeys]
 	continued bool             // the next policy is in a file already
 	theft     policyedit.Theft // the keys that the change declares stolen
 }
@@ -170,8 +173,9 @@ func (a *app) policySubmitter() func(context.Context, string) error {
 	}
 }
 
-// ownAdminKeys returns the path of the admin key next to the settings file, if the user can
-// read it and it belongs to an admin of current. Otherwise it returns nil.
+// ownAdminKeys returns the path of the admin key that reprosign init or join stored in the
+// directory of the settings file. It returns nil unless there is exactly one such key, the
+// user can read it, and it belongs to an admin of current.
 func (a *app) ownAdminKeys(current *policy.Version) []string {
 	settings, _ := a.configFile() // loadSettings has already reported any error
 	file := setup.KeyOfSettings(settings)
@@ -181,9 +185,10 @@ func (a *app) ownAdminKeys(current *policy.Version) []string {
 	return []string{file}
 }
 
-// adoptSettings loads the settings file next to the first of keys, unless the user has
-// configured a bus or passed --config. A command line that one admin sends to the others
-// then works on their machines without changes.
+// adoptSettings loads the settings of the directory in which reprosign init or join created
+// keys[0]. A command line that one admin sends to the others then works on their machines
+// without changes. It does nothing if there is no such directory, or if the user has
+// configured a bus or passed --config.
 func (a *app) adoptSettings(keys []string) error {
 	if a.settings.NATS.URL != "" || a.config != "" || len(keys) == 0 {
 		return nil
@@ -209,6 +214,7 @@ func (a *app) policyLookup(f proposalFlags) policyedit.Lookup {
 // the JSON output.
 func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedit.Result) editDocument {
 	file := shellPath(r.File)
+	// r.Present is set if the policy in force already has the requested change.
 	if r.Present == "" {
 		a.warnDismissedSigners(p.Current.Policy, r.Policy)
 	}
@@ -249,8 +255,8 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	return editDocument{schemaPolicyEdit, r.Serial, r.File, r.State}
 }
 
-// warnDismissedSigners warns that each signer that the policy after dismisses still has its
-// credentials for the HSM.
+// warnDismissedSigners warns about each signer that the new policy removes, or whose key it
+// declares stolen. Such a signer still has its credentials for the HSM.
 func (a *app) warnDismissedSigners(before, after policy.Policy) {
 	for _, name := range policyedit.DismissedSigners(before, after) {
 		a.Warnf("the machine of signer %s keeps its passphrase or PIN for the HSM, and can still sign with it, whatever the policy says", name)
@@ -269,6 +275,8 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	} else if slices.ContainsFunc(before.Suites, func(s policy.Suite) bool { return len(s.Indexes) > 0 }) {
 		a.Notef("machines with reprosign-verify get this policy when you next publish each repository")
 	}
+	// Collect the keys that this policy newly declares stolen, and the earliest log entry
+	// from which one of them no longer counts.
 	var keys strings.Builder
 	since := int64(math.MaxInt64)
 	for _, s := range r.Stolen {

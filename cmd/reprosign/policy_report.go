@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// explainChanges shows how a policy differs from the one before. With everyField, it also lists the
-// serials, digests and dates that change with each policy.
+// explainChanges writes to w how the policy after differs from before. If everyField is
+// true, it also lists the routine changes that come with each policy, such as the serial
+// and the dates.
 func (a *app) explainChanges(w io.Writer, before, after policy.Policy, everyField bool) {
 	changes := policydiff.Summarize(&before, &after, attest.At(time.Now()))
 	if everyField {
@@ -66,9 +67,10 @@ func (a *app) hintPrevious(p policy.Policy, flag string) {
 
 func (a *app) warnSignedAlready(admin string) { a.Warnf("%s has signed already", admin) }
 
-// missingSignatures returns a line for each group of admins whose signatures on d are still
-// insufficient. The groups are d's own admins and those of before, the previous policy,
-// which may be nil.
+// missingSignatures returns lines that say whose signatures d still needs. A policy needs
+// enough signatures from two groups: its own admins, and the admins of before, the previous
+// policy, which may be nil. Each group that lacks signatures gets a line, unless it would
+// repeat the other group's line.
 func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []string) {
 	var replaced []string
 	var lastListed policyedit.Tally

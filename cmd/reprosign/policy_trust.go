@@ -14,13 +14,15 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// trustTimeout limits requests that are made only to update the trust file. It is short,
-// because no command depends on them.
+// trustTimeout limits requests that are made only to update the trust file, which contains
+// the policy that this user trusts. It is short, because no command depends on these
+// requests.
 const trustTimeout = 5 * time.Second
 
-// ownTrust returns the configured trust file if it may be advanced automatically to newer
-// policies that the admin has reviewed, and otherwise nil. A file named with --trust or
-// $REPROSIGN_TRUST is never advanced.
+// ownTrust returns the configured trust file if it may advance automatically, and otherwise
+// nil. To advance means to replace the file's policy by a newer one that this admin has
+// reviewed and the coordinator has accepted. A file named with --trust or $REPROSIGN_TRUST
+// never advances.
 func (a *app) ownTrust() *owntrust.File {
 	isFlag := a.settingFlags != nil && a.settingFlags.Changed("trust")
 	if isFlag || a.getenv("REPROSIGN_TRUST") != "" {
@@ -64,8 +66,9 @@ func (a *app) explainMissedChanges(own *owntrust.File, current policy.Policy) {
 	}
 }
 
-// policiesForTrust fetches the coordinator's policies if a review is recorded for the trust
-// file, and otherwise returns nil. It ignores errors, because the next command retries.
+// policiesForTrust fetches the coordinator's policies for [app.advanceTrust]. It returns
+// nil unless the admin has reviewed a policy to which the trust file has yet to advance. It
+// ignores errors, because the next command retries.
 func (a *app) policiesForTrust(ctx context.Context, conn *bus.Conn) []*attest.Envelope {
 	if !owntrust.HasReview(a.settings.Trust) {
 		return nil
@@ -113,6 +116,7 @@ func (a *app) hintOutdatedTrust(before, current policy.Policy) {
 func (a *app) refreshTrust(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, trustTimeout)
 	defer cancel()
+	// Make only one attempt to connect.
 	patience := a.settings.NATS.Patience
 	a.settings.NATS.Patience = 0
 	conn, err := a.connect(ctx)
@@ -131,7 +135,9 @@ func (a *app) refreshTrust(ctx context.Context) {
 	}
 }
 
-// ownTrustDrawback is [policyedit.OutdatedTrust] for the trust file of the settings. It returns "" if there is none.
+// ownTrustDrawback describes the harm of keeping the configured trust file under the policy
+// current, such as "still accepts the stolen key". It returns "" if the file needs no
+// update or cannot be read.
 func (a *app) ownTrustDrawback(current *policy.Policy) string {
 	trust, err := a.trust()
 	if err != nil {
