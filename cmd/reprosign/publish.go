@@ -92,6 +92,8 @@ reprosign trust export --url writes a .repo file.`,
 			return err
 		},
 		PreRun: func(cmd *cobra.Command, _ []string) {
+			// --prune 0 deletes files at once, so only a nil p.Prune can mean that the flag
+			// is absent.
 			if cmd.Flags().Changed("prune") {
 				p.Prune = &prune
 			}
@@ -111,6 +113,7 @@ reprosign trust export --url writes a .repo file.`,
 			p.Name = s.name
 			p.Confirm = a.confirmFunc(yes)
 			p.AcceptsLosses = yes
+			// PublishAll reports no result if no index needed a change.
 			hasResult := false
 			printer := indexPrinter{app: a, output: output}
 			defer printer.flush()

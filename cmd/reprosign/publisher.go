@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// longWait replaces a negative --timeout.
+// longWait is the timeout that a negative --timeout stands for.
 const longWait = 7 * 24 * time.Hour
 
 // newPublisher returns a client with the publisher's key. It is not connected yet.
@@ -66,8 +66,9 @@ func (a *app) connectClient(ctx context.Context, c *publisher.Client, withPolicy
 }
 
 // setDeadline sets the command's deadline to *timeout from now. It first replaces a
-// negative *timeout by longWait. A positive timeout also caps the setting nats-patience. A
-// timeout of 0, which means to check once, leaves that setting unchanged.
+// negative *timeout by longWait. A positive timeout also caps the setting nats-patience,
+// the time for which an unavailable bus is retried. A timeout of 0, which means to check
+// once, leaves that setting unchanged.
 func (a *app) setDeadline(timeout *time.Duration) {
 	if *timeout < 0 {
 		*timeout = longWait
@@ -78,7 +79,7 @@ func (a *app) setDeadline(timeout *time.Duration) {
 	a.deadline = time.Now().Add(*timeout)
 }
 
-// sourceCheckFlag defines the flag of commands that request releases.
+// sourceCheckFlag defines --no-source-check for a command that requests releases.
 func (a *app) sourceCheckFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&a.noSourceCheck, "no-source-check", false, "do not check that the sources can be downloaded; for URLs that only the rebuilders can reach")
 }

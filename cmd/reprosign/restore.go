@@ -69,6 +69,7 @@ signer's own machine, it tells the signer to follow the next log that the policy
 		// Settings are not loaded, because the variable that names their file may point
 		// into the lost installation.
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// Require either a file or one of these flags, but not both.
 			if (len(args) == 1) == (inPlace || prepare || resume) {
 				return failure.Usagef("pass either the file of a backup, or --in-place, or --prepare, or --resume")
 			}
@@ -113,6 +114,9 @@ signer's own machine, it tells the signer to follow the next log that the policy
 	return cmd
 }
 
+// prepareMove implements restore --prepare. It prints the ticket, a public key of this
+// machine that the old machine passes to reprosign backup --move-to, and returns the JSON
+// output.
 func (a *app) prepareMove(ctx context.Context, o backup.RestoreOptions) (any, error) {
 	ticket, err := backup.Prepare(ctx, o)
 	if err != nil {
@@ -123,6 +127,8 @@ func (a *app) prepareMove(ctx context.Context, o backup.RestoreOptions) (any, er
 	return map[string]string{"schema": "reprosign/move-ticket/v1", "ticket": ticket}, nil
 }
 
+// resume implements restore --resume. It unpauses the releases that were unfinished in the
+// backup, or only lists them in a dry run, and returns the JSON output.
 func (a *app) resume(ctx context.Context, o backup.RestoreOptions) (any, error) {
 	o.Dir = cmp.Or(o.Dir, a.settingsInstallation())
 	releases, err := backup.Resume(ctx, o)
@@ -164,11 +170,11 @@ func (a *app) restore(ctx context.Context, args []string, o backup.RestoreOption
 // restoreDocument is the JSON output of reprosign restore.
 type restoreDocument struct {
 	Schema     string      `json:"schema"`
-	Backup     time.Time   `json:"backup,omitzero"` // when it was made
-	Log        string      `json:"log"`             // origin before the restore
+	Backup     time.Time   `json:"backup,omitzero"` // when the backup was made
+	Log        string      `json:"log"`             // name of the log before the restore
 	Entries    int64       `json:"entries"`
 	Moved      bool        `json:"moved"`
-	NextLog    string      `json:"next_log,omitzero"` // verifier key
+	NextLog    string      `json:"next_log,omitzero"` // verifier key of the log that continues it
 	PolicyFile string      `json:"policy_file,omitzero"`
 	Lost       backup.Lost `json:"lost"`
 
@@ -186,11 +192,15 @@ func restoreDocumentOf(r backup.Restored) restoreDocument {
 	return d
 }
 
-// explainRestore prints the result of a restore and the next steps. If the policy for the
-// next log still needs admins' signatures, it returns an error whose advice lists the
+// explainRestore prints the result of a restore and the next steps.
+//
+// A restored database may lack the newest log entries, so the installation then starts a
+// "next log" with a new name and key, which requires a new policy. If that policy still
+// needs admins' signatures, explainRestore returns an error whose advice lists the
 // remaining steps.
 func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	what := "settings and keys"
+	// r.Before is nil on a machine without a coordinator.
 	if r.Before != nil {
 		what = fmt.Sprintf("log %s with %d entries, policy %d", r.Before.Log.Origin, r.Entries, r.OwnPolicy)
 		if r.Before.Serial != r.OwnPolicy {
@@ -221,6 +231,7 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	a.explainLoss(r)
 	if next := r.Next; next.Missing != "" {
 		err := failure.Newf(failure.Denied, "the installation does not start yet: policy %d, which begins the next log, needs %s", next.Serial, next.Missing)
+		// Advice is printed outermost first, so the steps are added in reverse order.
 		err = failure.Advise(err, "then, here: `reprosign restore --in-place%s`", dirFlag(r.Place))
 		err = failure.Advise(err, "an admin on another machine signs a copy of %s; store the file that comes back as %s", shellPath(next.File), shellPath(next.Signed))
 		err = failure.Advise(err, "each admin adds --trust with the newest trust.json, to see whether the backup brings back a key that was removed since")
@@ -246,6 +257,8 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	return nil
 }
 
+// explainLoss prints what the restored log is known to lack, and which actions the admins
+// must repeat.
 func (a *app) explainLoss(r backup.Restored) {
 	lost := r.Lost
 	switch {
@@ -292,6 +305,8 @@ func (a *app) listRevocations(r backup.Restored) {
 	}
 }
 
+// startRestored starts the restored systemd services, or prints how to start an
+// installation in a directory.
 func (a *app) startRestored(ctx context.Context, in backup.Restored) error {
 	if in.FromInit() && !in.HasAddress(ctx) {
 		a.Warnf("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", in.Address, dirFlag(in.Place))

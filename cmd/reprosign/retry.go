@@ -31,7 +31,8 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			if err != nil {
 				return err
 			}
-			// The policy names the snapshots in which sources may be.
+			// The check of the sources needs the policy, which names the archive snapshots
+			// from which they may be downloaded.
 			if err := a.connectClient(ctx, c, c.Sources != nil && a.settings.Trust != ""); err != nil {
 				return err
 			}
