@@ -9,10 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// AttachAll calls [Attach] for each verified file in and below dir that lacks its
-// signature. It skips all other files, including those that [verify.Directory] refuses. On
-// an error, it also returns the results for the files signed so far. It calls warn for each
-// rpm package that must stay unsigned.
+// AttachAll calls [Attach] for each file in and below dir that [verify.Directory] accepts,
+// and whose evidence has a signature to embed that the file still lacks. It skips all other
+// files. It calls warn for each accepted rpm package whose evidence has no such signature.
+// On an error, it also returns the results for the files signed so far.
 func AttachAll(ctx context.Context, dir string, trust evidence.Trust, warn func(string, ...any)) ([]AttachResult, error) {
 	gate, err := verify.Directory(dir, trust, verify.Expected{}, verify.Approvals{})
 	if err != nil {

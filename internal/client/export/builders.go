@@ -11,13 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// builders is a paragraph of the installation page that says who builds the packages of some indexes.
+// builders is a paragraph of the installation page, the web page that tells users how to
+// add the repositories. It says who must build the packages of some indexes.
 type builders struct {
 	Indexes []string // each as SUITE.INDEX
 	Text    string
 }
 
-// describeBuilders returns a paragraph for each group of offers that have the same rules.
+// describeBuilders returns a paragraph for each group of offers (the repositories on the
+// page) that have the same description.
 func (p *packages) describeBuilders() []builders {
 	var all []builders
 	for _, o := range p.offers {
@@ -32,7 +34,8 @@ func (p *packages) describeBuilders() []builders {
 	return all
 }
 
-// describeOffer returns what the newest policy requires of the packages of o, and all exceptions.
+// describeOffer describes what the newest policy requires of the packages of o, and which
+// other packages o may list. It returns "" if the policy lacks the index.
 func (k *keys) describeOffer(o Offer) string {
 	suite, err := k.policy.Suite(o.Suite)
 	if err != nil {
@@ -50,14 +53,17 @@ func (k *keys) describeOffer(o Offer) string {
 	for _, other := range index.Also {
 		sentences = append(sentences, "It also lists packages of the suite "+other+", which has its own rules.")
 	}
+	// Name the safeguards that the policy lacks, such as a second operator. The argument
+	// false leaves out witnesses.
 	if missing := level.Lacks(&k.policy.Policy, false).Missing; len(missing) > 0 {
 		sentences = append(sentences, "The project's policy still lacks "+words.And(missing)+".")
 	}
 	return strings.Join(sentences, " ")
 }
 
-// mayHaveHadOtherQuorum reports whether an earlier policy is unknown, or has other builders for the
-// suite. An index keeps listing the packages that were signed under such a policy.
+// mayHaveHadOtherQuorum reports whether an earlier policy is unknown, or differs in what
+// [describeQuorum] says of the suite. An index may still list packages that were signed
+// under such a policy.
 func (k *keys) mayHaveHadOtherQuorum(suite *policy.Suite) bool {
 	if !k.policies[0].Previous.IsZero() {
 		return true
@@ -95,7 +101,8 @@ func describeQuorum(p *policy.Policy, suite *policy.Suite) string {
 	}
 }
 
-// operatorsOf returns the sorted names of the operators whose rebuilders suite invites.
+// operatorsOf returns the sorted, distinct names of the operators who run the suite's
+// rebuilders.
 func operatorsOf(p *policy.Policy, suite *policy.Suite) []string {
 	var names []string
 	for _, r := range p.Rebuilders {

@@ -20,10 +20,13 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// errNotNamed marks a certificate that is not exported.
+// errNotNamed marks a certificate whose fingerprint is in none of the known policies. Such
+// a certificate is not exported.
 var errNotNamed = errors.New("belongs to no suite")
 
-// certificates are the certificates that were found, by the fingerprint of the signing key.
+// certificates maps the fingerprint of a signing key to its OpenPGP certificate. A policy
+// has only fingerprints, so the export searches untrusted sources for the certificates:
+// files, evidence, the previous export and the dashboard.
 type certificates map[string]*openpgp.Published
 
 // of returns the certificates with the given fingerprints, and skips those that were not
@@ -50,8 +53,10 @@ func (k *keys) inUse() []*openpgp.Published {
 
 // importCertificate imports those keys of the certificate raw that a policy names. It
 // merges all versions of a key, so that an outdated file cannot undo an extension or a
-// revocation. It adds the imported fingerprints to source, unless that is nil. If no policy
-// names any of the keys, the error wraps errNotNamed.
+// revocation. If no policy names any of the keys, the error wraps errNotNamed.
+//
+// It adds the imported fingerprints to source, unless that is nil. source is k.fromFile or
+// k.fromEvidence, which record where certificates were found.
 func (k *keys) importCertificate(raw []byte, source map[string]bool) error {
 	k.found = append(k.found, raw)
 	listed := openpgp.ListKeys(raw)
@@ -89,9 +94,9 @@ func (k *keys) importKey(raw []byte, fingerprint string, source map[string]bool)
 }
 
 // fetchRevocations returns the coordinator's revocations, which an admin's copy of the
-// signer's certificates may lack. It returns nil if a dashboard is configured, because the
-// dashboard's certificates contain the same revocations. A failed request is only a
-// warning.
+// signer's certificates may lack. It returns nil if a dashboard is in use, because the
+// dashboard serves certificates with their revocations. A failed request is only a warning,
+// unless ctx has ended.
 func fetchRevocations(ctx context.Context, o Options) (openpgp.Revocations, error) {
 	if o.Revocations == nil || o.Dashboard != nil {
 		return nil, nil
@@ -100,6 +105,7 @@ func fetchRevocations(ctx context.Context, o Options) (openpgp.Revocations, erro
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	// An older coordinator refuses the request as invalid.
 	if bus.KindOf(err) == bus.KindInvalid {
 		err = errors.New("it runs an earlier version of reprosign")
 	}
@@ -110,8 +116,8 @@ func fetchRevocations(ctx context.Context, o Options) (openpgp.Revocations, erro
 	return revocations, nil
 }
 
-// applyRevocations adds to each certificate its revocations, from revocations and from all
-// files that were read.
+// applyRevocations adds to each certificate its revocations, from the argument and from the
+// raw certificates in k.found.
 func (k *keys) applyRevocations(revocations openpgp.Revocations) {
 	for _, raw := range k.found {
 		revocations.Collect(raw)
@@ -121,9 +127,9 @@ func (k *keys) applyRevocations(revocations openpgp.Revocations) {
 	}
 }
 
-// readKeyring imports the certificates in the file at path that a policy names. It ignores
-// the file's other certificates, unless none can be imported. source is as in
-// [keys.importCertificate].
+// readKeyring imports those certificates in the file at path that a policy names. The file
+// is an OpenPGP keyring or an X.509 certificate. It is an error if none of its certificates
+// can be imported. source is as in [keys.importCertificate].
 func (k *keys) readKeyring(path string, source map[string]bool) error {
 	data, err := userfile.ReadSaved(path, openpgp.MaxKeyring)
 	if err != nil {
@@ -132,7 +138,9 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 	if signingkey.LooksLikeX509(data) {
 		return k.importX509(path, data)
 	}
-	if bytes.HasPrefix(data, []byte("Signing key ")) { // a file of keys/
+	// An exported file keys/FINGERPRINT.txt begins with a description. It has no
+	// certificate if that export did not find one.
+	if bytes.HasPrefix(data, []byte("Signing key ")) {
 		start := bytes.Index(data, []byte("\n-----BEGIN"))
 		if start < 0 {
 			return nil
@@ -244,8 +252,8 @@ func (k *keys) readOptional(warn func(string, ...any), files []string) {
 	}
 }
 
-// download imports the certificates that the dashboard has, which are those that a signer
-// holds or held.
+// download imports the certificates of the policies' keys from the dashboard. It skips
+// those that the dashboard lacks.
 func (k *keys) download(ctx context.Context, o Options) error {
 	for _, fingerprint := range k.history.fingerprints() {
 		data, err := o.Dashboard.Certificate(ctx, fingerprint)
@@ -259,8 +267,8 @@ func (k *keys) download(ctx context.Context, o Options) error {
 	return nil
 }
 
-// warnOfCertificates warns of certificates that are missing or may lack a revocation, and
-// of current ones that are revoked or expired.
+// warnOfCertificates warns of missing certificates, of retired ones that may lack a
+// revocation, and of current ones that are revoked or expired.
 func (k *keys) warnOfCertificates(o Options) {
 	for _, r := range k.history.keyrings() {
 		for _, fingerprint := range slices.Concat(r.current, r.retired) {

@@ -15,10 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// anyVersion matches a [version] in an exported file.
+// anyVersion matches a [version] of the keys in an exported file, such as
+// 3.20250101120000.1650.
 var anyVersion = regexp.MustCompile(`\d+\.\d{14}\.\d+`)
 
 // previousExport is the directory of an export, before the next export replaces its files.
+// Comparing the two tells the admins what they must do: announce new installation commands
+// to users, or commit a keyring directory (a [TagKeyring]) to their Git repository again.
 type previousExport string
 
 // read returns the content of a file. It returns nil if the file cannot be read, which thus counts as new.
@@ -38,13 +41,15 @@ func (dir previousExport) markChanges(r *Exported) {
 	}
 }
 
-// hasOtherOwner reports whether the directory has a script for k that does not name k.Owner as the owner.
+// hasOtherOwner reports whether the previous export has a build script for k that does not
+// name k.Owner as the one product that builds the keyring package.
 func (dir previousExport) hasOtherOwner(k *TagKeyring) bool {
 	script := dir.read(k.Dir + "build")
 	return script != nil && !bytes.Contains(script, []byte("\nowner="+k.Owner+"\n"))
 }
 
-// hasLines reports whether the installation page has the usual lines of all offers.
+// hasLines reports whether the previous installation page shows the commands in Install and
+// Zypper of all offers (the repositories on the new page).
 func (dir previousExport) hasLines(offers []Offer) bool {
 	page := html.UnescapeString(string(dir.read(WebDir + installDir + "index.html")))
 	for _, o := range offers {
@@ -74,8 +79,9 @@ func (dir previousExport) hasKeyringFiles(keyringDir string, files []File) bool 
 
 func withoutVersions(data []byte) []byte { return anyVersion.ReplaceAll(data, nil) }
 
-// hasArchives reports whether the named trust file gives each suite the same package archives as
-// current does. A build job reads nothing else from that file.
+// hasArchives reports whether the named trust file gives each Git suite the same package
+// archives as current does. The archives are what a project's CI build needs from that
+// file.
 func (dir previousExport) hasArchives(name string, current *policy.Policy) bool {
 	trust, err := evidence.ParseTrust(dir.read(name))
 	if err != nil {

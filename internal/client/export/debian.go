@@ -7,10 +7,12 @@ import (
 	"github.com/reprosign/reprosign/internal/format/debsource"
 )
 
-// maintainerID matches the user ids that dpkg accepts as the name of a maintainer.
+// maintainerID matches OpenPGP user ids of the form "Name <local@domain>", which can serve
+// as a Debian package's maintainer.
 var maintainerID = regexp.MustCompile(`^[^\s<>$][^<>$]* <[^\s<>$@]+@[^\s<>$@]+>$`)
 
-// addDebian adds the source of the keyring package for Debian.
+// addDebian adds the Debian source package, at version v, of the keyring package, which
+// brings new signing keys to users as an ordinary upgrade.
 func (p *packages) addDebian(to *collection, v version) {
 	source := debsource.Package{Name: p.name + "-keyring", Version: v.String(), Maintainer: p.maintainer(), Changed: p.changedAt()}
 	data := struct {
@@ -25,6 +27,8 @@ func (p *packages) addDebian(to *collection, v version) {
 	}
 	c.add("debian/source/format", []byte("3.0 (native)\n"))
 	c.encode("usr/share/"+source.Name+"/"+trustFile, p.trust.Encode)
+	// Add the maintainer scripts, which update the key files that users have installed by
+	// hand.
 	p.addTakeover(&c, p.name, "debian/", "usr/share/"+source.Name+"/")
 	for _, r := range p.history.keyrings() {
 		if len(r.current) > 0 {
@@ -46,7 +50,8 @@ func (p *packages) addDebian(to *collection, v version) {
 	to.encode("debian/"+source.DSCName(), source.DSC)
 }
 
-// maintainer returns the first suitable user id of a key in use.
+// maintainer returns the first user id of a key in use that matches [maintainerID], or else
+// an address at the log's host name.
 func (p *packages) maintainer() string {
 	for _, c := range p.inUse() {
 		for _, id := range c.Certificate().UserIDs() {

@@ -24,13 +24,17 @@ const (
 	maxManifest    = 16 << 20 // bytes
 )
 
-// manifest records the files and settings of an export, for the next export into the same
-// directory.
+// manifest records the files and settings of an export (a directory of keys and policies
+// that [Trust] writes), for the next export into the same directory.
 type manifest struct {
-	Schema   string   `json:"schema"`
-	Packages edition  `json:"packages,omitzero"`
-	Site     site     `json:"site,omitzero"`
-	Files    []string `json:"files"` // which the next export replaces or removes
+	Schema string `json:"schema"`
+	// Packages has the name and version of the keyring packages, which bring new keys to
+	// users.
+	Packages edition `json:"packages,omitzero"`
+	// Site has the URLs of the repositories and of the installation page.
+	Site site `json:"site,omitzero"`
+	// Files are the exported files, which the next export may replace or remove.
+	Files []string `json:"files"`
 }
 
 // readManifest reads the manifest in dir. It returns the zero value if there is none.
@@ -68,12 +72,12 @@ func (m manifest) write(root *os.Root) error {
 }
 
 // update replaces the previous export in o.Dir, which before describes, with files, and
-// writes now as the new manifest. It does not touch files that are in neither export. If a
+// writes next as the new manifest. It does not touch files that are in neither export. If a
 // file that is not from an export would be overwritten and o.Force is not set, update fails
 // without changing anything.
 //
-// A web server serves the export, or at least its Web Key Directory, so the files are made
-// world-readable regardless of the umask.
+// A web server serves the export, or at least its Web Key Directory, so update tries to
+// make the files world-readable regardless of the umask.
 func update(o Options, files []File, next, before manifest) error {
 	if err := webfile.MakeDirectory(o.Dir); err != nil {
 		return fmt.Errorf("creating the directory: %w", err)
@@ -120,7 +124,7 @@ func update(o Options, files []File, next, before manifest) error {
 	return nil
 }
 
-// remove removes a file, and the directories that are empty without it.
+// remove removes a file, and then those of its parent directories that are empty.
 func remove(root *os.Root, name string) error {
 	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("removing a file of the previous export: %w", err)
