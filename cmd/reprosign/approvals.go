@@ -15,7 +15,7 @@ func (a *app) approvalsCommand() *cobra.Command {
 
 func (a *app) approvalsEnableCommand() *cobra.Command {
 	var f additionFlags
-	var x setup.Approvals
+	var approvals setup.Approvals
 	var files, tags bool
 	cmd := &cobra.Command{
 		Use:   "enable [--files] [--tags]",
@@ -36,27 +36,27 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 		Args: cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			if files {
-				x.Kinds = append(x.Kinds, attest.ApprovedFile)
+				approvals.Kinds = append(approvals.Kinds, attest.ApprovedFile)
 			}
 			if tags {
-				x.Kinds = append(x.Kinds, attest.ApprovedTag)
+				approvals.Kinds = append(approvals.Kinds, attest.ApprovedTag)
 			}
 			f.proposal.ownKey = true
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
-				return i.EnableApprovals(ctx, addition, x)
+				return i.EnableApprovals(ctx, addition, approvals)
 			}, func(added setup.Added) {
 				a.Printf("Users who accept what is approved and not rebuilt verify it with %s.", shellPath(added.Certificate.File))
 			})
 		}),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&x.Suite, "suite", "", "suite that signs on approvals (default the only one)")
+	flags.StringVar(&approvals.Suite, "suite", "", "suite that signs on approvals (default the only one)")
 	flags.BoolVar(&files, "files", false, "files may be approved")
 	flags.BoolVar(&tags, "tags", false, "Git tags may be approved")
-	flags.StringArrayVar(&x.Approvers, "approver", nil,
+	flags.StringArrayVar(&approvals.Approvers, "approver", nil,
 		"who may approve: a name in the policy, a public key as reprosign keygen prints it, or a file with one; may be given several times (default as before, or the admins)")
-	flags.IntVar(&x.Threshold, "threshold", 0, "how many must approve (default more than half of --approver)")
-	flags.StringArrayVar(&x.TagKeyFor, "tag-key-for", nil, "source that the suite releases from approved tags: a name, or a prefix and *; may be given several times")
+	flags.IntVar(&approvals.Threshold, "threshold", 0, "how many must approve (default more than half of --approver)")
+	flags.StringArrayVar(&approvals.TagKeyFor, "tag-key-for", nil, "source that the suite releases from approved tags: a name, or a prefix and *; may be given several times")
 	a.defineAdditionFlags(cmd, &f)
 	return cmd
 }

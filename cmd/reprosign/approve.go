@@ -19,8 +19,8 @@ import (
 )
 
 func (a *app) approveCommand() *cobra.Command {
-	p := approve.Approver{Dir: "."}
-	var q approve.Request
+	approver := approve.Approver{Dir: "."}
+	var request approve.Request
 	var yes bool
 	var output string
 	cmd := &cobra.Command{
@@ -55,17 +55,17 @@ the policy in the trust file.`,
 		}
 		return a.withResult(output, func() (any, error) {
 			if first || a.settings.Trust != "" {
-				if p.Policy, p.Newest, err = a.knownPolicy(ctx, 3*time.Second); err != nil {
+				if approver.Policy, approver.Newest, err = a.knownPolicy(ctx, 3*time.Second); err != nil {
 					return nil, err
 				}
 			}
-			p.Progress, p.Confirm = a.showProgress(), a.confirmApproval(yes)
+			approver.Progress, approver.Confirm = a.showProgress(), a.confirmApproval(yes)
 			var r *approve.Result
 			if first {
-				q.File = optionalArg(args, 0)
-				r, err = p.Begin(ctx, q)
+				request.File = optionalArg(args, 0)
+				r, err = approver.Begin(ctx, request)
 			} else {
-				r, err = p.Join(ctx, args[0], approve.Copy{File: optionalArg(args, 1), Suite: q.Suite, Commit: q.Tag.Commit})
+				r, err = approver.Join(ctx, args[0], approve.Copy{File: optionalArg(args, 1), Suite: request.Suite, Commit: request.Tag.Commit})
 			}
 			if err != nil {
 				return nil, err
@@ -74,16 +74,16 @@ the policy in the trust file.`,
 		})
 	})
 	f := cmd.Flags()
-	f.StringVar(&q.Suite, "suite", "", "suite of the policy whose certificate signs")
-	f.StringVar(&q.Reason, "reason", "", "the reason, which is public")
-	durationFlag(cmd, &q.ValidFor, "valid-for", 7*24*time.Hour, "how long the approval can be used, at most 30d")
-	f.StringVar(&q.Tag.Name, "tag", "", "name of the tag to approve")
-	f.StringVar(&q.Tag.Commit, "commit", "", "commit of the tag, such as HEAD")
-	f.StringVar(&q.Tag.Message, "message", "", "message of the tag (default its name)")
-	f.StringVar(&q.Tag.Source, "source", "", "name of the tag's project (default the name that submit would use)")
-	f.StringArrayVar(&p.Keys, "key", nil, "file with the key of an admin or approver; may be given several times")
-	f.StringVar(&p.Out, "out", "", "file for the approval (default for later approvers: the approval file that they name)")
-	f.BoolVar(&p.Force, "force", false, "replace the file of --out if it exists")
+	f.StringVar(&request.Suite, "suite", "", "suite of the policy whose certificate signs")
+	f.StringVar(&request.Reason, "reason", "", "the reason, which is public")
+	durationFlag(cmd, &request.ValidFor, "valid-for", 7*24*time.Hour, "how long the approval can be used, at most 30d")
+	f.StringVar(&request.Tag.Name, "tag", "", "name of the tag to approve")
+	f.StringVar(&request.Tag.Commit, "commit", "", "commit of the tag, such as HEAD")
+	f.StringVar(&request.Tag.Message, "message", "", "message of the tag (default its name)")
+	f.StringVar(&request.Tag.Source, "source", "", "name of the tag's project (default the name that submit would use)")
+	f.StringArrayVar(&approver.Keys, "key", nil, "file with the key of an admin or approver; may be given several times")
+	f.StringVar(&approver.Out, "out", "", "file for the approval (default for later approvers: the approval file that they name)")
+	f.BoolVar(&approver.Force, "force", false, "replace the file of --out if it exists")
 	f.BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)

@@ -35,7 +35,7 @@ again.`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			return a.withResult(output, func() (any, error) {
-				o.File, o.Dir = args[0], cmp.Or(o.Dir, a.settingsInstallation())
+				o.File, o.Dir = args[0], cmp.Or(o.Dir, a.installationOfSettings())
 				w, err := backup.Write(ctx, o)
 				if err == nil {
 					a.explainBackup(w, o.MoveTo != "")
@@ -60,8 +60,8 @@ type backupDocument struct {
 	backup.Written
 }
 
-// settingsInstallation returns the directory of the settings file if it is an installation, or "".
-func (a *app) settingsInstallation() string {
+// installationOfSettings returns the directory of the settings file if it is an installation, or "".
+func (a *app) installationOfSettings() string {
 	file, err := a.configFile()
 	if err != nil || file == "" || !osfile.Exists(filepath.Join(filepath.Dir(file), "private")) {
 		return ""

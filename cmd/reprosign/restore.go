@@ -130,7 +130,7 @@ func (a *app) prepareMove(ctx context.Context, o backup.RestoreOptions) (any, er
 // resume implements restore --resume. It unpauses the releases that were unfinished in the
 // backup, or only lists them in a dry run, and returns the JSON output.
 func (a *app) resume(ctx context.Context, o backup.RestoreOptions) (any, error) {
-	o.Dir = cmp.Or(o.Dir, a.settingsInstallation())
+	o.Dir = cmp.Or(o.Dir, a.installationOfSettings())
 	releases, err := backup.Resume(ctx, o)
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func (a *app) resume(ctx context.Context, o backup.RestoreOptions) (any, error) 
 func (a *app) restore(ctx context.Context, args []string, o backup.RestoreOptions) (_ any, err error) {
 	var r backup.Restored
 	if len(args) == 0 {
-		o.Dir = cmp.Or(o.Dir, a.settingsInstallation())
+		o.Dir = cmp.Or(o.Dir, a.installationOfSettings())
 		r, err = backup.RestoreInPlace(ctx, o)
 	} else {
 		r, err = backup.Restore(ctx, args[0], o)
