@@ -62,8 +62,10 @@ If it is interrupted, run it again, and it continues.`,
 	return cmd
 }
 
-// installationDir returns the directory that the user named. If the user named none, it returns the
-// directory of the configuration file, unless that file is the system's configuration.
+// installationDir returns named, the directory that the user gave, unless it is empty. Then
+// it returns the directory of the configuration file if reprosign init created an
+// installation there, outside /etc/reprosign. Otherwise it returns "", which selects the
+// default place.
 func (a *app) installationDir(named string) string {
 	if file, err := a.configFile(); err == nil && named == "" {
 		return setup.DirOfSettings(file)
@@ -71,6 +73,7 @@ func (a *app) installationDir(named string) string {
 	return named
 }
 
+// explainMoved prints the new addresses, what to restart, and what to tell other operators.
 func (a *app) explainMoved(m setup.Moved) {
 	if len(m.Changed) == 0 {
 		address := m.Address

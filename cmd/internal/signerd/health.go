@@ -106,7 +106,7 @@ func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHead
 	const timeout = 5 * time.Second // leaves time for the device's check
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	// The query requires no minimum log size, and asks about no particular entry.
+	// The query does not wait for any entry that is not in the log yet.
 	err := e.logCopy.Ask(ctx, 0, nil, func(v ledger.View) error {
 		hasRPMHeaders = v.HasRPMHeaders()
 		return nil
