@@ -43,8 +43,8 @@ type FlagGroup struct {
 // FlagGroups returns the flags of a command as its help lists them, without the global flags.
 func FlagGroups(cmd *cobra.Command) []FlagGroup {
 	all := cmd.LocalFlags()
-	usual := FlagGroup{defaultHeading, pflag.NewFlagSet("", pflag.ContinueOnError)}
-	groups := []FlagGroup{usual}
+	ungrouped := FlagGroup{defaultHeading, pflag.NewFlagSet("", pflag.ContinueOnError)}
+	groups := []FlagGroup{ungrouped}
 	grouped := map[string]bool{}
 	for line := range strings.Lines(cmd.Annotations[groupsAnnotation]) {
 		heading, names, _ := strings.Cut(line, "\t")
@@ -58,7 +58,7 @@ func FlagGroups(cmd *cobra.Command) []FlagGroup {
 	}
 	all.VisitAll(func(f *pflag.Flag) {
 		if !grouped[f.Name] {
-			usual.Flags.AddFlag(f)
+			ungrouped.Flags.AddFlag(f)
 		}
 	})
 	return groups
@@ -70,6 +70,6 @@ func groupedUsage(cmd *cobra.Command) string {
 	for _, group := range FlagGroups(cmd) {
 		groups = append(groups, group.Heading+":\n"+group.Flags.FlagUsages())
 	}
-	together := defaultHeading + ":\n" + cmd.LocalFlags().FlagUsages()
-	return strings.Replace(cmd.UsageString(), together, strings.Join(groups, "\n"), 1)
+	flat := defaultHeading + ":\n" + cmd.LocalFlags().FlagUsages()
+	return strings.Replace(cmd.UsageString(), flat, strings.Join(groups, "\n"), 1)
 }
