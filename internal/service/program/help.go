@@ -21,8 +21,8 @@ var choices = map[string][]string{
 	"sandbox-level": {"auto", "bwrap", "userns", "uid", "none"},
 }
 
-// addHelp adds an example and flag completions to each command at or below cmd that
-// [Command] created.
+// addHelp adds flag completions and a default example to the long-running commands at or
+// below cmd. It recognizes them by the flag --print-config, which [Command] adds.
 func addHelp(cmd *cobra.Command) {
 	for _, below := range cmd.Commands() {
 		addHelp(below)

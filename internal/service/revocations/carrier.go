@@ -25,7 +25,8 @@ const (
 	ledgerTimeout = time.Second
 )
 
-// Ledger is a signer's copy of the log.
+// Ledger is a signer's verified copy of the log. It halts if it cannot safely follow the
+// log.
 type Ledger interface {
 	// Revocations returns the revocations that the ledger has read, even if it has halted.
 	Revocations(ctx context.Context) ([]translog.RevocationFact, error)
@@ -34,17 +35,20 @@ type Ledger interface {
 }
 
 // Carrier copies revocations between a signer's files and the log, in both directions.
-// Through the log, the other signers learn of a revocation. The files preserve it if a
-// restore loses its log entry, and the carrier then submits it to the log again.
+// Through the log, the other signers learn of a revocation. If the coordinators are
+// restored from a backup that lacks its log entry, the files preserve the revocation, and
+// the carrier submits it to the log again.
 //
 // The carrier needs no signing device. The signer obeys the log's revocations even without
 // the carrier.
 type Carrier struct {
-	Keys   func() []signingkey.Key // returns the keys in the signer's current settings
+	Keys func() []signingkey.Key // returns the keys in the signer's current settings
+	// State is the signer's state directory, in which revoked certificates are stored.
 	State  signingkey.State
 	Ledger Ledger
-	Send   func(context.Context, bus.Revocation) error
-	Log    *slog.Logger
+	// Send asks a coordinator to add a revocation to the log.
+	Send func(context.Context, bus.Revocation) error
+	Log  *slog.Logger
 
 	lastLogged string // the text of the last logged error
 }
@@ -127,7 +131,8 @@ type Unlogged struct {
 const UnloggedAdvice = "the signer sends it until a coordinator of this version has logged it; " +
 	"meanwhile, replace the certificate's file on each other signer with the revoked certificate, or stop those signers"
 
-// FindUnlogged returns the revocations in a signer's files that are not in logged.
+// FindUnlogged returns the revocations in a signer's files that apply to one of its
+// certificates and are not in logged.
 func FindUnlogged(keys []signingkey.Key, state signingkey.State, logged []translog.RevocationFact) []Unlogged {
 	signatures := signingkey.Revocations(keys, state)
 	if len(signatures) == 0 {

@@ -2,7 +2,7 @@ package settings
 
 import "github.com/reprosign/reprosign/internal/base/config"
 
-// Coordinator is coordinator.toml.
+// Coordinator holds the coordinator's settings, from coordinator.toml.
 type Coordinator struct {
 	Name       string `toml:"name" help:"name of this coordinator in the policy"`
 	Policy     string `toml:"policy" path:"input" help:"file with the pinned, signed policy"`
@@ -32,7 +32,8 @@ type Coordinator struct {
 	Witnesses      []WitnessAddress `toml:"witnesses"`
 }
 
-// Anchor configures the external transparency log in which decisions are anchored.
+// Anchor configures an external transparency log, to which the coordinator also submits the
+// signer's decisions.
 type Anchor struct {
 	URL    string `toml:"url" help:"Rekor v2 server that decisions are anchored in; empty means none"`
 	Key    string `toml:"key" path:"input" help:"file with the public key of that server's log"`
@@ -43,8 +44,11 @@ type Anchor struct {
 
 // Webhook configures a receiver that is notified of the outcomes of releases.
 type Webhook struct {
-	URL    string   `toml:"url"`
-	Key    string   `toml:"key" path:"input"`
+	URL string `toml:"url"`
+	// Key is the file with the Ed25519 key that signs the notifications.
+	Key string `toml:"key" path:"input"`
+	// Suites limits the notifications to these suites. If it is empty, all suites are
+	// included.
 	Suites []string `toml:"suites"`
 }
 

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Dashboard is dashboard.toml.
+// Dashboard holds the settings of the public web dashboard, from dashboard.toml.
 type Dashboard struct {
 	Listen      string `toml:"listen" help:"public address, host:port"`
 	Metrics     string `toml:"metrics" help:"address for metrics and health"`

@@ -24,8 +24,8 @@ func (d Dashboard) CheckInstallPage() error {
 	return nil
 }
 
-// FindInstallPage returns the setting install_page, or else the URL in the [InstallPageFile] beside
-// the configuration file. The result is empty if neither has a usable URL.
+// FindInstallPage returns the setting install_page if it is set. Otherwise it returns the
+// URL in the [InstallPageFile] beside configFile, or "" if that file has no usable URL.
 func (d Dashboard) FindInstallPage(configFile string) string {
 	if d.InstallPage != "" || configFile == "" {
 		return d.InstallPage

@@ -14,6 +14,8 @@ func Encode(file any, keep ...string) ([]byte, error) {
 	return toml.Marshal(tableOf(reflect.ValueOf(file), "", keep))
 }
 
+// tableOf returns the struct v as a TOML table. prefix is the dotted path of that table,
+// such as "nats.", and keep is as in [Encode].
 func tableOf(v reflect.Value, prefix string, keep []string) map[string]any {
 	table := map[string]any{}
 	for _, field := range reflect.VisibleFields(v.Type()) {

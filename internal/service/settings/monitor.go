@@ -2,7 +2,8 @@ package settings
 
 import "github.com/reprosign/reprosign/internal/base/config"
 
-// Monitor is monitor.toml.
+// Monitor holds the settings in monitor.toml. A monitor reads logs from outside, and raises
+// alarms.
 type Monitor struct {
 	Name    string          `toml:"name" help:"the monitor's name in the policy, if it reports its alarms over the bus"`
 	State   string          `toml:"state" path:"data" help:"directory for the state of the monitor"`
@@ -25,9 +26,10 @@ type Monitor struct {
 	Log  Log          `toml:"log"`
 }
 
-// WatchedLog is a log to watch. Settings other than Name and URL default to the values in [Monitor].
+// WatchedLog is a log to watch. Trust, MaxSerial and HSMCount default to the values in
+// [Monitor].
 type WatchedLog struct {
-	Name      string `toml:"name"` // in alarms and in the state; empty means URL
+	Name      string `toml:"name"` // names the log in alarms and in the state; defaults to URL
 	URL       string `toml:"url"`
 	Trust     string `toml:"trust" path:"input"`
 	MaxSerial int64  `toml:"max_serial"`

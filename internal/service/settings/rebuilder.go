@@ -5,7 +5,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 )
 
-// Rebuilder is rebuilder.toml.
+// Rebuilder holds a rebuilder's settings, from rebuilder.toml.
 type Rebuilder struct {
 	Name    string          `toml:"name" help:"the rebuilder's name in the policy"`
 	Policy  string          `toml:"policy" path:"input" help:"file with the pinned, signed policy"`
@@ -52,7 +52,8 @@ type Rebuilder struct {
 	Backends
 }
 
-// Backends is the back-ends' part of [Rebuilder].
+// Backends is the part of [Rebuilder] that configures the back-ends, each of which runs one
+// kind of build.
 type Backends struct {
 	Debian struct {
 		Enabled bool `toml:"enabled" help:"build Debian source packages"`
@@ -72,7 +73,9 @@ type Backends struct {
 	Commands []Command `toml:"command"`
 }
 
-// Command is an executable of the command back-end, fixed by its digest.
+// Command is an executable that the command back-end runs to build packages. Recipes select
+// it by Name. It runs only if the file at Path has the digest SHA256, and may use the
+// network only if Network is true.
 type Command struct {
 	Name    string        `toml:"name"`
 	Path    string        `toml:"path"`

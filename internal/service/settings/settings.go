@@ -1,8 +1,9 @@
-// Package settings declares the settings file of each program, for the program itself and for the
-// commands that write or examine the file. Package config reads the tags, and the examples in
-// deploy/config explain each setting.
+// Package settings declares the settings file of each program, for the program itself and
+// for the commands that write or examine the file. Package config reads the tags, and the
+// examples in deploy/config explain each setting.
 //
-// Every program links this package, so it holds only data. Defaults and checks are with the program.
+// Most programs link this package, so it holds little besides data. Most defaults and
+// checks are in the program that uses them.
 package settings
 
 // Log has the settings of a program's log, which is written to standard error.

@@ -2,7 +2,7 @@ package settings
 
 import "github.com/reprosign/reprosign/internal/base/config"
 
-// Signer is signer.toml.
+// Signer holds the signer's settings, from signer.toml.
 type Signer struct {
 	Name    string `toml:"name" help:"name of the statement key in the policy"`
 	Policy  string `toml:"policy" path:"input" help:"file with the pinned, signed policy"`
@@ -23,8 +23,9 @@ type Signer struct {
 	KeyProgram KeyProgram `toml:"key_program"`
 	Softkey    Softkey    `toml:"softkey"`
 
-	// Certificates and SecureBoot can be set only in the file, because a list of tables has
-	// no flag.
+	// Certificates lists the OpenPGP certificates to sign with, and SecureBoot lists the
+	// X.509 certificates. They can be set only in the file, because a list of tables has no
+	// flag.
 	Certificates []Certificate `toml:"certificate"`
 	SecureBoot   []KeyFile     `toml:"secure_boot"`
 }
@@ -37,7 +38,7 @@ type NetHSM struct {
 	Passphrase string `toml:"passphrase" path:"input" help:"file with the operator's passphrase"`
 	Workers    int    `toml:"workers" help:"number of signatures at the same time, 1 to 4"`
 
-	// Only reprosign hsm reads these.
+	// The signer ignores Tag and Boot. They are for the commands that set up the device.
 	Tag  string `toml:"tag" help:"tag of the operator and its keys"`
 	Boot string `toml:"boot" help:"attended or unattended"`
 }
@@ -71,7 +72,7 @@ type Certificate struct {
 	File string `toml:"file" path:"data"`
 	Key  string `toml:"key"`
 
-	// Only reprosign hsm reads these.
+	// Type and UserID are for the commands that create the key and its certificate.
 	Type   string `toml:"type"`    // of the key; empty means any, and Ed25519 for a new one
 	UserID string `toml:"user_id"` // for a certificate that is still to be created
 }

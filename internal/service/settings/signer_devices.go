@@ -17,8 +17,8 @@ const (
 	KeyProgramKind DeviceKind = "key_program"
 )
 
-// Device describes a kind of signing device. It has everything that settings, setup, backup
-// and restore need to know, so that only the drivers differ between the kinds.
+// Device describes a kind of signing device, so that settings, setup, backup and restore
+// can treat the kinds alike.
 type Device struct {
 	Kind DeviceKind
 	// Setting is the full name of the setting that holds the device's location, such as its
@@ -28,7 +28,8 @@ type Device struct {
 	// Scheme is the part before the colon in a value of the flag --hsm that selects this
 	// kind. It is empty for the kinds that --hsm does not select in this way.
 	Scheme string
-	// Prefix is the part of the value of --hsm that precedes the location.
+	// Prefix is removed from a value of --hsm to get the location. It is empty if the whole
+	// value is the location, as for a pkcs11: URI.
 	Prefix string
 	// Usage describes the value of --hsm in help texts and prompts.
 	Usage string
@@ -43,7 +44,7 @@ type Device struct {
 	fields func(*Signer) (location, secret *string)
 }
 
-// devices is the only list of the kinds of devices. Tests fail if a kind lacks a driver.
+// devices lists the kinds of devices. Tests fail if a kind lacks a driver.
 var devices = []Device{
 	{
 		Kind: NetHSMKind, Setting: "nethsm.url", Usage: "the https URL of a NetHSM", Counts: true,
@@ -81,7 +82,8 @@ func (k DeviceKind) Device() Device {
 	return Device{}
 }
 
-// DeviceOfFlag returns the kind whose scheme begins a value of --hsm.
+// DeviceOfFlag returns the kind whose Scheme equals value, an argument of --hsm, up to its
+// first colon. It returns false if there is none.
 func DeviceOfFlag(value string) (Device, bool) {
 	scheme, _, _ := strings.Cut(value, ":")
 	for _, d := range devices {
@@ -103,7 +105,8 @@ func (d Device) Location(s Signer) string {
 	return *location
 }
 
-// Secret returns the file with the passphrase, PIN or token for a device of this kind.
+// Secret returns the path of the file with the passphrase, PIN or token that s configures
+// for this kind of device, or "".
 func (d Device) Secret(s Signer) string {
 	_, secret := d.fields(&s)
 	if secret == nil {

@@ -1,6 +1,7 @@
 package settings
 
-// Witness is witness.toml.
+// Witness holds the settings in witness.toml. A witness cosigns the checkpoints of logs,
+// after checking that no earlier entry has changed.
 type Witness struct {
 	Name    string   `toml:"name" help:"name of the witness key"`
 	Key     string   `toml:"key" path:"input" help:"file with the witness key"`

@@ -19,10 +19,11 @@ type Config struct {
 	Archives     []policy.Archive // the suite's archives in the policy, of any format
 	Architecture string           // of the build machines, by any distribution's name for it
 	// Cache is the directory for downloads. Several processes may share it. It also records
-	// how recent each archive was when it was last read.
+	// the date of the newest index of each apt archive, to detect rollbacks.
 	Cache string
 	// Keyring is a file with the archives' certificates. If it is empty, the certificates
-	// come from this machine's package manager and from the [KeyringFile] in TrustDir.
+	// come from this machine's package manager and from the [KeyringFile] in TrustDir, the
+	// directory of the user's trust file.
 	Keyring, TrustDir string
 	// Packaging is the location of build scripts that the archive itself does not contain.
 	// For pacman it is a directory with a PKGBUILD, or the URL of a .tar.gz that contains
@@ -34,10 +35,12 @@ type Config struct {
 	// Progress is called while a file is downloaded, with sizes in bytes. It may be nil, and is
 	// called from several goroutines.
 	Progress func(url string, done, size int64)
-	// Waiting is as in [fetch.Client], and is called from several goroutines too. It is also called
-	// before snapshots are searched.
+	// Waiting is called with a reason for the user before a delay, such as a retry, a
+	// search of apt's snapshots or a Git clone. It may be nil, and is called from several
+	// goroutines.
 	Waiting func(reason string)
-	// Warn is called with a message for the user if part of an archive is skipped. It may be nil.
+	// Warn is called with a message for the user about a problem that does not stop the
+	// planning. It may be nil.
 	Warn func(message string)
 }
 
@@ -68,23 +71,24 @@ func (c Config) Warnf(format string, args ...any) {
 }
 
 // Catalog plans builds from those archives of a suite that share one format. It reads their
-// indexes only once, so it is efficient for many sources. It is not safe for concurrent
-// use.
+// current indexes when it is opened, so it is efficient for many sources. It is not safe
+// for concurrent use.
 type Catalog interface {
 	// Available returns the sources of which the archives have packages, sorted by name.
 	Available() []Available
 	// Find returns the source that Plan builds for a name and a version, if an index lists it.
 	Find(name, version string) (Available, bool)
 	// Builds returns the builds that produce the published packages of s. If the format has
-	// separate builds and only is not empty, the result is limited to that build.
+	// separate builds and only is [Dependent] or [Independent], the other build is left
+	// out.
 	Builds(s Available, only Packages) []Packages
 	// Resolve checks the parts of t's package URL other than name and version, such as the
 	// vendor, and returns the target to plan. Its errors are usage errors.
 	Resolve(t Target) (Target, error)
 	// Plan returns the builds of a target, at least one.
 	Plan(ctx context.Context, t Target) ([]Plan, error)
-	// Next plans the try that follows last, which did not reproduce the published packages.
-	// It returns [ErrLastTry] if there is none.
+	// Next plans another way to build, after the [Try] last did not reproduce the published
+	// packages. Its error wraps [ErrLastTry] if no way is left.
 	Next(ctx context.Context, last Try) (*Plan, error)
 	// Close closes the connections to mirrors that are kept for further downloads.
 	Close()
@@ -99,11 +103,11 @@ type Available struct {
 	// Dependent and Independent report whether the source has architecture-dependent and
 	// architecture-independent packages.
 	Dependent, Independent bool
-	Installer              bool  // some are for Debian's installer (.udeb)
+	Installer              bool  // some packages are for Debian's installer (.udeb)
 	Size                   int64 // of the published packages, in bytes
 }
 
-// Catalogs are all archives of a suite, by format.
+// Catalogs holds the catalogs of a suite's archives, by format.
 type Catalogs map[policy.IndexFormat]Catalog
 
 // For returns the catalog that can plan the target of a package URL.

@@ -34,13 +34,14 @@ func GroupFlags(cmd *cobra.Command, heading string, names ...string) {
 	cmd.Annotations[groupsAnnotation] += heading + "\t" + strings.Join(names, " ") + "\n"
 }
 
-// FlagGroup is the flags that the help lists under one heading.
+// FlagGroup holds the flags that the help lists under one heading.
 type FlagGroup struct {
 	Heading string
 	Flags   *pflag.FlagSet
 }
 
-// FlagGroups returns the flags of a command as its help lists them, without the global flags.
+// FlagGroups returns the flags of cmd as its help lists them, without inherited flags. The
+// first group has the flags that were not passed to [GroupFlags], and may be empty.
 func FlagGroups(cmd *cobra.Command) []FlagGroup {
 	all := cmd.LocalFlags()
 	ungrouped := FlagGroup{defaultHeading, pflag.NewFlagSet("", pflag.ContinueOnError)}
@@ -70,6 +71,7 @@ func groupedUsage(cmd *cobra.Command) string {
 	for _, group := range FlagGroups(cmd) {
 		groups = append(groups, group.Heading+":\n"+group.Flags.FlagUsages())
 	}
+	// Cobra prints all local flags as one list. Replace that list with the groups.
 	flat := defaultHeading + ":\n" + cmd.LocalFlags().FlagUsages()
 	return strings.Replace(cmd.UsageString(), flat, strings.Join(groups, "\n"), 1)
 }

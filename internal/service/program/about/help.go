@@ -25,6 +25,7 @@ func printHelp(cmd *cobra.Command, _ []string) {
 	fmt.Fprint(out, Help(cmd, widthOf(out)))
 }
 
+// widthOf returns the number of columns to which help that is written to out is wrapped.
 func widthOf(out io.Writer) int {
 	file, ok := out.(*os.File)
 	if !ok {
@@ -38,7 +39,8 @@ func widthOf(out io.Writer) int {
 }
 
 // Help returns the help of a command: its purpose, usage, examples and commands, then its
-// description, and then its flags. Only a line that cannot be broken has more columns than width.
+// description, and then its flags. Lines are wrapped at width columns, but a long word or a
+// wide table column can exceed it.
 func Help(cmd *cobra.Command, width int) string {
 	var usage, flags string
 	if cmd.Runnable() || cmd.HasSubCommands() {
@@ -131,8 +133,13 @@ func wrapTable(table string, width int) string {
 	return strings.Join(rows, "\n")
 }
 
-// shellWord matches what must stay on one line: a comment, or a word with its quoted parts. A flag
-// keeps its value, and the last word keeps the backslash that continues the line.
+// shellWord matches a part of a shell command that must stay on one line:
+//
+//   - a comment
+//   - a word, which may contain quoted spaces
+//   - a long flag with its value, such as --suite stable
+//
+// A backslash that continues the line is matched together with the last word.
 var shellWord = regexp.MustCompile(`#.*|(--[a-z-]+ ([^-\s'"#|]|"[^"]*"|'[^']*'))?("[^"]*"|'[^']*'|\S)*( \\$)?`)
 
 // wrapCommand wraps a line for the shell, so that it can still be pasted.

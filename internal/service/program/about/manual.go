@@ -10,12 +10,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// manualCommand is hidden: only the build of the packages needs it.
+// manualCommand is the subcommand that prints the manual page. It is hidden, because only
+// the build of reprosign's own packages needs it.
 const manualCommand = "__manual"
 
-// Prepare adds the features that every program has to its root command: the flag --version,
-// the layout of [Help], and the hidden command __manual, which prints the manual page. args
-// are the command-line arguments without the program name.
+// Prepare adds the features that reprosign's programs share to a root command: the flag
+// --version, the layout of [Help], and the hidden command __manual, which prints the manual
+// page. args are the command-line arguments without the program name.
 func Prepare(root *cobra.Command, args []string) {
 	root.SetHelpFunc(printHelp)
 	// reprosign-verify has its own --version flag, which takes a value. As the only
@@ -47,6 +48,7 @@ var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n
 // texts that --help prints.
 func writeManual(w io.Writer, root *cobra.Command) error {
 	var page strings.Builder
+	// .nh turns off hyphenation, and .ad l aligns the text to the left.
 	fmt.Fprintf(&page, ".TH %s 1 \"\" %q\n.nh\n.ad l\n.SH NAME\n%s \\- %s\n", strings.ToUpper(roff.Replace(root.Name())),
 		"reprosign "+roff.Replace(Version()), roff.Replace(root.Name()), roff.Replace(root.Short))
 	writeSection(&page, ".SH DESCRIPTION", root)
@@ -69,6 +71,8 @@ func writeCommands(page *strings.Builder, parent *cobra.Command) {
 	}
 }
 
+// writeSection writes the usage, description, example and flags of cmd below heading, which
+// is a line of man(7) source.
 func writeSection(page *strings.Builder, heading string, cmd *cobra.Command) {
 	text := cmp.Or(cmd.Long, cmd.Short+".")
 	page.WriteString(heading + "\n")

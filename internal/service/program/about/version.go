@@ -1,4 +1,5 @@
-// Package about provides the version, the help and the manual page of every program.
+// Package about provides the version, the help and the manual pages of reprosign's
+// programs.
 package about
 
 import "runtime/debug"
@@ -6,9 +7,9 @@ import "runtime/debug"
 // version is set by the linker for `make build` and `make dist`; see .ci/version.
 var version string
 
-// Version returns the version of this program: a Git tag such as v0.3.0, or the last tag
-// with the number of commits since and the newest commit. Programs that `go install` built
-// name the version of their module. Without any of these it is "(devel)".
+// Version returns the version of this program, such as v0.3.0, or v0.3.0-5-g75a34a1c0ffe
+// five commits later. If the linker did not set a version, it returns the module version
+// that the go command recorded, or else "(devel)".
 func Version() string {
 	if version != "" {
 		return version
