@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Evidence splits a bundle into files. The report is nil if the bundle was not verified; the
-// log's key is then left out. Errors are [failure.Unverified].
+// Evidence splits a release's evidence bundle into files that tools such as gpg and cosign
+// can check. report is the result of verifying the bundle. If it is nil, trusted_root.json
+// (the log's key) and opening.leaf are left out. Errors are [failure.Unverified].
 func Evidence(b *evidence.Bundle, report *evidence.Report) ([]File, error) {
 	var c collection
 	if err := c.addBundle(b, report); err != nil {
@@ -81,8 +82,10 @@ func (c *collection) addPolicies(policies []*attest.Envelope) (last policy.Polic
 	return last, nil
 }
 
-// addSignatures adds one OpenPGP signature over each file, and all those for Secure Boot. It prefers
-// the keys of the pinned policy, if there is one, because the user got them with the trust file.
+// addSignatures adds at most one OpenPGP signature for each file, and all signatures for
+// Secure Boot. pinned is the policy of the user's trust file, or nil, and own is the policy
+// of the decision. It prefers the keys of pinned, because the user got them with the trust
+// file.
 func (c *collection) addSignatures(b *evidence.Bundle, pinned, own *policy.Version) error {
 	q, err := attest.ParseRequest(b.Request.Payload)
 	if err != nil {
@@ -100,6 +103,8 @@ func (c *collection) addSignatures(b *evidence.Bundle, pinned, own *policy.Versi
 			}
 		}
 		delete(byArtifact, a.Name)
+		// A derived artifact, such as an rpm header, is not a file, so it gets no detached
+		// signature.
 		if signature := chosen[a.Name]; signature != nil && !attest.IsDerived(a.Name) {
 			c.add(outputname.Short(a.Name)+".sig", signature)
 			c.add(outputname.Short(a.Name)+".asc", openpgp.Armor(signature))
@@ -128,9 +133,10 @@ func (c *collection) addTrustedRoot(p *policy.Version) {
 	c.encode("trusted_root.json", func() ([]byte, error) { return evidence.TrustedRoot(p.Log.Key, p.Issued) })
 }
 
-// approvedParts is the directory for the files that are extracted from an approval's
-// evidence. They are kept apart so that a script that checks a release with gpg finds no
-// signature and no certificate.
+// approvedParts is the directory for the files that are extracted from the evidence of an
+// approval, by which people permit signing a file or tag that nobody rebuilt. They are kept
+// apart so that a script that checks a release with gpg finds no signature and no
+// certificate, and fails.
 const approvedParts = "approved/"
 
 // Approved is [Evidence] for the evidence of an approval.
@@ -193,11 +199,13 @@ func PreferredIn(chain *policy.Chain, r *evidence.Report) []string {
 	return Preferred(r.Request.Suite, policies...)
 }
 
-// Signatures returns one binary signature for each signed artifact, by the artifact's name. It
-// chooses the signature of the first preferred certificate that has signed the artifact. gpg, gpgv
-// and pacman refuse a file with several signatures unless they have all the keys.
+// Signatures returns binary signatures by artifact name. For each artifact it chooses the
+// first certificate in preferred that has signed it, and omits the artifact if there is
+// none. It chooses only one, because gpg, gpgv and pacman refuse a file with several
+// signatures unless they have all the keys.
 func Signatures(b *evidence.Bundle, preferred []string) map[string][]byte {
 	chosen := map[string][]byte{}
+	// Go backward, so that a more preferred certificate overwrites the others.
 	for _, fingerprint := range slices.Backward(preferred) {
 		for _, s := range b.Signatures {
 			if s.Certificate == fingerprint {

@@ -65,6 +65,7 @@ type collection struct {
 
 func (c *collection) add(name string, data []byte) { c.files = append(c.files, File{name, data}) }
 
+// encode adds a file with the content that encode returns, and records its error.
 func (c *collection) encode(name string, encode func() ([]byte, error)) {
 	data, err := encode()
 	if err != nil {

@@ -4,7 +4,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// primaryDir has one certificate for each primary key, with all its subkeys.
+// primaryDir is the directory of an export that has one OpenPGP certificate for each
+// primary key, with its subkeys.
 const primaryDir = "primary-keys/"
 
 // joined is a keyring with one certificate for each primary key.
@@ -18,7 +19,8 @@ func (j joined) binary() []byte {
 	return keyring
 }
 
-// armored gives each certificate a block of its own, because older versions of rpm read only the first of a block.
+// armored returns the keyring in ASCII armor. Each certificate gets a block of its own,
+// because older versions of rpm read only the first certificate of a block.
 func (j joined) armored() []byte {
 	var blocks []byte
 	for _, c := range j {
@@ -46,8 +48,8 @@ func (k *keys) keyringWithUnnamed(fingerprints []string) joined {
 	return all
 }
 
-// addPrimaryKeys adds a keyring for each primary key, with its subkeys. Keys for approvals
-// go below approvedDir.
+// addPrimaryKeys adds a keyring for each primary key, with its subkeys. Keys that sign
+// approved files, which nobody rebuilt, go below approvedDir.
 func (k *keys) addPrimaryKeys(to *collection) {
 	add := func(dir string, h history) {
 		for _, c := range k.keyringWithUnnamed(h.fingerprints()) {
