@@ -67,16 +67,16 @@ type edition struct {
 // higher than that of before if anything in them differs, for example because a newer
 // reprosign writes them differently.
 func (p *packages) add(to *collection, before edition) edition {
-	now := edition{p.name, p.leastVersion(), p.contentDigest()}
-	if !now.Version.after(before.Version) {
-		now.Version = before.Version
-		if now.Content != before.Content {
-			now.Version.Revision++
+	next := edition{p.name, p.leastVersion(), p.contentDigest()}
+	if !next.Version.after(before.Version) {
+		next.Version = before.Version
+		if next.Content != before.Content {
+			next.Version.Revision++
 		}
 	}
-	p.version = now.Version
-	p.addSources(to, now.Version)
-	return now
+	p.version = next.Version
+	p.addSources(to, next.Version)
+	return next
 }
 
 func (p *packages) addSources(to *collection, v version) {

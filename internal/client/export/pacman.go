@@ -73,13 +73,13 @@ func (p *packages) pacmanTrust(r keyring) (trusted, disabled []string) {
 	for _, fingerprint := range slices.Concat(r.current, r.retired) {
 		c := p.certificates[fingerprint]
 		// A package keeps its signature for as long as it is in the repository. An index is signed again.
-		wanted := r.index == "" || slices.Contains(r.current, fingerprint)
+		stillNeeded := r.index == "" || slices.Contains(r.current, fingerprint)
 		switch {
 		case c == nil:
-			if !wanted && !p.subkeysInUse() {
+			if !stillNeeded && !p.subkeysInUse() {
 				disabled = appendOnce(disabled, fingerprint)
 			}
-		case wanted && !isRevoked(c):
+		case stillNeeded && !isRevoked(c):
 			trusted = appendOnce(trusted, primaryOf(c))
 		case !p.hasKeyInUse(primaryOf(c)):
 			disabled = appendOnce(disabled, primaryOf(c))
