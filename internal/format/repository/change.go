@@ -33,8 +33,10 @@ type change struct {
 	Date    time.Time `json:"date"`
 	Added   []string  `json:"added"`   // files to move into the pool: packages and signatures
 	Removed []string  `json:"removed"` // packages to delete, unless an index may still list them
-	Note    []byte    `json:"note"`
-	// Replaces has the names below dists under which clients get the [Predecessor].
+	// Note is the caller's opaque data from [Repository.Keep].
+	Note []byte `json:"note"`
+	// Replaces has the names below dists under which clients get the [Predecessor], another
+	// tool's index that this index replaces.
 	Replaces []string `json:"replaces,omitempty"`
 }
 
@@ -67,7 +69,8 @@ func (r *Repository) rename(from, to string) error {
 	return durable.SyncDirectory(r.indexes)
 }
 
-// Pending is an index that was kept.
+// Pending is an index that [Repository.Keep] has stored, and that is neither published nor
+// discarded yet.
 type Pending struct {
 	Path string // as from [Repository.Write]
 	Date time.Time
@@ -109,7 +112,7 @@ func (r *Repository) readPending() error {
 	}
 	r.change = c
 	r.kept = true
-	if c.Number <= r.publishedNumber() { // it was signed, and only the last steps are missing
+	if c.Number <= r.publishedNumber() { // there is no index left to replace, so finish the remaining steps
 		return r.publish()
 	}
 	return nil
@@ -143,8 +146,10 @@ func (r *Repository) removeDraft() error {
 	return errors.Join(err, os.RemoveAll(r.inIndexes(draftDir)))
 }
 
-// maxPreparedAge bounds the time between [Repository.Prepare] and the replacement of the index. Prepare
-// records the published lists as replaced, so this time is deducted from the time for which they are kept.
+// maxPreparedAge is how long the work of [Repository.Prepare] stays usable; after that,
+// publishing repeats it. Replaced lists stay available to clients for a fixed period, which
+// starts at Prepare. Any delay until the index is really replaced would shorten that
+// period.
 const maxPreparedAge = time.Minute
 
 // Prepare does the part of [Repository.Publish] that needs no signature, so that a caller can do it while the
@@ -157,8 +162,8 @@ func (r *Repository) Prepare() {
 }
 
 // Publish replaces the published index by the one that [Repository.Write] wrote, or that is
-// pending, together with all files in its directory. If Write returned no path, Publish keeps
-// the index and stores only added files, such as signatures.
+// pending, together with all files in its directory. If Write returned no path, Publish
+// keeps the index and applies only the changes to package files, such as added signatures.
 func (r *Repository) Publish() error {
 	if !r.kept {
 		if err := r.Keep(nil); err != nil {
@@ -171,7 +176,8 @@ func (r *Repository) Publish() error {
 	return nil
 }
 
-// steps returns the steps of publishing. Each step can be repeated.
+// steps returns the steps of publishing. Each step can be repeated, so that the next
+// process can finish an interrupted publication.
 func (r *Repository) steps() []func() error {
 	return []func() error{r.moveAdded, r.replaceIndex, r.replacePredecessor, r.createLinks, r.removeOld}
 }
@@ -188,8 +194,8 @@ func (r *Repository) publish() error {
 	if err := r.Discard(); err != nil {
 		return err
 	}
-	// Record the files that are no longer listed: an interrupted command is run again, and
-	// must be able to remove the same files.
+	// Remember the files that are no longer listed, so that [Repository.Remove] still
+	// accepts them. An interrupted command is run again, and asks to remove the same files.
 	for _, p := range before {
 		if _, stays := slices.BinarySearchFunc(r.packages, p, compareEntries); !stays {
 			gone = append(gone, p.file)
@@ -229,6 +235,8 @@ func move(from, to string) error {
 	return copyFile(from, to)
 }
 
+// replaceIndex points the symlink to the current index at the pending index. It does
+// nothing if no index was written, or if it is already current.
 func (r *Repository) replaceIndex() error {
 	next := r.change.Number
 	if next <= r.publishedNumber() {
@@ -261,13 +269,14 @@ func (r *Repository) createLinks() error {
 
 // linkTarget returns the relative target of the symlink to a file of the current index.
 func (r *Repository) linkTarget(file string) string {
-	// Both paths begin with r.dir. The links lie beside the served directory, or in it if that is the top.
+	// Rel cannot fail, because both paths begin with r.dir. The symlinks are in the parent
+	// of the served directory, or in the top directory for pacman.
 	indexes, _ := filepath.Rel(filepath.Join(r.dir, filepath.Dir(r.writer.servedDir())), r.indexes)
 	return filepath.Join(indexes, currentLink, file)
 }
 
-// removeOld deletes removed packages and old indexes. It keeps the previous index, because
-// clients may still be reading it.
+// removeOld deletes old indexes, and the removed packages that no index lists. It keeps the
+// previous index, because clients may still be reading it.
 func (r *Repository) removeOld() error {
 	entries, err := os.ReadDir(r.indexes)
 	if err != nil {

@@ -15,9 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
+// A repository stores each index in a numbered directory below a hidden directory of
+// indexes. There, currentLink is a symlink to the published one, and clients reach it
+// through further symlinks in the served directory.
+//
 // An object store has no symlinks. So a downloaded copy of a repository has files and
 // directories in place of its symlinks, or lacks them, and it may lack the whole directory
-// of indexes.
+// of indexes. The functions in this file restore the layout.
 
 // restoreLinks turns a downloaded copy into a repository that can be published. It also
 // detects problems early that would otherwise make [Repository.Publish] fail after the
@@ -26,6 +30,8 @@ func (r *Repository) restoreLinks() error {
 	if err := r.checkCanLink(); err != nil {
 		return err
 	}
+	// Clients still get another tool's index, which is replaced only when the next index is
+	// published.
 	if r.hasPredecessor() {
 		return nil
 	}
@@ -56,6 +62,8 @@ func isLink(path string) bool {
 	return err == nil
 }
 
+// checkCanLink returns an error if the file system cannot have symlinks. It deletes any
+// draft, and creates a test symlink in its place.
 func (r *Repository) checkCanLink() error {
 	if err := os.RemoveAll(r.inIndexes(draftDir)); err != nil {
 		return err
@@ -95,6 +103,7 @@ func sameFile(a, b string) bool {
 // not create.
 func (r *Repository) foreignPathError(link string) error {
 	err := fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
+	// Only rpm has this property.
 	if r.format.SignerReadsPackages {
 		return failure.Advise(err, "to bring the packages of its index along, name them all, and pass --keep all (docs/guides/rpm.md#bring-along-your-packages)")
 	}
@@ -108,6 +117,8 @@ func (r *Repository) foreignPathError(link string) error {
 // servedDir returns the directory in which clients find the index.
 func (r *Repository) servedDir() string { return filepath.Join(r.dir, r.writer.servedDir()) }
 
+// hasEvidence reports whether the index in dir has its evidence file, which shows that the
+// index was signed.
 func (r *Repository) hasEvidence(dir string) bool {
 	return osfile.Exists(r.format.EvidencePath(filepath.Join(dir, r.writer.indexName())))
 }
@@ -186,7 +197,8 @@ func copyFile(from, to string) error {
 }
 
 // adoptStored restores the symlink to the current index from the content of the directory
-// of indexes. It does nothing if there is no index.
+// of indexes. It uses the copy that stands in place of that symlink, or else
+// [Repository.newestSigned]. It does nothing if there is neither.
 func (r *Repository) adoptStored() error {
 	dir := r.inIndexes(currentLink)
 	if !osfile.NameExists(dir) {
@@ -204,7 +216,8 @@ func (r *Repository) adoptStored() error {
 	return r.makeCurrent(dir)
 }
 
-// newestSigned returns the directory of the last signed index that is not pending, or "".
+// newestSigned returns the highest-numbered directory whose index has evidence, or "". If a
+// change is pending, it considers only numbers below that of the change.
 func (r *Repository) newestSigned() string {
 	limit := math.MaxInt
 	if c, err := r.readChange(); err == nil {
@@ -217,7 +230,7 @@ func (r *Repository) newestSigned() string {
 	return r.indexDir(n)
 }
 
-// highestIndexNumber returns the highest number of a stored index for which fits returns
+// highestIndexNumber returns the highest number of a stored index for which matches returns
 // true.
 func (r *Repository) highestIndexNumber(matches func(n int) bool) (highest int, found bool) {
 	entries, _ := os.ReadDir(r.indexes) // a copy may lack the directory
@@ -253,8 +266,10 @@ func (r *Repository) makeCurrent(dir string) error {
 	return durable.ReplaceLink(r.inIndexes(currentLink), strconv.Itoa(n))
 }
 
-// numberFor returns the number for the index in dir, which is lower than the number of a pending
-// index. It deletes a pending change that is older than this index: uploads can leave one behind.
+// numberFor returns the number under which to store the index in dir. If a pending index is
+// at least as new, that is the number just before the pending one. Otherwise it is a new
+// highest number, and numberFor deletes any pending change as stale: uploads can leave one
+// behind.
 func (r *Repository) numberFor(dir string) (int, error) {
 	_, date, _, err := r.writer.read(dir)
 	if err != nil {

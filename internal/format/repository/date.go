@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// NextDate returns the date for the next index: now, or one second after the last index,
-// whichever is later.
+// NextDate returns the date for the next index, in whole seconds. It is now, unless that is
+// less than a second after the last index's date or its past modification time; then it is
+// one second after the later of the two.
 //
 // The files of an index get its date as their modification time. HTTP compares times in
 // whole seconds, so a server would report "not modified" if two indexes had the same
@@ -26,13 +27,13 @@ func (r *Repository) NextDate(now time.Time) time.Time {
 	return slices.MaxFunc(candidates, time.Time.Compare).UTC().Truncate(time.Second)
 }
 
-// FollowDateOf ensures that the next index is dated after content, a signed index that the
-// directory lacks.
+// FollowDateOf makes [Repository.NextDate] return a date after that of content, a signed
+// pacman database that the directory lacks. It ignores content that it cannot parse. It
+// does nothing for the other formats, in which the signer rejects a date that does not
+// increase.
 //
-// This is needed only for pacman. In the other formats, the signer rejects a date that does
-// not increase. The caller need not verify content. A false date cannot block the
-// repository, because the publisher uses its own clock for a database whose date would be
-// more than a few seconds ahead.
+// The caller need not verify content. A false date cannot block the repository, because the
+// publisher uses its own clock if the next date of a database is too far ahead.
 func (r *Repository) FollowDateOf(content []byte) {
 	if !r.format.Undated {
 		return
@@ -43,9 +44,9 @@ func (r *Repository) FollowDateOf(content []byte) {
 	}
 }
 
-// touch sets the modification time of the files in the directory next to the date of the
-// index. If a wrong clock has put the previous index into the future, it uses one second
-// after that index, so that clients still see the change.
+// touch sets the modification times below the directory next to the date of the new index.
+// It uses at least one second after the modification time of the published index, so that
+// clients see the change even if a wrong clock has put that time into the future.
 func (r *Repository) touch(next string) error {
 	at := r.change.Date
 	last, err := os.Stat(r.Current())
@@ -61,7 +62,7 @@ func (r *Repository) touch(next string) error {
 		if err != nil {
 			return err
 		}
-		if e.Name() == byHash { // These lists never change.
+		if e.Name() == byHash { // Lists that are named by their digests never change.
 			return fs.SkipDir
 		}
 		err = dir.Chtimes(path, at, at)

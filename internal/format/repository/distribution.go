@@ -17,8 +17,8 @@ var distributionTag = regexp.MustCompile(`^([a-z]+)[0-9]{0,4}$`)
 var snapshots = []string{"git", "hg", "svn", "nightly"}
 
 // DistributionOf returns the distribution tag in the release part of an rpm version, such
-// as el9 for 1.0-1.el9, or "". Distributions choose their own tags, so it accepts any word
-// that does not mark a pre-release or a snapshot.
+// as el9 for 1.0-1.el9, or "". Distributions choose their own tags, so it takes the first
+// part that matches [distributionTag] and does not mark a pre-release or a snapshot.
 func DistributionOf(version string) string {
 	_, _, release := packaging.SplitVersion(version)
 	isSeparator := func(r rune) bool { return strings.ContainsRune("._+~^", r) }
@@ -31,10 +31,13 @@ func DistributionOf(version string) string {
 	return ""
 }
 
-// WarnOfDistributions returns a warning for each rpm in added that would compete with a
-// build for another distribution. One index offers all machines the build that sorts
-// highest. An rpm competes with the other builds of its version, and with the highest
-// version in listed, the rpms that the index already has.
+// WarnOfDistributions returns warnings, sorted and without duplicates, about the rpms in
+// added that compete with builds for another distribution. An index offers every machine
+// the build that sorts highest, so a machine with el9 may get the build for fc41. listed
+// holds the rpms that the index already has.
+//
+// Among the rpms of one name and architecture, it compares an added rpm with the other
+// builds of its upstream version, and with the highest listed version.
 func WarnOfDistributions(added, listed []packaging.Description) []string {
 	builds := map[rpmKey][]string{} // the full versions, by name, architecture and upstream version
 	for _, d := range slices.Concat(added, listed) {
@@ -58,7 +61,8 @@ func WarnOfDistributions(added, listed []packaging.Description) []string {
 	return slices.Compact(warnings)
 }
 
-// rpmKey identifies the rpms between which a machine chooses.
+// rpmKey groups the rpms between which a machine chooses. An empty upstreamVersion stands
+// for all versions.
 type rpmKey struct{ name, architecture, upstreamVersion string }
 
 func keyWithVersion(d packaging.Description) rpmKey {

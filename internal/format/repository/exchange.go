@@ -6,16 +6,20 @@ import (
 	"slices"
 )
 
-// Exchange removes the files in remove from the index, adds the files in add, and leaves
-// every other entry unchanged. It is for a caller that has planned the whole listing, so it
-// does not replace other versions as [Repository.Add] does. Only the base names in remove
-// matter. Exchange is idempotent.
+// Exchange removes the files in remove from the next index, adds the files in add, and
+// leaves every other entry unchanged. It is for a caller that has planned the whole
+// listing, so it does not replace other versions as [Repository.Add] does. Exchange is
+// idempotent.
+//
+// Only the base names in remove matter. All stored packages with such a name are scheduled
+// for deletion, as by [Repository.Remove].
 func (r *Repository) Exchange(remove, add []string) error {
 	for _, file := range remove {
 		name := filepath.Base(file)
 		r.remove(name)
-		// Clients with an older index could still download a file that has left the index, such as an rpm with the
-		// signature of an earlier key.
+		// Also delete unlisted files with this name, such as the same rpm with the
+		// signature of an earlier key. Clients with an older index could otherwise still
+		// download them.
 		for _, stored := range r.storedAs(name) {
 			if !slices.Contains(r.change.Removed, stored) {
 				r.change.Removed = append(r.change.Removed, stored)
@@ -30,6 +34,7 @@ func (r *Repository) Exchange(remove, add []string) error {
 	return nil
 }
 
+// addBesideOthers adds the package at the path from without replacing other versions of it.
 func (r *Repository) addBesideOthers(from string) error {
 	p, err := r.describe(from)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
-// freeFields are the fields of a Release file that the publisher may set, in the order in
-// which they are written. All other fields are derived from the policy and the packages.
+// freeFields are the fields of a Release file, apt's index, that the publisher may set with
+// [ParseField], in the order in which they are written.
 var freeFields = []string{
 	"Origin", "Label", "Version", "Description", "NotAutomatic", "ButAutomaticUpgrades", "Changelogs", "Snapshots",
 	SuiteField, CodenameField, ComponentsField,
@@ -46,11 +46,13 @@ func ParseField(text string) (deb822.Field, error) {
 	return f, nil
 }
 
-// Field returns the value that a field from [ParseField] has in the next index.
+// Field returns the value that the publisher has set for a field of the next index, or "".
+// It does not apply defaults.
 func (r *Repository) Field(name string) string { return r.fields.Get(name) }
 
-// SetField sets a field from [ParseField] for the next index and all later ones. An empty value
-// removes the field. An index for rpm has only the field of [ParseKeep], and a database has none.
+// SetField sets a field from [ParseField] or [ParseKeep] for the next index and all later
+// ones. An empty value removes the field. An index for rpm stores only the field of
+// ParseKeep, and a pacman database stores none.
 func (r *Repository) SetField(f deb822.Field) {
 	before := r.fields
 	r.fields = withField(before, f)
@@ -61,8 +63,9 @@ func (r *Repository) SetField(f deb822.Field) {
 }
 
 // withField returns a copy of fields with set applied, reduced to freeFields and
-// [keepField] in their standard order. It drops empty values except for Suite and Codename,
-// where a missing field would default to the index's own name.
+// [keepField] (the number of versions to list) in their standard order. It drops empty
+// values except for Suite and Codename, where a missing field would default to the index's
+// own name.
 func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
 	all := append(deb822.Paragraph{set}, fields...)
 	var chosen deb822.Paragraph
@@ -78,11 +81,14 @@ func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
 // publisherFields extracts the fields that the publisher has set from all, the fields of a
 // Release file.
 func publisherFields(all deb822.Paragraph) deb822.Paragraph {
+	// The Release file has "main" or "main EXTRA". The publisher's setting is only EXTRA.
 	component := deb822.Field{Name: ComponentsField}
 	if name := strings.TrimPrefix(all.Get(ComponentsField), MainComponent+" "); name != MainComponent && isComponent(name) {
 		component.Value = name
 	}
 	fields := withField(all, component)
+	// Equal names are the default, and so are not a setting. If they differ, both are
+	// recorded, even an empty one.
 	if all.Get(SuiteField) == all.Get(CodenameField) {
 		return slices.DeleteFunc(fields, isNameField)
 	}
