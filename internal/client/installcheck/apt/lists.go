@@ -27,10 +27,10 @@ func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(re
 		if i < 0 {
 			return errors.New("its Release file has no SHA-256 of the list " + l.Name)
 		}
-		named := release.Files[i]
+		listed := release.Files[i]
 		// The SHA-256 is enough to verify the list, so the hook skips the slower SHA-512.
-		named.SHA512 = attest.Digest512{}
-		if err := searchList(x, l, named, wanted, each); err != nil {
+		listed.SHA512 = attest.Digest512{}
+		if err := searchList(x, l, listed, wanted, each); err != nil {
 			return err
 		}
 	}
@@ -38,16 +38,16 @@ func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(re
 }
 
 // searchList is [store.Read] for the list l. named is the list's entry in the Release file.
-func searchList(x *installcheck.Index, l installcheck.List, named repoindex.File, wanted func(string) bool, each func(repoindex.Entry) error) error {
+func searchList(x *installcheck.Index, l installcheck.List, listed repoindex.File, wanted func(string) bool, each func(repoindex.Entry) error) error {
 	if x.Checked && wanted != nil {
 		excerpt, err := readExcerpt(x, l, wanted)
 		if err == nil {
 			// The digest of the whole list was compared when the machine made its copy.
-			part := repoindex.File{Name: named.Name, Size: int64(len(excerpt)), SHA256: attest.SHA256(excerpt)}
+			part := repoindex.File{Name: listed.Name, Size: int64(len(excerpt)), SHA256: attest.SHA256(excerpt)}
 			return repoindex.SearchList(part, bytes.NewReader(excerpt), wanted, each)
 		}
 	}
-	return readList(x, l, func(list io.Reader) error { return repoindex.SearchList(named, list, wanted, each) })
+	return readList(x, l, func(list io.Reader) error { return repoindex.SearchList(listed, list, wanted, each) })
 }
 
 // readRelease reads an InRelease or Release file, whose size apt has limited.

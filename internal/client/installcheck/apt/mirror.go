@@ -20,11 +20,11 @@ import (
 
 // Limits for one run of apt-helper, which enforces none itself.
 const (
-	maxFiles    = 256
-	usualSize   = 1 << 20 // bytes of each file, if there are several
-	maxCPU      = 5       // seconds; ends an endless error page, which never reaches the disk
-	baseTime    = time.Minute
-	timePerFile = time.Second
+	maxFiles      = 256
+	smallFileSize = 1 << 20 // bytes of each file, if there are several
+	maxCPU        = 5       // seconds; ends an endless error page, which never reaches the disk
+	baseTime      = time.Minute
+	timePerFile   = time.Second
 )
 
 var (
@@ -56,8 +56,8 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 	}
 	var large []string
 	for group := range slices.Chunk(paths, maxFiles) {
-		fetch(group, min(limit, usualSize), func(path string, data []byte, err error) {
-			if errors.Is(err, installcheck.ErrTooLarge) && limit > usualSize {
+		fetch(group, min(limit, smallFileSize), func(path string, data []byte, err error) {
+			if errors.Is(err, installcheck.ErrTooLarge) && limit > smallFileSize {
 				large = append(large, path)
 				return
 			}
@@ -93,7 +93,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		// its name.
 		"-o", "Acquire::http::No-Cache=true", "-o", "Acquire::https::No-Cache=true",
 	}
-	if limit > usualSize {
+	if limit > smallFileSize {
 		args = append(args, "-o", "Acquire::Retries=0") // each retry would hash everything downloaded so far
 	}
 	if m.base.credentials != "" {

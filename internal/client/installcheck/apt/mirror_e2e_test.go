@@ -57,7 +57,7 @@ func writeForEver(w http.ResponseWriter) {
 }
 
 func TestE2EBadAnswersDoNotHideGoodOnes(t *testing.T) {
-	const limit = 2 * usualSize
+	const limit = 2 * smallFileSize
 	m := newMachine(t)
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Cache-Control") != "no-cache" {

@@ -41,7 +41,7 @@ func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sourc
 			s.wanted[id.name] = append(s.wanted[id.name], wantedFile{p, id})
 		}
 	}
-	var unusual []string // paths of the lists that the strict parser refuses
+	var unparsedLists []string // paths of the lists that the strict parser refuses
 	for _, x := range slices.Concat(sources.Others, sources.Waived) {
 		for _, l := range x.Lists {
 			if len(s.wanted) == 0 {
@@ -49,12 +49,12 @@ func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sourc
 			}
 			err := readList(x, l, s.scanList)
 			if err != nil && !errors.Is(err, errAllFound) {
-				unusual = append(unusual, filepath.Join(x.Dir, l.File))
+				unparsedLists = append(unparsedLists, filepath.Join(x.Dir, l.File))
 			}
 		}
 	}
-	if len(s.wanted) > 0 && len(unusual) > 0 {
-		s.searchWithApt(ctx, t.config, unusual)
+	if len(s.wanted) > 0 && len(unparsedLists) > 0 {
+		s.searchWithApt(ctx, t.config, unparsedLists)
 	}
 }
 

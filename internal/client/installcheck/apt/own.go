@@ -26,9 +26,9 @@ func readOwnFiles(p *plan) ownFiles {
 	own := ownFiles{digests: map[attest.Digest]bool{}}
 	// apt passes only the start of its command line to the hook, and other programs pass nothing. So the hook
 	// also reads the command line from /proc.
-	named := slices.Concat(p.command, findCaller().args)
-	slices.Sort(named)
-	for _, word := range slices.Compact(named) {
+	args := slices.Concat(p.command, findCaller().args)
+	slices.Sort(args)
+	for _, word := range slices.Compact(args) {
 		// apt treats any other argument as the name of a package.
 		if strings.HasPrefix(word, "/") || strings.HasPrefix(word, ".") {
 			own.add(word, filepath.Ext(word) == ".changes")

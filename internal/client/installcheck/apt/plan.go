@@ -102,17 +102,17 @@ func (p *plan) IsRemoval() bool {
 
 // removesUnasked reports whether apt would remove a package although the command line does not ask for that.
 func (p *plan) removesUnasked(name string) bool {
-	removing := false
+	afterRemoveCommand := false
 	for _, word := range p.command {
-		word, minus := strings.CutSuffix(word, "-")
+		word, hasMinusSuffix := strings.CutSuffix(word, "-")
 		pattern := word
 		if end := strings.IndexAny(word, ":=/"); end >= 0 { // an architecture, a version or a suite follows
 			pattern = word[:end]
 		}
-		if named, _ := path.Match(pattern, name); named && (removing || minus) {
+		if named, _ := path.Match(pattern, name); named && (afterRemoveCommand || hasMinusSuffix) {
 			return false
 		}
-		removing = removing || slices.Contains([]string{"remove", "purge", "autoremove", "autopurge"}, word)
+		afterRemoveCommand = afterRemoveCommand || slices.Contains([]string{"remove", "purge", "autoremove", "autopurge"}, word)
 	}
 	return slices.Contains(p.removals, name)
 }
