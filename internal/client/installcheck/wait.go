@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// The package manager waits for its hooks without a limit, so each wait of a hook has its own limit. The
-// mirrors limit their downloads themselves.
+// apt and pacman run this check as a hook, and wait for it without a time limit. So the
+// steps that wait for another program have their own timeouts. Downloads are limited by
+// each [Mirror] instead.
 const (
 	// longWait is how long a step may take before the user is told what the hook is waiting for.
 	longWait = 10 * time.Second
@@ -31,11 +32,14 @@ func (m *Machine) withStepTimeout(ctx context.Context, activity string) (_ conte
 }
 
 // waitForManager is [Machine.withStepTimeout] for a step that runs programs of a package
-// manager. It does not block.
+// manager. It only sets up the timeout, and returns at once.
 func (m *Machine) waitForManager(ctx context.Context, manager policy.IndexFormat) (_ context.Context, done func()) {
 	return m.withStepTimeout(ctx, "reading the settings and files of "+string(manager))
 }
 
+// waitForManager calls [Machine.waitForManager] for the package manager whose indexes s
+// examines. All repositories in s.enabled share that manager, so the first one stands for
+// all.
 func (s *survey) waitForManager(ctx context.Context) (_ context.Context, done func()) {
 	r := s.enabled[0]
 	return r.machine.waitForManager(ctx, r.Manager)

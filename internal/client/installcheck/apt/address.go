@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// address is the URL of a source. It is parsed here because package url refuses some URLs that apt accepts.
+// address is the URL of one of apt's sources. It has its own parser because net/url rejects
+// some URLs that apt accepts.
 type address struct {
 	scheme      string
 	credentials string // user:password, escaped
@@ -38,8 +39,10 @@ func (a address) String() string {
 	return a.scheme + "://" + a.host + a.path
 }
 
-// canonical returns a form that is the same for all spellings of one repository's URL. It omits the scheme, so
-// that the checks continue when a source changes from http to https.
+// canonical returns a form of the URL for comparing sources. It ignores the credentials,
+// the case of the host, a final dot in the host, the ports 80 and 443, and percent-encoding
+// in the path. It also omits the scheme, so that a repository is still checked after its
+// source changes from http to https.
 func (a address) canonical() string {
 	host := strings.ToLower(a.host)
 	for _, implied := range []string{":80", ":443", "."} {
@@ -50,8 +53,9 @@ func (a address) canonical() string {
 
 var credentialsInText = regexp.MustCompile(`//[^/\s]*@`)
 
-// sanitize turns a message from apt into one short line of plain text without credentials. The message is
-// untrusted, because a server may have written it.
+// sanitize turns a message from apt into one short line of plain text, and removes the
+// credentials from the URLs in it. The message is untrusted, because a server may have
+// written it.
 func sanitize(message string) string {
 	message = credentialsInText.ReplaceAllString(message, "//")
 	return fmt.Sprintf("%.300s", words.Plain(strings.Join(strings.Fields(message), " ")))

@@ -1,10 +1,14 @@
-// Package apt connects the checks at install time to apt 2 and 3, and to the programs that use its
-// library, such as unattended-upgrades.
+// Package apt implements [installcheck.Manager] for apt 2 and 3, and for the programs that
+// use apt's library, such as unattended-upgrades. Hooks in apt's configuration run
+// reprosign-verify, which checks the evidence of packages before they are installed.
 //
-// apt does not tell a hook which source a file is from, and the path of a file does not show it either.
-// So a file counts as a source's only if the lists of that source have its digest. This package
-// leaves apt's configuration and the network to apt's programs, and runs them with the settings of the apt that
-// has called the hook. The one exception is Signed-By, which it reads from the sources.
+// apt does not tell a hook which source (an entry of sources.list) a file comes from, and
+// the file's path does not show it either. So a file is attributed to a source only if the
+// package lists of that source have its digest.
+//
+// To resolve apt's settings and to download files, this package runs apt's own programs,
+// with the settings of the apt process that called the hook. It parses a few files itself,
+// such as the sources for their Signed-By option.
 package apt
 
 import (
@@ -33,6 +37,8 @@ func (m Manager) Locate(ctx context.Context, given string) (string, error) {
 	if err == nil {
 		return base.String(), nil
 	}
+	// apt skips files that this user may not read, which can be why the source was not
+	// found.
 	unreadable := checkReadable(s.sourcesFile, s.sourcesDir)
 	if unreadable != nil {
 		return "", unreadable
@@ -40,8 +46,9 @@ func (m Manager) Locate(ctx context.Context, given string) (string, error) {
 	return "", err
 }
 
-// Open implements [installcheck.Manager]. If a hook of apt or apt-get runs this program, it
-// uses the settings of that command, such as the proxy on its command line.
+// Open implements [installcheck.Manager]. If a hook of apt or apt-get runs this program,
+// Open uses the settings of that command, such as a proxy on its command line. Otherwise it
+// uses the machine's configuration files.
 func (m Manager) Open(ctx context.Context) (installcheck.Store, error) {
 	c := findCaller()
 	if !c.isApt() {

@@ -33,11 +33,13 @@ func findCaller() caller {
 	if len(command) == 0 {
 		return caller{}
 	}
-	// For the hooks of an update, apt forks a process that leaves its working directory.
+	// apt runs the hooks of an update from a forked copy of itself, which has changed its
+	// working directory. The original process still has the user's directory.
 	if parent := parentOf(id); slices.Equal(commandOf(parent), command) {
 		id = parent
 	}
-	// If the directory was deleted, the hook uses its own directory.
+	// On an error, such as a deleted directory, dir is empty, which stands for the hook's
+	// own directory.
 	dir, _ := filepath.EvalSymlinks(filepath.Join("/proc", id, "cwd"))
 	return caller{program: filepath.Base(command[0]), args: command[1:], dir: dir}
 }
@@ -48,6 +50,8 @@ func isShell(command []string) bool {
 	return len(command) > 1 && filepath.Base(command[0]) == "sh" && command[1] == "-c"
 }
 
+// commandOf returns the command line of the process with the given id, or nil if it is
+// unavailable.
 func commandOf(process string) []string {
 	text, err := os.ReadFile(filepath.Join("/proc", process, "cmdline"))
 	if err != nil || process == "" || len(text) == 0 {
@@ -64,8 +68,9 @@ func parentOf(process string) string {
 	return parent
 }
 
-// configuringOption matches -o and -c, even after the usual short flags, and their long forms. The value
-// is in the same word, or else in the next word.
+// configuringOption matches -o and -c, also after common short flags as in -yo, and their
+// long forms --option and --config-file. One of the first three groups captures the letter
+// o or c. The fourth captures the value, and is empty if the value is the next argument.
 var configuringOption = regexp.MustCompile(`(?s)^(?:-[dfmqsuyV]*([oc])=?|--(o)ption(?:=|$)|--(c)onfig-file(?:=|$))(.*)$`)
 
 // options returns the caller's options -o and -c, each followed by its value.
@@ -97,8 +102,9 @@ func (c caller) settings(ctx context.Context, scratch installcheck.Scratch) ([]s
 	return readSettings(strings.TrimSuffix(out, "\n")), nil
 }
 
-// runAptConfig runs apt-config with the caller's options and under the caller's name. apt chooses the settings
-// below Binary:: by that name.
+// runAptConfig runs apt-config with the caller's -o and -c options. It starts the program
+// through a symlink with the caller's name, because apt applies the settings below
+// Binary::NAME only to the program called NAME.
 func (c caller) runAptConfig(ctx context.Context, scratch installcheck.Scratch, args ...string) (string, error) {
 	dir, err := scratch.MakeDir()
 	if err != nil {
@@ -119,7 +125,9 @@ func (c caller) runAptConfig(ctx context.Context, scratch installcheck.Scratch, 
 	return out, nil
 }
 
-// mayChangeDirectories reports whether the caller can have other sources, lists or caches than the machine.
+// mayChangeDirectories reports whether the caller's command line loads a configuration file
+// or sets Dir or RootDir. The caller may then use other sources, lists or caches than the
+// machine's.
 func (c caller) mayChangeDirectories() bool {
 	isAboutFiles := func(option string) bool {
 		tree, _, _ := strings.Cut(strings.ToLower(option), "=")

@@ -37,27 +37,31 @@ type config struct {
 	// inherited has the settings of the apt that runs the hook, including the settings from its command line.
 	// If it is nil, the machine's configuration files apply.
 	inherited []setting
-	// dir is the working directory of that apt. If it is empty, the hook has the same directory.
+	// dir is the working directory of that apt. If it is empty, the hook's own working
+	// directory is used.
 	dir     string
 	scratch installcheck.Scratch
 
-	partsDir, mainFile      string // of the configuration
+	partsDir, mainFile      string // apt.conf.d and apt.conf
 	sourcesDir, sourcesFile string
 	listsDir, cacheDir      string
-	parsedLists             []string // files in which apt keeps the lists in its own form
+	parsedLists             []string // pkgcache.bin and srcpkgcache.bin, apt's caches of the lists
 	trustedDir, trustedFile string   // keyrings for the sources without Signed-By
 	statusFile              string   // of dpkg
 	preferencesDir          string
 	preferencesFile         string
-	authFile                string
-	sandboxUser             string
+	// auth.conf, with credentials for servers
+	authFile string
+	// the user as which apt downloads, usually _apt
+	sandboxUser string
 }
 
 // inheritedTrees are the subtrees of apt's configuration that determine where files are,
 // how they are downloaded, and how dpkg is queried for the architectures.
 var inheritedTrees = []string{"acquire", "apt", "dir", "dpkg", "rootdir"}
 
-// neverInherited are the settings that only the calling apt may have, even if they are in the machine's files.
+// neverInherited are the settings that [config.configFile] clears, whether they come from
+// the calling apt or from the machine's files.
 var neverInherited = []string{
 	"AptCli",                          // its hooks would start this program again, which would then wait for itself
 	"APT::Status-Fd", "APT::Keep-Fds", // these name file descriptors of the calling apt
@@ -71,8 +75,11 @@ func (m Manager) readConfig(ctx context.Context, inherited []setting, dir string
 	c := &config{inherited: inherited, dir: dir, scratch: m.Scratch}
 	run := c.run
 	if inherited == nil {
-		run = c.runPlain // needs no temporary file, so disable works even on a full disk
+		run = c.runPlain // needs no temporary file, so reprosign-verify disable works on a full disk
 	}
+	// apt-config shell takes pairs of a variable and a setting, and prints lines of the
+	// form variable='value'. The suffixes /d and /f make it resolve the setting to the path
+	// of a directory or a file.
 	out, err := run(ctx, aptConfig, "shell",
 		"parts", "Dir::Etc::parts/d",
 		"main", "Dir::Etc::main/f",
@@ -146,7 +153,8 @@ func checkReadable(file, dir string) error {
 // readPermission is R_OK of access(2).
 const readPermission = 4
 
-// run runs one of apt's programs, and returns its output even after an error.
+// run runs one of apt's programs with the settings of [config.configFile]. It returns the
+// program's output even if the program fails.
 func (c *config) run(ctx context.Context, program string, args ...string) (string, error) {
 	return c.runWrapped(ctx, nil, program, args...)
 }
@@ -204,7 +212,8 @@ func withMessages(err error, stderr string) error {
 	return fmt.Errorf("%w: %s", err, sanitize(stderr))
 }
 
-// configFile returns a configuration file that replaces the machine's settings with the inherited settings.
+// configFile returns a configuration file that replaces the machine's inheritedTrees with
+// those of the calling apt, if there is one, and clears the settings in neverInherited.
 func (c *config) configFile() (text []byte) {
 	// apt does not pass empty values to the hook. The trees are cleared first, so that a value that the caller
 	// has emptied does not fall back to the machine's value.

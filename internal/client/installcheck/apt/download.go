@@ -16,19 +16,23 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// The hook speaks version 0.1 of the protocol in apt's doc/json-hooks-protocol.md.
+// apt notifies a JSON hook of its progress over a socket. This file implements version 0.1
+// of the protocol in apt's doc/json-hooks-protocol.md: the hook answers apt's first message
+// with helloReply, and endOfWork is the method of the notification that apt sends when it
+// is done.
 const (
 	helloReply = `{"jsonrpc":"2.0","id":0,"result":{"version":"0.1"}}` + "\n\n"
 	endOfWork  = "org.debian.apt.hooks.install.post"
 )
 
-// downloadOnly matches the flags that ask apt only to download. A false match is harmless, and only costs
-// time.
+// downloadOnly matches the flags that ask apt only to download. It can also match another
+// flag that contains a d, which only causes a needless refresh of the stored evidence.
 var downloadOnly = regexp.MustCompile(`^-[a-zA-Z]*d|^--download-only`)
 
 // AwaitDownload handles one call of a JSON hook, which apt makes at each step of an
-// installation. It reports whether apt has just finished downloading packages without
-// installing them.
+// installation. It reports whether apt has finished its work and appears to run in
+// download-only mode. The caller then stores the packages' evidence, so that they can later
+// be installed offline.
 func AwaitDownload(ctx context.Context, scratch installcheck.Scratch) (bool, error) {
 	descriptor, err := strconv.Atoi(os.Getenv("APT_HOOK_SOCKET"))
 	if err != nil {
@@ -46,6 +50,8 @@ func AwaitDownload(ctx context.Context, scratch installcheck.Scratch) (bool, err
 	return findCaller().onlyDownloads(ctx, scratch)
 }
 
+// onlyDownloads reports whether the command line matches downloadOnly or, for apt and
+// apt-get, APT::Get::Download-Only is set.
 func (c caller) onlyDownloads(ctx context.Context, scratch installcheck.Scratch) (bool, error) {
 	if slices.ContainsFunc(c.args, downloadOnly.MatchString) {
 		return true, nil

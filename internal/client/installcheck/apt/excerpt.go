@@ -10,7 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// maxExcerpt is the size limit of an excerpt, in bytes. It has room for about 10,000 of Debian's entries.
+// An excerpt is a copy of a package list (a Packages file) without the entries that a
+// search does not need. maxExcerpt is its size limit in bytes, which has room for about
+// 10,000 of Debian's entries.
 const maxExcerpt = 8 << 20
 
 var errNoExcerpt = errors.New("the list must be read as a whole")
@@ -25,8 +27,9 @@ func readExcerpt(x *installcheck.Index, l installcheck.List, wanted func(name st
 }
 
 // excerptOf returns list without the entries whose first line names a package that is not
-// wanted. It is much faster than the parser, but validates nothing. So the excerpt is only
-// guaranteed to contain all wanted entries if the parser accepts the whole list.
+// wanted. It is much faster than the parser in package repoindex, but validates nothing. So
+// the excerpt is only guaranteed to contain all wanted entries if that parser accepts the
+// whole list.
 func excerptOf(list io.Reader, wanted func(name string) bool) ([]byte, error) {
 	entries := bufio.NewScanner(list)
 	entries.Buffer(make([]byte, 128<<10), maxExcerpt)
@@ -51,7 +54,8 @@ func excerptOf(list io.Reader, wanted func(name string) bool) ([]byte, error) {
 	return excerpt, entries.Err()
 }
 
-// splitAfterEmptyLine is a [bufio.SplitFunc].
+// splitAfterEmptyLine is a [bufio.SplitFunc] that returns each entry together with the
+// empty line that ends it.
 func splitAfterEmptyLine(data []byte, atEnd bool) (advance int, token []byte, _ error) {
 	const emptyLine = "\n\n"
 	if i := bytes.Index(data, []byte(emptyLine)); i >= 0 {

@@ -12,13 +12,19 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// hookName sorts before the hooks of apt-listchanges and debconf. debconf's hook runs scripts from the
-// packages as root, so it must never see a package that is refused.
+// hookName is the name of the file in apt.conf.d that makes apt run reprosign-verify. It
+// sorts before the hooks of apt-listchanges and debconf. debconf's hook runs scripts from
+// the packages as root, so it must never see a package that is refused.
 const hookName = "00-reprosign-verify"
 
-// requiredHooks returns the settings that run the check and the refresh. apt finds a hook's options by the first
-// word of its command, so the command begins with an assignment that no other hook has. The items have names
-// because unattended-upgrades reads the file twice, and would run an unnamed item twice.
+// requiredHooks returns the settings that make apt check packages before it installs them,
+// and refresh the stored evidence after it updates its lists. script comes from
+// [hookScript].
+//
+// apt looks up a hook's options, here the protocol version, by the first word of its
+// command. So the command begins with a variable assignment that no other hook has. The
+// list items are named reprosign-verify because unattended-upgrades reads the file twice,
+// and would run an unnamed item twice.
 func requiredHooks(script string) []setting {
 	return []setting{
 		{"DPkg::Pre-Install-Pkgs::reprosign-verify", "hook=reprosign-verify " + script + " hook apt"},
@@ -36,7 +42,8 @@ func downloadHooks(script string) []setting {
 	}
 }
 
-// hookScript returns the beginning of a shell command that runs a program, unless the program is gone.
+// hookScript returns a shell command that runs command, or exits successfully if the
+// program no longer exists. Callers append further arguments to it.
 func hookScript(command []string) string {
 	return words.Shell("test", "-e", command[0]) + " || exit 0; " + words.Shell(command...)
 }

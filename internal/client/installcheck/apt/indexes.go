@@ -11,7 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// Indexes implements [installcheck.Store].
+// Indexes implements [installcheck.Store]. It returns one index for each Release file of
+// apt's sources. apt stores all downloads in one directory, and the files of one Release
+// file share a name prefix, such as deb.debian.org_debian_dists_stable_. So the targets
+// (the files that apt downloads) are grouped by that prefix.
 func (s *store) Indexes() []*installcheck.Index {
 	var prefixes []string // in the order of apt's sources
 	targets := map[string][]target{}
@@ -22,7 +25,7 @@ func (s *store) Indexes() []*installcheck.Index {
 		}
 		targets[prefix] = append(targets[prefix], t)
 	}
-	stored, _ := s.storedFiles() // openStore has reported any error
+	stored, _ := s.storedFiles() // openStore has already read this directory
 	files := groupByPrefix(stored, prefixes)
 	keyrings := &keyringReader{config: s.config, files: map[string]keyringFile{}}
 	var indexes []*installcheck.Index
@@ -34,11 +37,11 @@ func (s *store) Indexes() []*installcheck.Index {
 	return indexes
 }
 
-// groupByPrefix gives each file to the longest prefix that it has. Prefixes can be nested, as with the suites
-// stable and stable/updates.
+// groupByPrefix assigns each file to the longest prefix that it has, or to "" if it has
+// none. Prefixes can be nested, as with the suites stable and stable/updates.
 //
-// The targets alone do not name all files of an index, because an update with another language or other options
-// downloads further files.
+// The current targets do not name all stored files of an index, because an earlier update
+// with another language or other options may have downloaded further files.
 func groupByPrefix(files, prefixes []string) map[string][]string {
 	groups := map[string][]string{}
 	for _, file := range files {
@@ -53,7 +56,8 @@ func groupByPrefix(files, prefixes []string) map[string][]string {
 	return groups
 }
 
-// newIndex returns the index that some targets belong to, without its extras.
+// newIndex returns the index for targets, which must share a prefix and must not be empty.
+// It does not set Extras, the source's other stored files.
 func (s *store) newIndex(targets []target, keyrings *keyringReader) *installcheck.Index {
 	first := targets[0]
 	x := &installcheck.Index{
@@ -89,8 +93,9 @@ func entriesOf(targets []target) (entries []sourcesEntry) {
 	return entries
 }
 
-// releaseFiles returns the stored Release file with a prefix, and the file with its signatures. Like apt, it
-// prefers InRelease.
+// releaseFiles returns the names of the stored Release file with the given prefix, and of
+// the file with its signatures. A name is empty if there is no such file. Like apt, it
+// prefers InRelease, which is both.
 func (s *store) releaseFiles(prefix string) (release, signature string) {
 	switch {
 	case s.has(prefix + "InRelease"):
@@ -103,7 +108,7 @@ func (s *store) releaseFiles(prefix string) (release, signature string) {
 	return prefix + "Release", ""
 }
 
-// copiesOf returns each copy that apt has of a list, however it is compressed.
+// copiesOf returns the stored copies of the list t, both uncompressed and compressed.
 func (s *store) copiesOf(t target) (copies []installcheck.List) {
 	for _, ending := range append([]string{""}, repoindex.Endings()...) {
 		if s.has(t.file + ending) {

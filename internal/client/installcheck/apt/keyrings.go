@@ -15,7 +15,12 @@ import (
 // that file to trusted.gpg.d.
 const aptKeyFile = "trusted.gpg"
 
-// keyringReader finds the keys that apt accepts for its sources. It reads each file only once.
+// keyringReader finds the OpenPGP keys that apt accepts for its sources. It caches the
+// keyring files.
+//
+// Its results group the keys by owner, because the check attributes a whole
+// [installcheck.Keyring] to a repository if it contains one of the repository's keys. A
+// keyring is Chosen if the source's Signed-By option selects it.
 type keyringReader struct {
 	*config
 
@@ -27,8 +32,8 @@ type keyringFile struct {
 	err          error
 }
 
-// keyringsOf returns the keyrings that apt accepts for entries. complete is false if any of
-// them could not be read.
+// keyringsOf returns the keyrings that apt accepts for entries. complete is false if an
+// entry or a keyring could not be read.
 func (r *keyringReader) keyringsOf(entries []sourcesEntry) (all []installcheck.Keyring, complete bool) {
 	complete = true
 	for _, entry := range entries {
@@ -95,8 +100,10 @@ func (r *keyringReader) readFile(path string) keyringFile {
 	return file
 }
 
-// groupByOwner turns the certificates of a file into keyrings. A file usually has one owner. But apt-key's file
-// has many, and a source that names fingerprints accepts only these certificates.
+// groupByOwner turns the certificates of the file at path into keyrings. A file usually has
+// one owner, and becomes one keyring. In apt-key's file, each certificate becomes its own
+// keyring. The same holds if Signed-By lists fingerprints, and then only the listed
+// certificates are returned.
 func groupByOwner(path string, certificates []issuer.Certificate, signedBy signedBy) []installcheck.Keyring {
 	hasFingerprints := len(signedBy.keys) > 0
 	if !hasFingerprints && filepath.Base(path) != aptKeyFile {

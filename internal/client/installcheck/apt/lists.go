@@ -16,7 +16,10 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// Read implements [installcheck.Store].
+// Read implements [installcheck.Store]. It parses the package lists of x, and checks them
+// against the sizes and SHA-256 digests in its Release file. If x.Checked is set, x is a
+// private copy that has passed this check before, so Read may parse only the wanted
+// entries.
 func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(repoindex.Entry) error) error {
 	release, err := readRelease(filepath.Join(x.Dir, x.Main))
 	if err != nil {
@@ -37,12 +40,14 @@ func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(re
 	return nil
 }
 
-// searchList is [store.Read] for the list l. named is the list's entry in the Release file.
+// searchList is [store.Read] for the list l. listed is the list's entry in the Release
+// file.
 func searchList(x *installcheck.Index, l installcheck.List, listed repoindex.File, wanted func(string) bool, each func(repoindex.Entry) error) error {
 	if x.Checked && wanted != nil {
 		excerpt, err := readExcerpt(x, l, wanted)
 		if err == nil {
-			// The digest of the whole list was compared when the machine made its copy.
+			// The whole list was compared with the Release file when the copy was made.
+			// SearchList requires a digest, so it gets the excerpt's own.
 			part := repoindex.File{Name: listed.Name, Size: int64(len(excerpt)), SHA256: attest.SHA256(excerpt)}
 			return repoindex.SearchList(part, bytes.NewReader(excerpt), wanted, each)
 		}
@@ -50,7 +55,8 @@ func searchList(x *installcheck.Index, l installcheck.List, listed repoindex.Fil
 	return readList(x, l, func(list io.Reader) error { return repoindex.SearchList(listed, list, wanted, each) })
 }
 
-// readRelease reads an InRelease or Release file, whose size apt has limited.
+// readRelease parses an InRelease or Release file, without verifying signatures. It needs
+// no size limit, because apt has limited the download.
 func readRelease(path string) (*repoindex.Release, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -78,7 +84,9 @@ func readList(x *installcheck.Index, l installcheck.List, use func(io.Reader) er
 		return err
 	}
 	defer stored.Close()
-	// The name of apt's copy includes the host name, whose dots must not be mistaken for a file extension.
+	// Unpack selects the format by the file extension. apt's name for a list is its URL
+	// with underscores for slashes, so pass only the last element: the dots of the host
+	// name are no extension.
 	ending := l.File[strings.LastIndexByte(l.File, '_')+1:]
 	plain, err := repoindex.Unpack(ending, stored)
 	if err != nil {

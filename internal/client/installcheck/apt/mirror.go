@@ -21,7 +21,7 @@ import (
 // Limits for one run of apt-helper, which enforces none itself.
 const (
 	maxFiles      = 256
-	smallFileSize = 1 << 20 // bytes of each file, if there are several
+	smallFileSize = 1 << 20 // bytes of each file, in the first pass of Fetch
 	maxCPU        = 5       // seconds; ends an endless error page, which never reaches the disk
 	baseTime      = time.Minute
 	timePerFile   = time.Second
@@ -32,14 +32,17 @@ var (
 	errSkipped = errors.New("it was skipped because it is large, and another file has already exceeded the size limit")
 )
 
-// mirror downloads with apt-helper, and so with apt's transports, proxy and credentials.
+// mirror downloads files from the repository at base. It runs apt-helper, and so uses apt's
+// transports, proxy and credentials.
 type mirror struct {
 	config *config
 	base   address
 }
 
-// Fetch implements [installcheck.Mirror]. It first downloads many files with one process and a small size
-// limit. It then downloads the larger files one by one, so that a server cannot fill the disk.
+// Fetch implements [installcheck.Mirror]. It first downloads the files in groups, with a
+// small size limit, so that a server cannot fill the disk. Files that exceed that limit are
+// then downloaded one by one with the full limit. If one of them exceeds the full limit
+// too, the remaining large files are skipped.
 func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) {
 	var fatal error // once this is set, all remaining files fail with it
 	fetch := func(group []string, limit int64, each func(string, []byte, error)) {
@@ -74,7 +77,8 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 	}
 }
 
-// fetchGroup runs apt-helper once. It either calls each for all paths, or returns an error.
+// fetchGroup runs apt-helper once. It either calls the function each once for every path,
+// or returns an error without calling it.
 func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) error {
 	dir, err := m.config.scratch.MakeDir()
 	if err != nil {
@@ -105,7 +109,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	}
 	base := m.base
 	if base.scheme == "file" {
-		base.scheme = "copy" // file: would first hash a file of any size
+		base.scheme = "copy" // the file: method would first hash the file, however large
 	}
 	for i, path := range paths {
 		args = append(args, base.String()+path, filepath.Join(downloads, strconv.Itoa(i)), "") // no digest
@@ -129,6 +133,8 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		if failure == nil && mayHaveEndedEarly {
 			failure = runErr
 		}
+		// For a file that reached the size limit, ErrTooLarge is a better reason than apt's
+		// write error.
 		if failure != nil && !errors.Is(err, installcheck.ErrTooLarge) {
 			data = nil
 			err = failure
@@ -138,9 +144,10 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	return nil
 }
 
-// limitWrapper returns a command that runs its arguments with at most maxCPU seconds of processor time, and
-// lets their files grow only a little beyond size bytes. It ignores SIGXFSZ, so that a file that is too large
-// fails only its own download.
+// limitWrapper returns a command that runs its arguments with at most maxCPU seconds of
+// processor time for each process, and lets their files grow to at most one block beyond
+// size bytes. It ignores SIGXFSZ, so that a file that is too large fails only its own
+// download.
 func limitWrapper(size int64) []string {
 	const block = 512
 	script := fmt.Sprintf(`trap "" XFSZ; ulimit -f %d; ulimit -t %d; exec "$@"`, size/block+1, maxCPU)
@@ -196,7 +203,7 @@ func readFailures(progress string) map[string]error {
 		switch {
 		case missingReason.MatchString(reason):
 			failures[url] = installcheck.ErrMissing
-		case strings.Contains(reason, "File too large"): // apt's method copy: has deleted the file
+		case strings.Contains(reason, "File too large"): // apt's copy: method has deleted the partial file
 			failures[url] = installcheck.ErrTooLarge
 		default:
 			failures[url] = errors.New(sanitize(reason))

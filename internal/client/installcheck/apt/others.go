@@ -19,7 +19,9 @@ import (
 // errAllFound ends the reading of a list early.
 var errAllFound = errors.New("all files are found")
 
-// search looks for refused files in the lists of other sources.
+// search looks for package files in the lists of apt's other sources. The check refuses a
+// file that has no valid evidence, but such a file may come from a source that needs none,
+// such as the distribution's archive.
 type search struct {
 	wanted map[string][]wantedFile // by the name of the package
 	found  func(*installcheck.Package)
@@ -32,8 +34,10 @@ type wantedFile struct {
 	id identity
 }
 
-// Reconsider implements [installcheck.Transaction]. A file comes from another source if a list of that
-// source has its digest, under the name, version and architecture that apt installs it as.
+// Reconsider implements [installcheck.Transaction]. It deletes a file from refused if a
+// list of another source has its digest, under the name, version and architecture that apt
+// installs it as. Waived sources, whose indexes do not verify but for which the user wants
+// only warnings, count as other sources.
 func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sources, refused map[*installcheck.Package]error) {
 	s := search{wanted: map[string][]wantedFile{}, found: func(p *installcheck.Package) { delete(refused, p) }}
 	for p := range refused {
@@ -41,7 +45,7 @@ func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sourc
 			s.wanted[id.name] = append(s.wanted[id.name], wantedFile{p, id})
 		}
 	}
-	var unparsedLists []string // paths of the lists that the strict parser refuses
+	var unparsedLists []string // paths of the lists that scanList could not read
 	for _, x := range slices.Concat(sources.Others, sources.Waived) {
 		for _, l := range x.Lists {
 			if len(s.wanted) == 0 {
@@ -69,6 +73,7 @@ func (s *search) scanList(list io.Reader) error {
 		if p.Get("sha256") == "" {
 			digest = "SHA512:" + p.Get("sha512")
 		}
+		// apt assigns the architecture "none" to an entry that has no such field.
 		s.matchEntry(identity{name, p.Get("version"), cmp.Or(p.Get("architecture"), "none")}, digest)
 		if len(s.wanted) == 0 {
 			return errAllFound
@@ -77,8 +82,8 @@ func (s *search) scanList(list io.Reader) error {
 	})
 }
 
-// matchEntry marks the wanted files that match an entry of another source as found. The digest has apt's form,
-// SHA256:….
+// matchEntry marks the wanted files that match an entry of another source as found. digest
+// has apt's form ALGORITHM:HEX, such as SHA256:….
 func (s *search) matchEntry(id identity, digest string) {
 	s.wanted[id.name] = slices.DeleteFunc(s.wanted[id.name], func(f wantedFile) bool {
 		if f.id != id || !f.hasDigest(digest) {
@@ -115,16 +120,17 @@ func sha512Of(path string) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
-// searchWithApt runs apt-get to search lists for the wanted files. Packages that apt
-// accepts from other sources must stay installable, even if the strict parser refuses their
-// list. If apt fails, the files stay refused.
+// searchWithApt runs apt-get to search lists for the wanted files. apt's parser is more
+// lenient than the one that [search.scanList] uses, and packages that apt accepts from
+// other sources must stay installable. If apt fails, the files stay refused.
 func (s *search) searchWithApt(ctx context.Context, c *config, lists []string) {
 	view, err := c.newListsView(lists)
 	if err != nil {
 		return
 	}
 	defer view.remove()
-	// apt fails if the default release is in none of its lists.
+	// Default-Release is cleared, because apt fails if that release is in none of the
+	// view's lists. ForceHash is cleared so that apt prints the strongest digest.
 	args := append(view.options(), "download", "--print-uris", "-o", "Acquire::ForceHash=", "-o", "APT::Default-Release=", "--")
 	var ids []identity
 	for _, files := range s.wanted {

@@ -13,15 +13,17 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// ownFiles are the package files that the user has named on the command line. The hook recognises them by
-// their content, because apt downloads a repository's copy of a named file if there is one.
+// ownFiles are the package files that the user has named on the command line, as in apt
+// install ./FILE. They need no evidence. The hook recognizes them by their content, because
+// apt downloads a repository's copy of a named file if there is one.
 type ownFiles struct {
 	digests map[attest.Digest]bool
 	lists   [][]byte // .changes files, and lists of --with-source
 }
 
-// readOwnFiles reads the files on apt's command line. Relative paths work because the hook runs in apt's
-// working directory. It skips an argument that is not a readable file.
+// readOwnFiles reads the package files and lists that apt's command line or --with-source
+// names. Relative paths work because the hook runs in apt's working directory. Unreadable
+// files are skipped.
 func readOwnFiles(p *plan) ownFiles {
 	own := ownFiles{digests: map[attest.Digest]bool{}}
 	// apt passes only the start of its command line to the hook, and other programs pass nothing. So the hook
@@ -63,6 +65,8 @@ func (o *ownFiles) add(path string, isList bool) {
 	}
 }
 
+// has reports whether the user has named a package file with this SHA-256, or a list that
+// contains the digest.
 func (o *ownFiles) has(file attest.Digest) bool {
 	mentions := func(list []byte) bool { return bytes.Contains(list, []byte(file.String())) }
 	return o.digests[file] || slices.ContainsFunc(o.lists, mentions)

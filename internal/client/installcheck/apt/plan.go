@@ -13,7 +13,7 @@ import (
 )
 
 // maxInput limits the size of the hook's input from apt, in bytes. A package takes about
-// 200.
+// 200 bytes.
 const maxInput = 32 << 20
 
 // plan is the transaction that apt describes in the hook's input.
@@ -36,9 +36,16 @@ type install struct {
 	path string
 }
 
-// actionLine matches one action of the plan. The line has the name, then version, architecture and Multi-Arch
-// before and after the change, and then the action. apt copies these values from a list without escaping
-// blanks or line feeds. So a line of any other form may hide a file, and the hook must not skip it.
+// actionLine matches one action of the plan, such as
+//
+//	hello 1.0 amd64 none < 1.1 amd64 none /var/cache/apt/archives/hello_1.1_amd64.deb
+//
+// The name is followed by the version, architecture and Multi-Arch type before and after
+// the change. The groups capture the name, the new version, the new architecture, and the
+// file or action.
+//
+// apt copies these values from a repository's list without escaping blanks or line feeds.
+// So a line of any other form may hide a file, and the hook must not skip it.
 var actionLine = regexp.MustCompile(`^([!-~]+)(?: [!-~]+){3} [<=>] ([!-~]+) ([!-~]+) [a-z]+ (/.+|\*\*(?:CONFIGURE|REMOVE)\*\*)\n$`)
 
 // readPlan reads version 3 of the protocol of DPkg::Pre-Install-Pkgs, see apt.conf(5).
@@ -88,8 +95,10 @@ func readSettings(text string) (settings []setting) {
 	return settings
 }
 
-// IsRemoval implements [installcheck.Plan]. An upgrade that only removes packages does not count, because the
-// indexes have chosen them.
+// IsRemoval implements [installcheck.Plan]. It reports whether the user only wants to
+// remove packages, which stays possible when the check cannot run. An upgrade does not
+// count even if it only removes packages, because the repositories' indexes caused these
+// removals. Nor does a plan that removes reprosign-verify unasked.
 func (p *plan) IsRemoval() bool {
 	if len(p.installs) > 0 || p.parseErr != nil {
 		return false
@@ -100,7 +109,10 @@ func (p *plan) IsRemoval() bool {
 	return !slices.ContainsFunc(p.command, isUpgrade) && !p.removesUnasked(installcheck.OwnPackage)
 }
 
-// removesUnasked reports whether apt would remove a package although the command line does not ask for that.
+// removesUnasked reports whether apt would remove the package name although the command
+// line does not ask for that. The command line asks for it with a matching name or glob,
+// which either follows a command such as remove or has apt's suffix for removal, as in
+// "install hello-".
 func (p *plan) removesUnasked(name string) bool {
 	afterRemoveCommand := false
 	for _, word := range p.command {
