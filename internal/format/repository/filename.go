@@ -71,19 +71,19 @@ func (p PackageFile) Misstated() []string {
 	rest, architecture := p.cutArchitecture(rest)
 	rest = systemInName.ReplaceAllString(rest, "")
 
-	var facts []string
+	var properties []string
 	// Without a version, a name such as output.deb need not be meant as the name of a package.
 	if at := versionInName.FindStringIndex(rest); at != nil {
 		if !hasOwnName || at[0] > 0 {
-			facts = append(facts, "package")
+			properties = append(properties, "package")
 		} else if !maySpellVersion(rest[1:], strings.ToLower(p.Version)) {
-			facts = append(facts, "version")
+			properties = append(properties, "version")
 		}
 	}
 	if architecture != "" && !mayBeSameMachines(architecture, p.Architecture) {
-		facts = append(facts, "architecture")
+		properties = append(properties, "architecture")
 	}
-	return facts
+	return properties
 }
 
 // cutPackageName is like [strings.CutPrefix], but treats underscores and hyphens as equal.

@@ -22,9 +22,9 @@ func maySpellVersion(named, version string) bool {
 	if slices.Equal(versionParts(named), versionParts(version)) {
 		return true // Forges replace characters such as ~ and : in the names of files.
 	}
-	namedRelease, namedRest := splitVersion(named)
-	release, rest := splitVersion(version)
-	if !slices.Equal(namedRelease, release) || preReleaseOf(namedRest) != preReleaseOf(rest) {
+	namedNumbers, namedRest := splitVersion(named)
+	numbers, rest := splitVersion(version)
+	if !slices.Equal(namedNumbers, numbers) || preReleaseOf(namedRest) != preReleaseOf(rest) {
 		return false
 	}
 	for i := range min(len(namedRest), len(rest)) {
@@ -37,13 +37,13 @@ func maySpellVersion(named, version string) bool {
 }
 
 // splitVersion returns the numbers of the release without trailing zeros, and the other parts of a version.
-func splitVersion(version string) (release, rest []string) {
+func splitVersion(version string) (numbers, rest []string) {
 	m := versionForm.FindStringSubmatch(version)
-	release = versionParts(m[1])
-	for len(release) > 0 && release[len(release)-1] == "0" {
-		release = release[:len(release)-1]
+	numbers = versionParts(m[1])
+	for len(numbers) > 0 && numbers[len(numbers)-1] == "0" {
+		numbers = numbers[:len(numbers)-1]
 	}
-	return release, versionParts(m[2])
+	return numbers, versionParts(m[2])
 }
 
 // versionParts returns the words of a version, and its numbers without leading zeros.

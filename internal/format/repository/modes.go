@@ -43,14 +43,14 @@ func (r *Repository) servedPackages() []string {
 	// Skip the directories of listed rpms, since each rpm has its own and reading them all
 	// would take a sixth of a run. Their only other content can be a copy of the rpm with
 	// an earlier signature, which was repaired while it was listed.
-	ofListed := make(map[string]bool, len(r.packages))
+	listedDirs := make(map[string]bool, len(r.packages))
 	for _, p := range r.packages {
 		files = append(files, p.file)
 		listed[p.file] = true
-		ofListed[path.Dir(path.Dir(p.file))] = true
+		listedDirs[path.Dir(path.Dir(p.file))] = true
 	}
 	// The listed files are repaired even if the pool cannot be read.
-	stored, _ := r.filesBelow(r.writer.pool(), r.writer.poolDepth(), ofListed)
+	stored, _ := r.filesBelow(r.writer.pool(), r.writer.poolDepth(), listedDirs)
 	for _, file := range stored {
 		if listed[file] {
 			continue

@@ -83,11 +83,11 @@ func (r *Repository) deleteRemoved() error {
 	if len(r.change.Removed) == 0 {
 		return nil
 	}
-	listed, unreadable := r.ListedByAll()
+	listed, listErr := r.ListedByAll()
 	for _, file := range r.change.Removed {
 		switch {
-		case unreadable != nil:
-			r.warnf("%s is not deleted, because an index that cannot be read may list it: %v; fix that index and pass --prune, or delete the file yourself", file, unreadable)
+		case listErr != nil:
+			r.warnf("%s is not deleted, because an index that cannot be read may list it: %v; fix that index and pass --prune, or delete the file yourself", file, listErr)
 		case listed[file]:
 			r.warnf("%s is not deleted, because another index in %s still lists it; to delete the file, remove it from that index too", file, r.dir)
 		default:

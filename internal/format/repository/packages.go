@@ -283,13 +283,13 @@ func (r *Repository) Remove(file string) error {
 // remove schedules the listed or replaced file with the base name name for deletion, and
 // takes it out of the next index. It reports whether there is such a file.
 func (r *Repository) remove(name string) bool {
-	called := func(file string) bool { return path.Base(file) == name }
+	hasName := func(file string) bool { return path.Base(file) == name }
 	var file string
-	if i := slices.IndexFunc(r.packages, func(p indexEntry) bool { return called(p.file) }); i >= 0 {
+	if i := slices.IndexFunc(r.packages, func(p indexEntry) bool { return hasName(p.file) }); i >= 0 {
 		file = r.packages[i].file
 		r.packages = slices.Delete(r.packages, i, i+1)
 		r.replaced = append(r.replaced, file)
-	} else if i := slices.IndexFunc(r.replaced, called); i >= 0 {
+	} else if i := slices.IndexFunc(r.replaced, hasName); i >= 0 {
 		file = r.replaced[i]
 	} else {
 		return false

@@ -155,13 +155,13 @@ func (r *Repository) findUnlisted(listed map[string]bool, now time.Time, age tim
 	if err != nil {
 		return nil, nil, fmt.Errorf("pruning %s: %w", r.dir, err)
 	}
-	noted := r.readUnlisted()
+	recorded := r.readUnlisted()
 	stay = map[string]time.Time{}
 	for _, file := range stored {
 		if needed[file] || !r.isPoolFile(file) {
 			continue
 		}
-		since, known := noted[file]
+		since, known := recorded[file]
 		if !known {
 			since = now.UTC()
 		}
