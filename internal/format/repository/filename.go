@@ -18,7 +18,7 @@ type PackageFile struct {
 	packaging.Description
 
 	Path   string
-	Ending string // of Path
+	Ending string // the extension of Path, one of [Endings], or ""
 }
 
 // InspectFor is like [Repository.Inspect] for the format kind, but needs no open
@@ -48,22 +48,30 @@ func (r *Repository) Inspect(path string) (PackageFile, error) {
 }
 
 var (
-	systemInName  = regexp.MustCompile(`[-_.]((unknown-)?linux(-gnu|-musl)?|(debian|ubuntu)(-?[0-9]{2}(\.[0-9]{2})?)?)`)
+	// systemInName matches an operating system in a file name, such as _linux or
+	// -ubuntu22.04.
+	systemInName = regexp.MustCompile(`[-_.]((unknown-)?linux(-gnu|-musl)?|(debian|ubuntu)(-?[0-9]{2}(\.[0-9]{2})?)?)`)
+	// versionInName matches the start of a version in a file name, such as _1 or -v2.
 	versionInName = regexp.MustCompile(`[-_.]v?[0-9]`)
 
+	// architectureInName splits a file name into the text before its last architecture
+	// name, that name, and the text after it.
 	architectureInName = sync.OnceValue(func() *regexp.Regexp {
-		// alpha is more often a part of a version.
+		// Leave out the architecture alpha, because that word is more often a part of a
+		// version.
 		names := slices.DeleteFunc(slices.Clone(knownArchitectures), func(name string) bool { return name == "alpha" })
 		for _, k := range machineKinds {
 			names = append(names, k.names()...)
 		}
+		// Put longer names first, so that x86_64 is preferred to x86.
 		slices.SortFunc(names, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
 		return regexp.MustCompile(`^(.*)[-_.](` + strings.Join(names, "|") + `)([-_.].*)?$`)
 	})
 )
 
 // Misstated returns the properties in which the file's name contradicts its metadata:
-// "package", "version" or "architecture". Build tools name files in many ways, so a name
+// "package", "version" or "architecture". For example, it returns "version" if
+// hello_1.0_amd64.deb contains version 2.0. Build tools name files in many ways, so a name
 // may omit a property or spell it differently.
 func (p PackageFile) Misstated() []string {
 	stem := strings.ToLower(strings.TrimSuffix(filepath.Base(p.Path), p.Ending))
@@ -74,6 +82,8 @@ func (p PackageFile) Misstated() []string {
 	var properties []string
 	// Without a version, a name such as output.deb need not be meant as the name of a package.
 	if at := versionInName.FindStringIndex(rest); at != nil {
+		// The version must directly follow the package's name. Otherwise the file is named
+		// after another package, such as hello-doc.
 		if !hasOwnName || at[0] > 0 {
 			properties = append(properties, "package")
 		} else if !maySpellVersion(rest[1:], strings.ToLower(p.Version)) {

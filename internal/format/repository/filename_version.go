@@ -8,16 +8,18 @@ import (
 )
 
 var (
-	// versionForm has a group for the numbers of the release, and a group for what follows them.
+	// versionForm skips an epoch and a "v", and captures the dotted numbers and the rest:
+	// "1.2" and "~rc1-3" for 1:1.2~rc1-3.
 	versionForm = regexp.MustCompile(`(?s)^(?:[0-9]+(?::|%3a))?v?([0-9.]*)(.*)$`)
 	versionPart = regexp.MustCompile(`[0-9]+|[a-z]+`)
 
 	preReleases = []string{"alpha", "beta", "dev", "pre", "rc", "snapshot"}
 )
 
-// maySpellVersion reports whether named, a part of a file name, could denote version. Both
-// must be in lower case. named may omit the epoch, trailing zeros and the revision, and may
-// add words such as a distribution's name.
+// maySpellVersion reports whether named, a part of a file name, could denote version, the
+// version in the package's metadata. Both must be in lower case. named may omit the epoch,
+// trailing zeros and the revision, and may add words such as a distribution's name. For
+// example, v1.2 may denote 1:1.2.0-3, but 1.2-rc1 may not.
 func maySpellVersion(named, version string) bool {
 	if slices.Equal(versionParts(named), versionParts(version)) {
 		return true // Forges replace characters such as ~ and : in the names of files.
@@ -36,7 +38,8 @@ func maySpellVersion(named, version string) bool {
 	return true
 }
 
-// splitVersion returns the numbers of the release without trailing zeros, and the other parts of a version.
+// splitVersion returns the leading dotted numbers of a version without trailing zeros, and
+// its other parts: [1 2] and [rc 1] for 1.2.0~rc1.
 func splitVersion(version string) (numbers, rest []string) {
 	m := versionForm.FindStringSubmatch(version)
 	numbers = versionParts(m[1])
@@ -55,6 +58,7 @@ func versionParts(version string) []string {
 	return parts
 }
 
+// preReleaseOf returns the first part of rest if it marks a pre-release, and otherwise "".
 func preReleaseOf(rest []string) string {
 	if len(rest) > 0 && slices.Contains(preReleases, rest[0]) {
 		return rest[0]
@@ -62,4 +66,6 @@ func preReleaseOf(rest []string) string {
 	return ""
 }
 
+// isNumber reports whether a part from versionParts is a number. Digits sort before
+// letters.
 func isNumber(part string) bool { return part[0] <= '9' }

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// indexLock is the lock file in a directory of indexes.
+// indexLock is the lock file that lets only one process at a time write an index. It is in
+// the directory of indexes, which holds the successive versions of that index.
 type indexLock struct {
 	*durable.Locked
 
