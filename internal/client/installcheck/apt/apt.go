@@ -62,6 +62,6 @@ func (m Manager) Open(ctx context.Context) (installcheck.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.unusual = c.mayChangeDirectories()
+	s.hasCustomDirs = c.mayChangeDirectories()
 	return s, nil
 }

@@ -16,8 +16,8 @@ import (
 type store struct {
 	*config
 
-	targets []target
-	unusual bool // options have changed where apt has its files
+	targets       []target
+	hasCustomDirs bool // options have changed where apt has its files
 }
 
 // openStore reads apt's configuration and sources. inherited and dir are as in [config].
@@ -78,7 +78,7 @@ func (s *store) ChangeIndexes(change func() error) error {
 }
 
 // IsUsual implements [installcheck.Store].
-func (s *store) IsUsual() bool { return !s.unusual }
+func (s *store) IsUsual() bool { return !s.hasCustomDirs }
 
 // Upcoming implements [installcheck.Store].
 func (s *store) Upcoming(ctx context.Context) []installcheck.Version {

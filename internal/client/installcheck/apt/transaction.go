@@ -130,25 +130,25 @@ func (t *transaction) findListings(indexes []*installcheck.Index) (map[identity]
 
 // listingsOfFile receives the entries that have a package's name, version and architecture, and returns the
 // entries that also have its digest. refusal is set if the package must be refused even with valid evidence.
-func listingsOfFile(p *installcheck.Package, entries []installcheck.Listing) (own []installcheck.Listing, refusal error) {
-	var withOtherFiles []*installcheck.Index
+func listingsOfFile(p *installcheck.Package, entries []installcheck.Listing) (matching []installcheck.Listing, refusal error) {
+	var indexesWithOtherDigest []*installcheck.Index
 	for _, l := range entries {
 		if l.Entry.SHA256 == p.SHA256 {
-			own = append(own, l)
+			matching = append(matching, l)
 		} else {
-			withOtherFiles = append(withOtherFiles, l.Index)
+			indexesWithOtherDigest = append(indexesWithOtherDigest, l.Index)
 		}
 	}
 	// apt may have followed the relations of the entry for the other file. Only an index that contradicts itself
 	// is suspect, because two suites may each have their own build of a version.
-	isAmbiguous := func(l installcheck.Listing) bool { return slices.Contains(withOtherFiles, l.Index) }
+	isAmbiguous := func(l installcheck.Listing) bool { return slices.Contains(indexesWithOtherDigest, l.Index) }
 	switch {
 	case len(entries) > maxListings:
-		return own, fmt.Errorf("it is listed more than %d times", maxListings)
-	case len(own) == 0:
+		return matching, fmt.Errorf("it is listed more than %d times", maxListings)
+	case len(matching) == 0:
 		return nil, errUnlisted
-	case slices.ContainsFunc(own, isAmbiguous):
-		return own, errAmbiguous
+	case slices.ContainsFunc(matching, isAmbiguous):
+		return matching, errAmbiguous
 	}
-	return own, nil
+	return matching, nil
 }

@@ -115,26 +115,26 @@ func parseCommandLine(args []string) commandLine {
 
 func (c *commandLine) longOption(arg string, next func() string) {
 	name, value, attached := strings.Cut(arg, "=")
-	is := func(option string) bool { return strings.HasPrefix(option, name) }
-	if !attached && slices.ContainsFunc(valueOptions, is) {
+	abbreviates := func(option string) bool { return strings.HasPrefix(option, name) }
+	if !attached && slices.ContainsFunc(valueOptions, abbreviates) {
 		value = next()
 	}
 	switch {
-	case is("config"):
+	case abbreviates("config"):
 		c.config = value
-	case is("dbpath"):
+	case abbreviates("dbpath"):
 		c.dbPath = value
-	case is("cachedir"):
+	case abbreviates("cachedir"):
 		c.caches = append(c.caches, value)
-	case is("arch"):
+	case abbreviates("arch"):
 		c.architectures = append(c.architectures, value)
-	case is("sysroot"):
+	case abbreviates("sysroot"):
 		c.sysroot = true
-	case is("disable-download-timeout"):
+	case abbreviates("disable-download-timeout"):
 		c.noDownloadTimeout = true
-	case is("upgrade"):
+	case abbreviates("upgrade"):
 		c.files = true
-	case is("sysupgrade"):
+	case abbreviates("sysupgrade"):
 		c.sysupgrade = true
 	}
 }

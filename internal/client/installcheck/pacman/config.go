@@ -35,18 +35,18 @@ type section map[string][]string
 // readConfig runs pacman-conf, which knows the defaults and resolves Include, $repo and
 // $arch. It then applies the options in line.
 func readConfig(ctx context.Context, line commandLine) (*config, error) {
-	byHand := []string{"pacman-conf"}
+	commandForAdvice := []string{"pacman-conf"}
 	if line.config != "" {
 		// The configuration must be a regular file. pacman has already read a pipe, so the hook would find no
 		// repository to check in it.
 		if !filepath.IsAbs(line.config) || !isRegular(line.config) {
 			return nil, errNotFindable(line.config)
 		}
-		byHand = append(byHand, "--config", line.config)
+		commandForAdvice = append(commandForAdvice, "--config", line.config)
 	}
 	out, err := line.query(ctx, "pacman-conf")
 	if err != nil {
-		return nil, failure.Advise(fmt.Errorf("reading pacman's configuration: %w", err), "to see why, run %s", words.Shell(byHand...))
+		return nil, failure.Advise(fmt.Errorf("reading pacman's configuration: %w", err), "to see why, run %s", words.Shell(commandForAdvice...))
 	}
 	c := parseConfig(out)
 	c.noDownloadTimeout = c.noDownloadTimeout || line.noDownloadTimeout

@@ -112,9 +112,9 @@ func mostUsefulError(errs []error) error {
 	if len(errs) == 0 {
 		return errNoServer
 	}
-	for _, answer := range []error{installcheck.ErrNoRoom, installcheck.ErrTooLarge, installcheck.ErrMissing} {
+	for _, preferred := range []error{installcheck.ErrNoRoom, installcheck.ErrTooLarge, installcheck.ErrMissing} {
 		for _, err := range errs {
-			if errors.Is(err, answer) {
+			if errors.Is(err, preferred) {
 				return err
 			}
 		}
