@@ -15,14 +15,16 @@ import (
 // maxSourcesFile is the size limit of a file of apt's sources, in bytes.
 const maxSourcesFile = 16 << 20
 
-// sourcesEntry is the position at which a source is configured. apt 2 does not report the
-// Signed-By of a source, but it reports this position, and has checked the syntax there.
+// sourcesEntry is the position at which a source is configured. This file finds the
+// source's Signed-By option, which selects the keys that apt accepts for it. apt 2 does not
+// report that option, but it reports this position, and has checked the syntax there.
 type sourcesEntry struct {
 	file   string
 	number int // of the line, or of the stanza in a .sources file; it begins with 1
 }
 
-// parseSourcesEntry reads apt's form FILE:NUMBER. The number is 0 if the text has another form.
+// parseSourcesEntry parses apt's form FILE:NUMBER. A malformed number becomes 0, which
+// [findSignedBy] rejects.
 func parseSourcesEntry(text string) sourcesEntry {
 	colon := strings.LastIndexByte(text, ':')
 	number, _ := strconv.Atoi(text[colon+1:])
@@ -32,8 +34,9 @@ func parseSourcesEntry(text string) sourcesEntry {
 // signedBy is the option Signed-By of a source, see sources.list(5). It is the zero value if the source has none.
 type signedBy struct {
 	embedded string // an armored keyring
-	paths    []string
-	keys     []issuer.KeyID // of the fingerprints
+	// keyring files
+	paths []string
+	keys  []issuer.KeyID // the keys that are listed by fingerprint
 }
 
 func readSignedBy(file string, number int) (signedBy, error) {
@@ -44,7 +47,9 @@ func readSignedBy(file string, number int) (signedBy, error) {
 	return findSignedBy(string(text), filepath.Ext(file) == ".sources", number)
 }
 
-// findSignedBy returns the Signed-By of one entry in the text of a file.
+// findSignedBy returns the Signed-By of the entry with the given number in text, the
+// content of a sources file. isDeb822 is true for the stanza format of .sources files, and
+// false for the one-line format.
 func findSignedBy(text string, isDeb822 bool, number int) (signedBy, error) {
 	entries := strings.Split(text, "\n")
 	valueIn := valueInLine
@@ -62,7 +67,7 @@ var (
 	// optionsOfLine matches the options in brackets after the type of a one-line source.
 	optionsOfLine = regexp.MustCompile(`^\s*\S+\s+\[((?:"[^"]*"|[^]"])*)\]`)
 	optionWord    = regexp.MustCompile(`(?:"[^"]*"|[^\s"])+`)
-	// fieldOfStanza matches the field with its continuation lines.
+	// fieldOfStanza matches a Signed-By field with its continuation lines.
 	fieldOfStanza = regexp.MustCompile(`(?im)^Signed-By[ \t]*:(.*(?:\n[ \t].*)*)`)
 )
 
@@ -107,7 +112,8 @@ func valueInStanza(stanza string) (value string) {
 	return value
 }
 
-// emptyLine is how a field writes the empty line of an embedded keyring.
+// emptyLine matches a line with only a dot, which stands for an empty line of an embedded
+// keyring.
 var emptyLine = regexp.MustCompile(`(?m)^\s*\.\s*$`)
 
 func parseSignedBy(value string) (s signedBy) {
@@ -120,6 +126,7 @@ func parseSignedBy(value string) (s signedBy) {
 			s.paths = append(s.paths, word)
 			continue
 		}
+		// For apt, a final ! excludes the key's subkeys.
 		fingerprint := strings.ToUpper(strings.TrimSuffix(word, "!"))
 		s.keys = append(s.keys, issuer.KeyIDOf(fingerprint))
 	}

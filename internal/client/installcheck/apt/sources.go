@@ -15,15 +15,17 @@ import (
 type target struct {
 	source  address
 	release string // the suite, as the source has it
-	name    string // as in the Release file
-	file    string // name of apt's copy, without the ending of a compression
-	isList  bool   // of packages
+	name    string // as in the Release file, such as main/binary-amd64/Packages
+	file    string // name of apt's copy, without a compression extension
+	isList  bool   // the file is a list of binary packages
 	entry   sourcesEntry
 }
 
-// prefix returns the prefix of the file names that apt gives its copies of all files of one Release file.
+// prefix returns the start of t.file that apt's copies of all files of the same Release
+// file share, such as deb.debian.org_debian_dists_stable_.
 func (t target) prefix() string {
-	// In the name of a copy, an underscore stands for each slash of the URL, and for nothing else.
+	// In the name of a copy, an underscore stands for each slash of the URL, and for
+	// nothing else. So remove one part from the end for each element of t.name.
 	prefix := t.file
 	for range strings.SplitSeq(t.name, "/") {
 		prefix = prefix[:max(0, strings.LastIndexByte(prefix, '_'))]
@@ -62,10 +64,10 @@ func (c *config) readTargets(ctx context.Context) ([]target, error) {
 }
 
 // listsView is a temporary replacement for apt's directory of lists, with which apt sees
-// its usual sources but fewer packages. It has symlinks to all Release files, because apt's
-// sources depend on them: they name the servers of snapshots. It omits the lists that a
-// query does not need, because apt would parse all of them on a machine that keeps no
-// cache, such as a Docker container.
+// its usual sources but fewer packages. It omits the lists that a query does not need,
+// because apt would parse all of them on a machine that keeps no cache, such as a Docker
+// container. It has symlinks to all Release files, because they name the snapshot servers,
+// and so affect the URLs of apt's sources.
 type listsView struct{ dir string }
 
 // newListsView creates a listsView that contains the lists at the given paths. The caller

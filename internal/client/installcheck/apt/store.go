@@ -12,12 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// store implements [installcheck.Store].
+// store implements [installcheck.Store] for the indexes and package lists that apt has
+// downloaded.
 type store struct {
 	*config
 
+	// the files that apt downloads for its sources
 	targets       []target
-	hasCustomDirs bool // options have changed where apt has its files
+	hasCustomDirs bool // options of the calling apt may have changed its directories
 }
 
 // openStore reads apt's configuration and sources. inherited and dir are as in [config].
@@ -33,7 +35,8 @@ func (m Manager) openStore(ctx context.Context, inherited []setting, dir string)
 	return &store{config: c, targets: targets}, nil
 }
 
-// findSource returns the source at a location, with the scheme and credentials that apt now uses for it.
+// findSource returns the first of apt's sources whose URL matches location, with the scheme
+// and credentials that apt now uses for it.
 func (s *store) findSource(location string) (address, error) {
 	wanted := parseAddress(location)
 	var urls []string
@@ -59,8 +62,9 @@ func (s *store) Mirror(location string) (installcheck.Mirror, error) {
 	return mirror{s.config, base}, nil
 }
 
-// ChangeIndexes implements [installcheck.Store]. It also deletes apt's cache of the parsed lists. apt would
-// keep using that cache if the new files had the same sizes and times, which a server can arrange.
+// ChangeIndexes implements [installcheck.Store]. After change has succeeded, it deletes
+// apt's cache of the parsed lists. apt would keep using that cache if the new files had the
+// same sizes and times, which a server can arrange.
 func (s *store) ChangeIndexes(change func() error) error {
 	if err := change(); err != nil {
 		return err
@@ -77,10 +81,12 @@ func (s *store) ChangeIndexes(change func() error) error {
 	return nil
 }
 
-// IsUsual implements [installcheck.Store].
+// IsUsual implements [installcheck.Store]. It reports whether the calling apt's command
+// line leaves the machine's sources and directories in effect.
 func (s *store) IsUsual() bool { return !s.hasCustomDirs }
 
-// Upcoming implements [installcheck.Store].
+// Upcoming implements [installcheck.Store]. It returns the versions that are likely to be
+// installed next: those that an upgrade may download, and those in apt's cache.
 func (s *store) Upcoming(ctx context.Context) []installcheck.Version {
 	versions := s.upgrades(ctx)
 	cached, _ := os.ReadDir(s.cacheDir) // a missing cache is empty
@@ -102,6 +108,7 @@ type plannedDownload struct {
 func readDownloads(out string) (downloads []plannedDownload) {
 	for line := range strings.Lines(out) {
 		// A line has the URL in quotes, the file, its size, and the digest if there is any.
+		// The padding makes missing fields empty.
 		_, rest, found := strings.Cut(line, "' ")
 		fields := append(strings.Fields(rest), "", "", "")
 		if found {
@@ -112,7 +119,7 @@ func readDownloads(out string) (downloads []plannedDownload) {
 }
 
 // identityOfFile parses NAME_VERSION_ARCH.deb, the name of a package file in apt's cache.
-// It returns false for any other form.
+// It ignores the extension, and returns false unless the name has three parts.
 func identityOfFile(name string) (identity, bool) {
 	parts := strings.Split(strings.TrimSuffix(name, filepath.Ext(name)), "_")
 	if len(parts) != 3 {

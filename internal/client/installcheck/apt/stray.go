@@ -14,8 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// StrayLists implements [installcheck.Store]. It does not parse the Release file, because another vendor's file
-// may have a form that only apt accepts. It is enough that the signed text has the digest of a list.
+// StrayLists implements [installcheck.Store]. It returns the stored package lists of x that
+// its Release file does not vouch for, and those that cannot be read. Such a list may be
+// forged, and apt would keep using it.
+//
+// StrayLists only searches the signed text for a list's SHA-256 or SHA-512. It does not
+// parse the Release file, because another vendor's file may have a form that only apt
+// accepts.
 func (*store) StrayLists(x *installcheck.Index) (strays []installcheck.List) {
 	release, _ := os.ReadFile(filepath.Join(x.Dir, x.Main)) // an unreadable file vouches for nothing
 	if isClearSigned(release) {
@@ -43,7 +48,9 @@ func signedText(inRelease []byte) []byte {
 	return message[end[1]:]
 }
 
-// hasDigestOfList reports whether a text in lower case has the digest of a list's uncompressed content.
+// hasDigestOfList reports whether text, which must be in lower case, contains the
+// hexadecimal digest of the uncompressed list l. It returns false if the list cannot be
+// read.
 func hasDigestOfList(text []byte, x *installcheck.Index, l installcheck.List, digest hash.Hash) bool {
 	err := readList(x, l, func(content io.Reader) error {
 		_, err := io.Copy(digest, content)

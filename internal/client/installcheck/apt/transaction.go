@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// maxListings limits the entries that the verified indexes have for one version of a package.
+// maxListings limits the entries that the verified indexes may have for one name, version
+// and architecture.
 const maxListings = 64
 
 // Reasons to refuse a package.
@@ -25,7 +26,10 @@ var (
 	errRemoval   = errors.New("apt would remove it, which ends these checks; if you want that, run apt remove " + installcheck.OwnPackage)
 )
 
-// transaction implements [installcheck.Transaction].
+// transaction implements [installcheck.Transaction]. It combines the plan that apt passes
+// to the hook with apt's stored indexes, in order to find the index entries (listings) of
+// the files that apt is about to install. A file's identity is the name, version and
+// architecture under which apt installs it.
 type transaction struct {
 	*store
 	*plan
@@ -33,7 +37,8 @@ type transaction struct {
 	identities map[*installcheck.Package]identity // of the files that Packages has returned
 }
 
-// Begin implements [installcheck.Manager].
+// Begin implements [installcheck.Manager]. It returns a nil transaction if apt neither
+// unpacks nor removes a package.
 func (m Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
 	p, err := readPlan(input)
 	if err != nil {
@@ -43,6 +48,7 @@ func (m Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Trans
 		return nil, nil
 	}
 	s, err := m.openStore(ctx, p.settings, "")
+	// A full or read-only disk must not prevent a removal, which may free space.
 	if installcheck.IsDiskFault(err) {
 		return nil, installcheck.ExcuseRemoval(p, err)
 	}
@@ -58,8 +64,9 @@ func errUnreadablePlan(cause error) error {
 
 // Packages implements [installcheck.Transaction].
 //
-// It returns every file that the user has not named, even if no verified index lists it. Such a file can still
-// be from an enabled repository: apt reuses a cached file if its size matches, even after its entry is gone.
+// It returns every file that the user has not named on the command line, even if no
+// verified index lists it. Such a file can still be from a repository that must be checked:
+// apt reuses a cached file if its size matches, even after its entry is gone.
 func (t *transaction) Packages(_ context.Context, sources installcheck.Sources) ([]*installcheck.Package, error) {
 	if t.parseErr != nil {
 		return nil, errUnreadablePlan(t.parseErr)
@@ -128,8 +135,9 @@ func (t *transaction) findListings(indexes []*installcheck.Index) (map[identity]
 	return listings, nil
 }
 
-// listingsOfFile receives the entries that have a package's name, version and architecture, and returns the
-// entries that also have its digest. refusal is set if the package must be refused even with valid evidence.
+// listingsOfFile returns those entries that have p's digest. entries are the listings with
+// p's name, version and architecture. refusal is set if p must be refused even with valid
+// evidence.
 func listingsOfFile(p *installcheck.Package, entries []installcheck.Listing) (matching []installcheck.Listing, refusal error) {
 	var indexesWithOtherDigest []*installcheck.Index
 	for _, l := range entries {
@@ -139,8 +147,9 @@ func listingsOfFile(p *installcheck.Package, entries []installcheck.Listing) (ma
 			indexesWithOtherDigest = append(indexesWithOtherDigest, l.Index)
 		}
 	}
-	// apt may have followed the relations of the entry for the other file. Only an index that contradicts itself
-	// is suspect, because two suites may each have their own build of a version.
+	// If an index lists two files under one identity, apt may have resolved dependencies
+	// with the entry of the other file. Different indexes may disagree, because two suites
+	// may each have their own build of a version.
 	isAmbiguous := func(l installcheck.Listing) bool { return slices.Contains(indexesWithOtherDigest, l.Index) }
 	switch {
 	case len(entries) > maxListings:

@@ -15,15 +15,16 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// maxSimpleUpgrades limits the newer versions that count as upcoming although apt may choose only some of them.
+// maxSimpleUpgrades limits the result of [store.simpleUpgrades], which includes versions
+// that apt will not choose.
 const maxSimpleUpgrades = 256
 
 var errNeedsPlan = errors.New("only apt can tell what an upgrade downloads")
 
-// upgrades returns the versions that a full upgrade may download. apt takes longer to plan
-// an upgrade than to update its lists, so upgrades runs it only if the lists alone are not
-// conclusive. A wrong result lets no package pass: the installation then has to download
-// the evidence.
+// upgrades returns the versions that a full upgrade may download, so that their evidence
+// can be fetched in advance. apt takes longer to plan an upgrade than to update its lists,
+// so upgrades requests a plan only if the lists alone are not conclusive. A wrong result
+// does not weaken the check: the installation then has to download the missing evidence.
 func (s *store) upgrades(ctx context.Context) []installcheck.Version {
 	versions, err := s.simpleUpgrades()
 	if err != nil {
@@ -44,8 +45,9 @@ func (s *store) plannedUpgrades(ctx context.Context) (versions []installcheck.Ve
 	return versions
 }
 
-// simpleUpgrades returns the newer versions of the installed packages, from all sources. It fails if a newer
-// version may need further packages, or if apt may choose an older version.
+// simpleUpgrades returns the newer versions of the installed packages, from all sources. It
+// returns errNeedsPlan if a newer version may need further packages, if apt may choose an
+// older version, or if there are more than maxSimpleUpgrades versions.
 func (s *store) simpleUpgrades() ([]installcheck.Version, error) {
 	if s.mayDowngrade() {
 		return nil, errNeedsPlan
@@ -72,7 +74,8 @@ func (s *store) simpleUpgrades() ([]installcheck.Version, error) {
 	return versions, err
 }
 
-// skimAllLists calls each for the entries in an excerpt of every stored list.
+// skimAllLists calls each for the wanted entries of the stored package lists. The filter is
+// [excerptOf], so other entries can pass too.
 func (s *store) skimAllLists(wanted func(name string) bool, each func(*repoindex.Paragraph) error) error {
 	for _, x := range s.Indexes() {
 		for _, l := range x.Lists {
@@ -91,7 +94,8 @@ func (s *store) skimAllLists(wanted func(name string) bool, each func(*repoindex
 // downgradingPin matches a priority of 1000 or more, see apt_preferences(5).
 var downgradingPin = regexp.MustCompile(`(?i)Pin-Priority\s*:\s*\+?\d{4}`)
 
-// mayDowngrade reports whether the user has pinned any package so that apt would replace it by an older version.
+// mayDowngrade reports whether apt's preferences contain a pin with such a high priority
+// that apt may replace a package by an older version.
 func (c *config) mayDowngrade() bool {
 	paths := []string{c.preferencesFile}
 	files, _ := os.ReadDir(c.preferencesDir) // apt also skips what it cannot read
@@ -108,7 +112,7 @@ func (c *config) mayDowngrade() bool {
 type installedPackage struct {
 	identity
 
-	related string // see [relatedPackages]
+	related string // its relations, as [relatedPackages] encodes them
 }
 
 // readInstalled returns the installed packages by their names. A name can be installed for several architectures.
@@ -136,14 +140,15 @@ func identityOfEntry(p *repoindex.Paragraph) identity {
 }
 
 // isUpgradeOf reports whether id is a newer version than old, with a compatible
-// architecture. Both must have the same name.
+// architecture. It does not compare the names.
 func (id identity) isUpgradeOf(old identity) bool {
 	fits := id.architecture == old.architecture || id.architecture == "all" || old.architecture == "all"
 	return fits && packaging.CompareVersions(id.version, old.version) > 0
 }
 
-// relatedPackages returns, as one text, the relations for which apt may install further packages. It leaves out
-// the versions of a dependency without alternatives, because apt meets them by upgrading the same package.
+// relatedPackages encodes, as one string for comparison, the relations for which apt may
+// install further packages. It leaves out the version constraint of a dependency without
+// alternatives, because apt meets it by upgrading the same package.
 func relatedPackages(p *repoindex.Paragraph) string {
 	var related []string
 	for _, field := range []string{"pre-depends", "depends", "recommends", "suggests"} {

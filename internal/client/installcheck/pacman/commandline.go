@@ -8,23 +8,31 @@ import (
 	"strings"
 )
 
-// commandLine has the options and targets of the pacman that runs the hook.
+// commandLine has the options and targets of the pacman that runs the hook. pacman passes a
+// hook only package names, so the hook reads the rest from /proc.
 type commandLine struct {
 	known bool // false if the command line could not be read; the program may then have any settings
 
-	dir               string // in which the user ran pacman; empty if it is unknown
-	config, dbPath    string
-	caches            []string
-	architectures     []string
+	dir string // in which the user ran pacman; empty if it is unknown
+	// --config and --dbpath
+	config, dbPath string
+	// --cachedir
+	caches []string
+	// --arch
+	architectures []string
+	// --sysroot is given
 	sysroot           bool
 	noDownloadTimeout bool // --disable-download-timeout
 	files             bool // -U: the targets are files or URLs
-	sysupgrade        bool
-	targets           []string
+	// -u: upgrade the whole system
+	sysupgrade bool
+	// the arguments that are not options
+	targets []string
 }
 
-// parentCommandLine returns the zero value if the parent process is not pacman, if the parent
-// resolves paths in another root directory, or if /proc is missing.
+// parentCommandLine returns the command line of the parent process. It returns the zero
+// value if the parent is not pacman, if it has other mounts than this process, or if /proc
+// is missing.
 func parentCommandLine() commandLine {
 	parent := filepath.Join("/proc", strconv.Itoa(os.Getppid()))
 	text, err := os.ReadFile(filepath.Join(parent, "cmdline"))
@@ -81,8 +89,9 @@ var valueOptions = []string{
 	"ignoregroup", "ignore", "logfile", "overwrite", "root", "sysroot",
 }
 
-// parseCommandLine reads arguments as getopt_long does. pacman has accepted them, so no
-// abbreviation is ambiguous.
+// parseCommandLine parses args, which begin with the program's name, with the syntax of
+// getopt_long. pacman has accepted them, so no abbreviation is ambiguous. It returns the
+// zero value if the program is not pacman.
 func parseCommandLine(args []string) commandLine {
 	next := func() string {
 		if len(args) == 0 {
@@ -113,6 +122,8 @@ func parseCommandLine(args []string) commandLine {
 	return c
 }
 
+// longOption applies arg, a long option without its dashes. next consumes the next
+// argument.
 func (c *commandLine) longOption(arg string, next func() string) {
 	name, value, attached := strings.Cut(arg, "=")
 	abbreviates := func(option string) bool { return strings.HasPrefix(option, name) }
@@ -146,6 +157,8 @@ func (c *commandLine) shortOptions(letters string, next func() string) {
 			c.files = true
 		case 'u':
 			c.sysupgrade = true
+		// -b (--dbpath) and -r (--root) take a value: the rest of the word, or the next
+		// argument.
 		case 'b', 'r':
 			value := letters[i+1:]
 			if value == "" {
@@ -159,9 +172,10 @@ func (c *commandLine) shortOptions(letters string, next func() string) {
 	}
 }
 
-// onlyTarget returns the target if pacman was asked for nothing else, and otherwise "". Only then is it
-// certain that pacman installs the target. With several targets, a package that provides a dependency of one
-// target can replace another target of the same name.
+// onlyTarget returns the target if there is exactly one and no system upgrade, and
+// otherwise "". Only then is it certain that pacman installs the target. With several
+// targets, pacman may drop one of them in favor of a package of the same name that provides
+// a dependency of another target.
 func (c *commandLine) onlyTarget() string {
 	if len(c.targets) != 1 || c.sysupgrade {
 		return ""

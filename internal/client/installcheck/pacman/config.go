@@ -14,12 +14,15 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// config is pacman's configuration.
+// config is pacman's configuration: the settings of pacman.conf, combined with the command
+// line.
 type config struct {
-	root              string
-	dbPath            string
-	hookDirs          []string
-	caches            []string
+	root     string
+	dbPath   string
+	hookDirs []string
+	// directories in which pacman may have package files
+	caches []string
+	// XferCommand, an external download program; may be empty
 	xferCommand       string
 	noDownloadTimeout bool // DisableDownloadTimeout
 
@@ -33,12 +36,13 @@ type config struct {
 type section map[string][]string
 
 // readConfig runs pacman-conf, which knows the defaults and resolves Include, $repo and
-// $arch. It then applies the options in line.
+// $arch. It then applies the options in line, the command line of the pacman that runs the
+// hook.
 func readConfig(ctx context.Context, line commandLine) (*config, error) {
 	commandForAdvice := []string{"pacman-conf"}
 	if line.config != "" {
-		// The configuration must be a regular file. pacman has already read a pipe, so the hook would find no
-		// repository to check in it.
+		// The configuration must be a regular file. If it were a pipe, pacman would have
+		// drained it, and the hook would find no repository to check.
 		if !filepath.IsAbs(line.config) || !isRegular(line.config) {
 			return nil, errNotFindable(line.config)
 		}
@@ -112,6 +116,7 @@ func parseConfig(text string) *config {
 	c.caches = options["CacheDir"]
 	c.xferCommand = options.value("XferCommand")
 	c.noDownloadTimeout = options["DisableDownloadTimeout"] != nil
+	// A repository without its own SigLevel inherits the global one.
 	for _, s := range c.sections {
 		if s["SigLevel"] == nil {
 			s["SigLevel"] = options["SigLevel"]
@@ -136,7 +141,7 @@ func (s section) value(key string) string {
 	return s[key][0]
 }
 
-// hasAny reports whether a setting has any of some values.
+// hasAny reports whether the setting key has any of the given values.
 func (s section) hasAny(key string, values ...string) bool {
 	return slices.ContainsFunc(s[key], func(value string) bool { return slices.Contains(values, value) })
 }
@@ -158,10 +163,11 @@ func (c *config) allDatabases() []string {
 	return names
 }
 
-// lockFile exists while a program uses the databases.
+// lockFile returns the path of pacman's lock, a file that exists during a transaction.
 func (c *config) lockFile() string { return filepath.Join(c.dbPath, "db.lck") }
 
-// installsFrom reports whether pacman looks in a repository for a target that names none.
+// installsFrom reports whether pacman searches repository for a target without a
+// REPOSITORY/ prefix.
 func (c *config) installsFrom(repository string) bool {
 	return c.sections[repository].hasAny("Usage", "All", "Install")
 }
@@ -177,7 +183,8 @@ func (c *config) acceptsUnsignedPackages(repository string) bool {
 	return c.sections[repository].hasAny("SigLevel", "PackageNever", "PackageOptional")
 }
 
-// clearSigLevels makes the hook assume that every signature counts.
+// clearSigLevels deletes the repositories' SigLevel settings, so that the hook assumes that
+// pacman verifies the signatures of all databases and packages.
 func (c *config) clearSigLevels() {
 	for _, s := range c.sections {
 		delete(s, "SigLevel")

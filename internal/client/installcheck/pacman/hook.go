@@ -16,12 +16,22 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// hookPath is in the only hook directory that no option of pacman replaces. It is also the only hook directory
-// below pacman's root: a hook in /etc/pacman.d/hooks would run inside the empty root of pacstrap, and fail.
-// The name sorts first, because other hooks delete the kernel's images before an upgrade.
+// hookPath is the file that makes pacman run reprosign-verify before it installs packages,
+// see alpm-hooks(5).
+//
+// Its directory is the only hook directory that no option of pacman replaces. It is also
+// the only one that pacman looks for below the root that it installs into: a hook in
+// /etc/pacman.d/hooks would also run inside the empty root of pacstrap, and fail. The name
+// sorts early, so that a refusal comes before other hooks delete the kernel's images for an
+// upgrade.
 const hookPath = "/usr/share/libalpm/hooks/00-reprosign-verify.hook"
 
-// hookText has a second trigger, which adds the program's path to the names if it would be removed.
+// hookText is the format of the hook file. Its arguments are the program's path without the
+// leading slash, and the shell-quoted command.
+//
+// The first trigger passes the names of the packages to install. The second adds the
+// program's own path to that input if pacman would remove the program. The Exec line
+// succeeds if the program no longer exists.
 const hookText = `# Written by reprosign-verify enable, and removed by reprosign-verify disable.
 [Trigger]
 Type = Package
@@ -75,8 +85,9 @@ func (Manager) CheckHooks(ctx context.Context, _ []string) error {
 	return failure.Advise(fmt.Errorf("%s overrides the hook %s, so packages may not be checked", path, hookPath), "run %s", words.Shell("rm", path))
 }
 
-// effectiveHook returns the file that pacman reads under the hook's name. The last HookDir that has this name
-// wins, even with a link to /dev/null, which is the usual way to turn a hook off.
+// effectiveHook returns the file that pacman reads under the hook's name. The last HookDir
+// that has this name overrides hookPath, even with a symlink to /dev/null, which is the
+// usual way to turn a hook off.
 func (c *config) effectiveHook() (string, error) {
 	for _, dir := range slices.Backward(c.hookDirs) {
 		path := inDirectory(dir, filepath.Base(hookPath))
@@ -97,9 +108,10 @@ func isSameFile(pathA, pathB string) bool {
 	return errA == nil && errB == nil && os.SameFile(a, b)
 }
 
-// isolatesHooks reports whether the libalpm in a directory denies network access to hooks that do not ask for
-// it, as the libalpm of CachyOS does. The version number does not show this, and other builds refuse every
-// transaction if a hook asks. So the function searches the library for the option's name.
+// isolatesHooks reports whether the libalpm in dir knows the option NetworkAccess. Such a
+// build, like that of CachyOS, denies network access to hooks that do not set the option.
+// Other builds refuse every transaction if a hook sets it. The version number does not tell
+// them apart, so isolatesHooks searches the library for the option's name.
 func isolatesHooks(dir string) bool {
 	libraries, _ := filepath.Glob(filepath.Join(dir, "libalpm.so.*")) // the pattern is valid
 	return slices.ContainsFunc(libraries, func(path string) bool {

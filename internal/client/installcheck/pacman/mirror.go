@@ -22,7 +22,7 @@ const (
 	roundFiles   = 100
 	roundTimeout = 2 * time.Minute
 	smallFile    = 512 << 10 // bytes; a larger file gets a round of its own
-	maxFaults    = 3         // faults after which a server is skipped, as in pacman
+	maxFaults    = 3         // a server is skipped after this many errors that satisfy isFault
 )
 
 var (
@@ -35,16 +35,18 @@ var (
 // transfer is the download of one file.
 type transfer struct {
 	url, file string
-	err       error // does not quote the URL
+	err       error // must not quote the URL, which may contain a password
 }
 
-// downloader writes the file of each transfer, or sets its error. It stops a file soon after limit bytes.
+// downloader writes the file of each transfer, or sets its error. It aborts a file soon
+// after it exceeds limit bytes.
 type downloader func(ctx context.Context, transfers []*transfer, limit int64)
 
 // receiver is called with the content of a downloaded file, or with the error.
 type receiver = func(path string, data []byte, err error)
 
-// mirror implements [installcheck.Mirror] with the Server lines of a repository.
+// mirror implements [installcheck.Mirror]. It downloads files, such as evidence, from the
+// servers that a repository's Server lines in pacman.conf name.
 type mirror struct {
 	servers  []string
 	download downloader
@@ -56,7 +58,9 @@ func newMirror(servers []string, download downloader) *mirror {
 	return &mirror{servers: servers, download: download, faults: map[string][]error{}}
 }
 
-// Fetch implements [installcheck.Mirror].
+// Fetch implements [installcheck.Mirror]. To bound the disk space, it downloads several
+// files with a limit of at most smallFile each, and then retries the files that were too
+// large one by one.
 func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each receiver) {
 	if len(paths) == 1 {
 		m.fetchFromServers(ctx, paths, limit, each)
@@ -106,8 +110,9 @@ func (m *mirror) fetchFromServers(ctx context.Context, paths []string, limit int
 	}
 }
 
-// mostUsefulError chooses which server's error to show. It prefers an error about the file
-// itself, because a long list of mirrors usually contains a server that is down.
+// mostUsefulError chooses which server's error to show. It prefers a full disk, then an
+// oversized file, then a missing file. Other errors rank last, because a long list of
+// mirrors usually contains a server that is down.
 func mostUsefulError(errs []error) error {
 	if len(errs) == 0 {
 		return errNoServer
@@ -170,16 +175,19 @@ func (t *transfer) read(limit int64) ([]byte, error) {
 	return os.ReadFile(t.file)
 }
 
-// withFileSizeLimit returns a command whose writes fail when a file has a little more than limit bytes. Before
-// version 8.4, curl's own limit ignores answers that have no length.
+// withFileSizeLimit returns a tool that runs command, and makes its writes fail once a file
+// has a little more than limit bytes. curl's own limit is not enough: before version 8.4,
+// it ignores responses that have no length.
 func withFileSizeLimit(limit int64, command ...string) process.Tool {
 	const block = 512
 	script := fmt.Sprintf(`trap '' XFSZ; ulimit -f %d; exec "$0" "$@"`, limit/block+1)
 	return process.Tool{Program: "/bin/sh", Args: append([]string{"-c", script}, command...), Detached: true}
 }
 
-// isFault reports whether an error counts against the server: it may have cost much time, and is likely to
-// recur for other files.
+// isFault reports whether err, from a download with the given size limit, counts against
+// the server. That is so for errors that may have cost much time and are likely to recur. A
+// missing or refused file does not count, nor does a file that only exceeded a limit of at
+// most smallFile.
 func isFault(err error, limit int64) bool {
 	if errors.Is(err, installcheck.ErrTooLarge) {
 		return limit > smallFile
@@ -187,8 +195,9 @@ func isFault(err error, limit int64) bool {
 	return err != nil && !errors.Is(err, installcheck.ErrMissing) && !errors.Is(err, errRefused)
 }
 
-// serverName returns the name of a server for messages. It omits the credentials, and also the path, in which
-// some services have a token.
+// serverName returns the name of a server for messages: its host, or the path of a file:
+// URL. It omits the credentials and the path of a remote server, in which some services
+// have a token.
 func serverName(server string) string {
 	u, err := url.Parse(server)
 	switch {

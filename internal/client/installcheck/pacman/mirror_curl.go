@@ -14,7 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// curlConfig has the options that pacman sets in libcurl.
+// curlConfig configures the curl program to download as pacman does with libcurl. It also
+// makes curl download in parallel, and print one result line for each URL, which [runCurl]
+// parses.
 const curlConfig = `netrc-optional
 anyauth
 location
@@ -32,7 +34,8 @@ const curlStallConfig = `speed-limit = 1
 speed-time = 10
 `
 
-// curlOnlyVariables replace the certificate authorities of the program curl. pacman ignores them.
+// curlOnlyVariables are environment variables that replace the certificate authorities of
+// the curl program. pacman ignores them, so they are removed from curl's environment.
 var curlOnlyVariables = []string{"CURL_CA_BUNDLE", "SSL_CERT_DIR", "SSL_CERT_FILE"}
 
 // missingStatuses are the HTTP statuses of a missing file. Amazon S3 answers with 403.
@@ -49,9 +52,9 @@ const (
 
 var curlEscape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
 
-// withCurl returns the [downloader] that is used if there is no XferCommand. pacman uses
-// curl's library, so proxies, .netrc, certificate authorities and protocols are the same.
-// noTimeout corresponds to DisableDownloadTimeout.
+// withCurl returns the [downloader] that is used if pacman.conf sets no XferCommand (an
+// external download program). pacman uses curl's library, so proxies, .netrc, certificate
+// authorities and protocols are the same. noTimeout corresponds to DisableDownloadTimeout.
 func withCurl(noTimeout bool) downloader {
 	options := curlConfig
 	if !noTimeout {
@@ -60,6 +63,8 @@ func withCurl(noTimeout bool) downloader {
 	return func(ctx context.Context, transfers []*transfer, limit int64) { runCurl(ctx, options, transfers, limit) }
 }
 
+// runCurl downloads all transfers with one curl process, and sets their errors. options is
+// text for curl's configuration; --disable keeps curl from also reading the user's .curlrc.
 func runCurl(ctx context.Context, options string, transfers []*transfer, limit int64) {
 	curl := systemProgram("curl")
 	tool := withFileSizeLimit(limit, curl, "--disable", "--config", "-")
@@ -70,6 +75,8 @@ func runCurl(ctx context.Context, options string, transfers []*transfer, limit i
 	if process.Find(curl) == "" {
 		err = errors.New("not found; install it, or set an XferCommand")
 	}
+	// From here on, err is the reason for a transfer that has no result line. If curl
+	// succeeds without printing one, it is too old for the write-out format.
 	if err == nil {
 		err = errors.New("no result; install version 7.75 or later")
 	}
@@ -100,7 +107,7 @@ func curlInput(transfers []*transfer) string {
 	set("parallel-max", strconv.Itoa(parallel))
 	set("user-agent", cmp.Or(os.Getenv("HTTP_USER_AGENT"), "pacman")) // pacman sets this variable
 	if !strings.HasPrefix(transfers[0].url, "https:") {
-		input.WriteString("parallel-immediate\n") // or curl waits to see whether one connection can carry all
+		input.WriteString("parallel-immediate\n") // or curl waits to see whether it can multiplex one connection
 	}
 	for _, t := range transfers {
 		set("url", t.url)
@@ -109,6 +116,8 @@ func curlInput(transfers []*transfer) string {
 	return input.String()
 }
 
+// curlError converts the exit code, HTTP status and message of one result line into an
+// error, or nil.
 func curlError(code, status, message string) error {
 	switch {
 	case code == curlOK:

@@ -12,7 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// withXferCommand runs a command for each file. Its output is dropped, because it may quote the URL.
+// withXferCommand returns a [downloader] that runs command once for each file. command is
+// the XferCommand of pacman.conf, an external download program, in which %u stands for the
+// URL and %o for the output file. Its output is dropped, because it may quote a URL with a
+// password.
 func withXferCommand(command []string) downloader {
 	return func(ctx context.Context, transfers []*transfer, limit int64) {
 		for some := range slices.Chunk(transfers, parallel) {
@@ -38,6 +41,7 @@ func runXferCommand(ctx context.Context, command []string, t *transfer, limit in
 	tool := withFileSizeLimit(limit, args...)
 	tool.Dir = filepath.Dir(t.file) // for a command without %o
 	tool.Streams = process.Streams{Stdin: installcheck.NoInput(), Stdout: io.Discard, Stderr: io.Discard}
+	// Do not wait for children of the command that keep its output open.
 	tool.Untrusted = true
 	err := tool.Run(ctx)
 	if err == nil {
@@ -57,6 +61,8 @@ func splitWords(command string) (words []string) {
 	var quote byte
 	inWord := false
 	isQuote := func(c byte) bool { return (c == '"' || c == '\'') && (quote == 0 || c == quote) }
+	// The extra space ends the last word, and keeps command[i+1] in range after a
+	// backslash.
 	command += " "
 	for i := 0; i < len(command); i++ {
 		c := command[i]
