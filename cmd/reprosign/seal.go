@@ -140,8 +140,9 @@ func (o *secretOutput) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.file, "out", "", "new `file` of mode 0600, or - for standard output even if it is a terminal (default: standard output, unless it is a terminal)")
 }
 
-// checkSecretOutput returns a usage error if o is not a safe destination for a secret. Call
-// it before prompting for shares or passphrases, so that nobody enters them in vain.
+// checkSecretOutput returns a usage error if --out is empty, if it names a file that exists
+// or whose directory does not, or if the secret would go to a terminal without --out -.
+// Call it before prompting for shares or passphrases, so that nobody enters them in vain.
 func (a *app) checkSecretOutput(o secretOutput) error {
 	switch {
 	case o.file == "" && o.cmd.Flags().Changed("out"): // an unset variable must not send the secret to a job's log
@@ -155,6 +156,7 @@ func (a *app) checkSecretOutput(o secretOutput) error {
 	return checkNewFile(o.file)
 }
 
+// writeSecret writes secret to the new file that o names, or else to standard output.
 func (a *app) writeSecret(o secretOutput, secret []byte) error {
 	if o.file != "" && o.file != "-" {
 		return config.WriteSecretFile(o.file, secret)

@@ -50,9 +50,10 @@ func (a *app) defineSettings() error {
 	return nil
 }
 
-// environOf returns the environment for a command that has its own settings, of type S. It
-// omits the REPROSIGN_ variables that belong only to the other commands, so that they are
-// not rejected as unknown settings.
+// environOf returns the environment for a command that has its own settings, such as
+// reprosign witness. own is a value of their type. The result omits the REPROSIGN_
+// variables of [settings.CLI] that S lacks, so that they are not rejected as unknown
+// settings.
 func environOf[S any](a *app, own S) []string {
 	flags := pflag.NewFlagSet("own", pflag.ContinueOnError)
 	if err := config.Flags(flags, own); err != nil {
@@ -65,11 +66,14 @@ func environOf[S any](a *app, own S) []string {
 	})
 }
 
+// loadSettings sets a.settings from the defaults, the configuration file, the environment
+// and the flags.
 func (a *app) loadSettings() error {
 	file, err := a.configFile()
 	if err != nil {
 		return err
 	}
+	// The command is about to create the file, so there is nothing to read.
 	if a.newConfig {
 		file = ""
 	}
@@ -120,9 +124,10 @@ func (a *app) getenv(name string) string {
 	return value
 }
 
-// connect connects to the bus as the party that the settings name. It retries an
-// unavailable server until the command's deadline, or for the setting nats-patience if that
-// is longer. As a side effect, it may advance the user's trust file.
+// connect connects to the message bus as the party that the settings name. It retries an
+// unavailable server until the command's deadline, or for the duration in the setting
+// nats-patience if that is longer. As a side effect, it may update the user's trust file to
+// a newer policy; see [app.advanceTrust].
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
 	if a.isUnconfigured() {
@@ -190,9 +195,10 @@ func (a *app) keyOwner() setup.KeyOwner {
 	return owner
 }
 
-// awaitAdmission retries the connection for a few seconds, because the bus loads a new
-// policy a moment after policy edit has returned. If the retries fail, it returns refusal,
-// the original error.
+// awaitAdmission retries a connection that the bus refused because it did not know the key.
+// The bus loads a new policy only a moment after policy edit has returned. If the retries
+// fail for a few seconds, awaitAdmission returns refusal, the original error, unless ctx is
+// done.
 func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (*bus.Conn, error) {
 	timeout := 7 * time.Second
 	if !a.deadline.IsZero() {
