@@ -269,8 +269,8 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 	if err != nil {
 		return err
 	}
-	if left := slices.DeleteFunc(old.Names(), func(name string) bool { return slices.Contains(g.Names(), name) }); len(left) > 0 {
-		a.Warnf("--holder does not name %s, who will get no new share", strings.Join(left, ", "))
+	if dropped := slices.DeleteFunc(old.Names(), func(name string) bool { return slices.Contains(g.Names(), name) }); len(dropped) > 0 {
+		a.Warnf("--holder does not name %s, who will get no new share", strings.Join(dropped, ", "))
 	}
 	o, err := old.Open(ctx, a.shares(shares))
 	if err != nil {

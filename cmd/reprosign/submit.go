@@ -25,7 +25,7 @@ func (a *app) submitCommand() *cobra.Command {
 	var s publisher.Source
 	var policyFile string
 	var dryRun, yes, listed bool
-	var after submitFlags
+	var flags submitFlags
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
 		Use:   "submit ((git+URL@TAG | PACKAGE-URL | DSC | BUILDINFO | DIRECTORY | RECIPE) --suite SUITE | --policy FILE)",
@@ -99,9 +99,9 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			case len(args) == 1:
 				s.Name = args[0]
 			case dryRun:
-				return a.tryPolicy(ctx, policyFile, after.output)
+				return a.tryPolicy(ctx, policyFile, flags.output)
 			case policyFile != "":
-				return a.submitPolicy(ctx, policyFile, after.output)
+				return a.submitPolicy(ctx, policyFile, flags.output)
 			case s.Name == "":
 				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or pass --policy")
 			}
@@ -111,9 +111,9 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			s.Archives.Cache = cmp.Or(s.Archives.Cache, a.defaultCache())
 			s.Archives.Trust = a.settings.Trust
 			if listed {
-				return a.submitListed(ctx, s, after)
+				return a.submitListed(ctx, s, flags)
 			}
-			return a.submit(ctx, s, after)
+			return a.submit(ctx, s, flags)
 		}),
 	}
 	f := cmd.Flags()
@@ -136,7 +136,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	f.BoolVar(&s.Statement.ClaimPublic, "claim-public", false, "the files that you claim are public already")
 	f.StringVar(&policyFile, "policy", "", "signed policy to submit")
 	dryRunFlag(cmd, &dryRun)
-	after.define(cmd)
+	flags.define(cmd)
 	a.sourceCheckFlag(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	cmd.MarkFlagsMutuallyExclusive("recipe", "policy")
@@ -151,8 +151,8 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	return cmd
 }
 
-func (a *app) submit(ctx context.Context, s publisher.Source, after submitFlags) error {
-	c, err := a.publisherFor(&after)
+func (a *app) submit(ctx context.Context, s publisher.Source, flags submitFlags) error {
+	c, err := a.publisherFor(&flags)
 	if err != nil {
 		return err
 	}
@@ -175,21 +175,21 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after submitFlags)
 		}
 	}
 	defer a.watchHealth(ctx, c.Conn)()
-	after.Local = prepared.Claimed
-	after.noEnvironment = s.NoEnvironment
+	flags.Local = prepared.Claimed
+	flags.noEnvironment = s.NoEnvironment
 	if recipe.IsDSC(s.Name) {
-		after.dsc = s.Name
-		after.noEnvironment = s.NoEnvironment || !c.HasArchives(s.Statement.Suite)
+		flags.dsc = s.Name
+		flags.noEnvironment = s.NoEnvironment || !c.HasArchives(s.Statement.Suite)
 	}
 	batch, err := c.SubmitSource(ctx, prepared)
 	if signed, ok := errors.AsType[*publisher.SignedOtherwiseError](err); ok {
-		a.printClaimDifferences(ctx, c, signed.Release, after)
+		a.printClaimDifferences(ctx, c, signed.Release, flags)
 	}
 	if err != nil {
 		return err
 	}
 	defer batch.Catalogs.Close()
-	return a.followSubmitted(ctx, c, batch, after)
+	return a.followSubmitted(ctx, c, batch, flags)
 }
 
 // submitPolicy submits the signed policy in file and prints the result. It does not show
@@ -241,7 +241,7 @@ func (a *app) noteSeparateBus() {
 // once it is in force. It returns that policy, and the accepted policies for
 // [app.advanceTrust].
 func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, []*attest.Envelope, error) {
-	var certificates []health.Finding
+	var certificateFindings []health.Finding
 	var earlier []*attest.Envelope
 	client.Connect = func(ctx context.Context) (*bus.Conn, error) {
 		conn, err := a.connect(ctx)
@@ -252,7 +252,7 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) 
 				case f.FromPolicy(): // These findings are about the policy that is being replaced.
 				case f.Topic == health.Witness, f.Topic == health.Log: // A policy does not wait for the log, and may end its wait.
 				case f.Topic == health.Certificate: // The new policy may remove the certificate.
-					certificates = append(certificates, f)
+					certificateFindings = append(certificateFindings, f)
 				default:
 					a.printWarning(f)
 				}
@@ -264,7 +264,7 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) 
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, f := range append(health.WithoutRetired(certificates, &p.Policy), health.OfPolicy(&p.Policy, time.Now())...) {
+	for _, f := range append(health.WithoutRetired(certificateFindings, &p.Policy), health.OfPolicy(&p.Policy, time.Now())...) {
 		if f.ForEverybody() {
 			a.printWarning(f)
 		}
