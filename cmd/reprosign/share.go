@@ -14,6 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
+// shareCommand returns the commands for sealed files. A sealed file is encrypted with a key
+// that is split into shares, one for each holder, and a threshold of the shares opens it.
+// The file contains each share encrypted to its holder's public key.
 func (a *app) shareCommand() *cobra.Command {
 	return group("share", "Decrypt, check and replace the shares of a sealed file",
 		a.shareListCommand(), a.shareDecryptCommand(), a.shareCheckCommand(), a.shareExportCommand(), a.shareReplaceCommand())
@@ -134,6 +137,7 @@ So give the result to nobody until reprosign share check --share has accepted it
 				return err
 			}
 			a.Hintf("check what age decrypts with reprosign share check --share before you give it to anyone")
+			// An empty file name means standard output.
 			return a.writeOut("", encrypted, false)
 		}),
 	}
@@ -154,6 +158,7 @@ func (k *identityFlags) define(cmd *cobra.Command) {
 
 func (k *identityFlags) read(ctx context.Context) (*sealed.PrivateKey, error) {
 	return sealed.ReadPrivateKey(k.file, func() ([]byte, error) {
+		// The passphrase is not new, so it is asked for only once.
 		return readPassphrase(ctx, k.passphraseFile, "--passphrase-file", "Passphrase of "+k.file, false)
 	})
 }
@@ -257,6 +262,9 @@ run reprosign hsm rotate.`,
 	return cmd
 }
 
+// replaceShares opens the sealed file at path with shares, and replaces it by a file with
+// the same content, a new key and new shares. holders describes the changes to the holders
+// and the threshold.
 func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags, holders holderFlags) error {
 	if isStream(path) {
 		return failure.Usagef("%s is not a regular file, so it cannot be replaced", path)

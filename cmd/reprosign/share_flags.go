@@ -12,7 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 )
 
-// shareFlags are the flags of commands that open a sealed file.
+// shareFlags are the flags of commands that open a sealed file. The key of such a file is
+// split into shares, one for each holder, and a threshold of the shares is needed to open
+// it.
 type shareFlags struct{ files []string }
 
 func (f *shareFlags) define(cmd *cobra.Command) {
@@ -45,6 +47,7 @@ func (f *holderFlags) define(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&f.threshold, "threshold", 0, "number of holders who together can open the sealed file")
 }
 
+// given reports whether --holder or --threshold was passed.
 func (f *holderFlags) given() bool { return len(f.holders) > 0 || f.hasThreshold() }
 
 func (f *holderFlags) hasThreshold() bool { return f.cmd != nil && f.cmd.Flags().Changed("threshold") }
@@ -73,6 +76,8 @@ func (a *app) holderGroup(f holderFlags, old sealed.Group) (sealed.Group, error)
 	return g, g.Check()
 }
 
+// parseHolder parses a value of --holder, which is NAME=KEYFILE or the name of a holder in
+// old.
 func (a *app) parseHolder(flag string, old sealed.Group) (sealed.Holder, error) {
 	if name, file, _ := strings.Cut(flag, "="); file != "" {
 		return sealed.ReadHolder(name, file, a.Warnf)

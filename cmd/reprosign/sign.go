@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/approve"
 )
 
-// signTimeout is how long a command waits for the signature on an approved file or tag.
+// signTimeout is the default time that a command waits for the signature on an approved
+// file or tag.
 const signTimeout = 30 * time.Minute
 
 func (a *app) signCommand() *cobra.Command {
@@ -50,6 +51,9 @@ approval has expired, unless the file or tag was withdrawn.`,
 	return cmd
 }
 
+// signApproved requests the signature that the approval in file permits, and returns the
+// JSON output. An approval is a statement by several people that a file or Git tag may be
+// signed without a rebuild.
 func (a *app) signApproved(ctx context.Context, file string, s approve.Signing) (*signDocument, error) {
 	approval, err := approve.Read(file)
 	if err != nil {
@@ -60,6 +64,7 @@ func (a *app) signApproved(ctx context.Context, file string, s approve.Signing) 
 		return nil, err
 	}
 	a.setDeadline(&s.Timeout)
+	// Also fetch the newest policy.
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return nil, err
 	}

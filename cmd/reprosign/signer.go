@@ -34,7 +34,9 @@ func (s *signerFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.hsm.namespace, "namespace-passphrase", "", "file with the passphrase of the HSM's user NAMESPACE~admin (default the one of init, or ask)")
 }
 
-// signerFile returns the path of the signer's settings file, which may not exist.
+// signerFile returns the path of the signer's settings file, which may not exist. It tries
+// --signer-config, then the directory of the user's configuration file, and then the
+// system's directory.
 func (a *app) signerFile(f signerFlags) string {
 	if f.settings != "" {
 		return f.settings
@@ -82,7 +84,8 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 
 // newKeyFlags holds the flags for creating or importing an additional signing key.
 type newKeyFlags struct {
-	signer  signerFlags
+	signer signerFlags
+	// old names an existing key to use instead of a new one.
 	old     setup.KeyImport
 	userID  string
 	keyType setup.KeyType

@@ -61,6 +61,8 @@ interrupted, run it again, and it continues.`,
 	return cmd
 }
 
+// planSignerRemoval checks the signer beside the user's configuration against the newest
+// policy, and returns what removing it would delete.
 func (a *app) planSignerRemoval(ctx context.Context) (setup.SignerRemoval, error) {
 	conn, err := a.connect(ctx)
 	if err != nil {

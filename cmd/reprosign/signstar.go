@@ -57,7 +57,8 @@ A dashboard could withhold a revocation. So replace the file of --certificate wh
 }
 
 // withoutStatus returns an error with the text and advice of err, but with the default exit
-// status 1.
+// status 1, which the command promises for a request that it cannot answer with a
+// signature.
 func withoutStatus(err error) error {
 	plain := errors.New(err.Error())
 	for _, advice := range slices.Backward(failure.Advice(err)) {

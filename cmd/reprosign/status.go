@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// releaseHelp ends the help of commands that take a release, and exactReleaseHelp the help
-// of commands that change a release.
+// These texts explain the argument RELEASE at the end of a command's help. exactReleaseHelp
+// is for commands that change a release, which accept fewer abbreviations.
 const (
 	releaseHelp = `
 
@@ -49,6 +49,8 @@ This command prints what the coordinator answers. To verify the evidence, use re
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			t, parseErr := query.ParseRelease(args[0])
+			// An argument that looks like the name of a missing file may be the name of a
+			// source, which only the coordinator can tell.
 			if parseErr != nil && (!errors.Is(parseErr, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
 				return parseErr
 			}
@@ -68,6 +70,8 @@ This command prints what the coordinator answers. To verify the evidence, use re
 				t = query.Submitted(newest.Release, newest.Request)
 			}
 			err = a.printStatusOfAll(ctx, conn, t, output)
+			// The argument names something other than a release, such as an approval or an
+			// index.
 			if other, ok := errors.AsType[*query.NoReleaseError](err); ok {
 				return a.printItems([]bus.Item{other.Item}, output)
 			}
@@ -79,6 +83,8 @@ This command prints what the coordinator answers. To verify the evidence, use re
 	return cmd
 }
 
+// printStatusOfAll prints the status of the releases that t names. For JSON output, t must
+// name a single release.
 func (a *app) printStatusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, output string) (err error) {
 	targets := []query.Target{t}
 	if output == "text" { // JSON is one document, about one release
@@ -120,6 +126,7 @@ func (a *app) printStatus(ctx context.Context, conn *bus.Conn, t query.Target, o
 
 func (a *app) printRelease(d *query.Release) {
 	a.Printf("%s: %s", d.Title(), query.Verdict(d.State, d.Insecure))
+	// A request that has no release, such as a queued one, is shown under its own digest.
 	unopened := d.Release == d.Request
 	if unopened {
 		a.Printf("  request   %v", d.Request)

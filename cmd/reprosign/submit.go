@@ -151,6 +151,8 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	return cmd
 }
 
+// submit requests the releases for the source s, and then waits for them or prints their
+// state, as flags specifies.
 func (a *app) submit(ctx context.Context, s publisher.Source, flags submitFlags) error {
 	c, err := a.publisherFor(&flags)
 	if err != nil {
@@ -160,6 +162,7 @@ func (a *app) submit(ctx context.Context, s publisher.Source, flags submitFlags)
 	if err != nil {
 		return err
 	}
+	// A Git tag requires the trust file, which publisherFor loads only for --wait.
 	if prepared.IsTag() && c.Trust.Policy == nil {
 		if c.Trust, err = a.trust(); err != nil {
 			return err
@@ -237,9 +240,9 @@ func (a *app) noteSeparateBus() {
 	}
 }
 
-// sendPolicy submits the policy in file, and prints the health warnings that still apply
-// once it is in force. It returns that policy, and the accepted policies for
-// [app.advanceTrust].
+// sendPolicy submits the policy in file, and prints the coordinator's health warnings,
+// except those that the new policy may make obsolete. It returns that policy, and the
+// accepted policies for [app.advanceTrust].
 func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, []*attest.Envelope, error) {
 	var certificateFindings []health.Finding
 	var earlier []*attest.Envelope
@@ -247,10 +250,12 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) 
 		conn, err := a.connect(ctx)
 		if err == nil {
 			earlier = a.policiesForTrust(ctx, conn)
+			// Poll only once, by calling the returned stop function immediately.
 			query.WatchHealth(ctx, conn, func(f health.Finding) {
 				switch {
 				case f.FromPolicy(): // These findings are about the policy that is being replaced.
-				case f.Topic == health.Witness, f.Topic == health.Log: // A policy does not wait for the log, and may end its wait.
+				// A policy can be accepted while the log is stalled, and may repair it.
+				case f.Topic == health.Witness, f.Topic == health.Log:
 				case f.Topic == health.Certificate: // The new policy may remove the certificate.
 					certificateFindings = append(certificateFindings, f)
 				default:

@@ -34,6 +34,8 @@ type submitFlags struct {
 	dsc string
 }
 
+// submitDocument is the JSON output of reprosign submit without --wait. For a submitted
+// policy, only Schema and Policy are set.
 type submitDocument struct {
 	Schema  string        `json:"schema"`
 	Release attest.Digest `json:"release,omitzero"`
@@ -119,10 +121,10 @@ func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, b publis
 	return a.ReportButWorst(failures, exitCode)
 }
 
-// adviseCleanBuild returns the error for r. If a .dsc ended in conflict because the claimed
-// files differ from the rebuilders' files, the error advises the commands that rebuild and
-// resubmit it. Those commands are safe on any machine, because the rebuilders check the new
-// files too.
+// adviseCleanBuild returns the error to report for r, which is usually r.Err. If the
+// release of a .dsc ended in conflict because the publisher's own files (its claim) differ
+// from the rebuilders' files, it instead returns an error that advises building the package
+// as the rebuilders do, and submitting it again.
 func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.WaitResult) error {
 	d := r.Release
 	if s.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
