@@ -141,7 +141,7 @@ func (a *app) showProgress() publisher.Progress {
 			a.progress.endTransfers()
 		case publisher.Transfer:
 			a.display.Activity(e.Text)
-			if a.display == nil && a.progress.dueInLog(e.Subject, time.Now()) {
+			if a.display == nil && a.progress.lineIsDue(e.Subject, time.Now()) {
 				a.Say("progress", e.Text)
 			}
 		case publisher.Waiting:
@@ -164,10 +164,10 @@ func (a *app) showProgress() publisher.Progress {
 	}
 }
 
-// dueInLog reports whether a progress line for transfer is due at now, and if so schedules
+// lineIsDue reports whether a progress line for transfer is due at now, and if so schedules
 // the next line. It is used when there is no terminal. The first call for a transfer starts
 // its timer.
-func (p *progress) dueInLog(transfer string, now time.Time) bool {
+func (p *progress) lineIsDue(transfer string, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.due == nil {

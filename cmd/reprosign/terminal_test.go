@@ -12,7 +12,7 @@ func TestOnlyALongTransferGetsLinesInALog(t *testing.T) {
 	var began time.Time
 	var logged []int
 	for second := range 150 {
-		if p.dueInLog("downloading", began.Add(time.Duration(second)*time.Second)) {
+		if p.lineIsDue("downloading", began.Add(time.Duration(second)*time.Second)) {
 			logged = append(logged, second)
 		}
 	}
@@ -21,7 +21,7 @@ func TestOnlyALongTransferGetsLinesInALog(t *testing.T) {
 	}
 
 	p.endTransfers()
-	if p.dueInLog("downloading", began.Add(time.Hour)) {
+	if p.lineIsDue("downloading", began.Add(time.Hour)) {
 		t.Error("a later transfer of the same name is logged at once")
 	}
 }

@@ -92,7 +92,7 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 // printWait prints a line for each target that reached its state. It describes a release only once,
 // although several targets may name it.
 func (a *app) printWait(results []publisher.WaitResult) {
-	caveats := map[attest.Digest][]string{} // as printed, by release
+	printedCaveats := map[attest.Digest][]string{} // as printed, by release
 	for _, r := range results {
 		if r.Err != nil {
 			continue
@@ -104,13 +104,13 @@ func (a *app) printWait(results []publisher.WaitResult) {
 		id := r.Release.Release
 		a.PrintStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.Title(), r.Release.State, verified, id))
 		a.printStored(r.Files)
-		printed, isDescribed := caveats[id]
+		printed, isDescribed := printedCaveats[id]
 		if !isDescribed && r.Report != nil {
 			a.printVotes(r)
 		}
 		fresh := slices.DeleteFunc(level.Shorten(r.Caveats()), func(c string) bool { return slices.Contains(printed, c) })
 		a.printCaveats(fresh)
-		caveats[id] = append(printed, fresh...)
+		printedCaveats[id] = append(printed, fresh...)
 	}
 }
 

@@ -139,9 +139,9 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 
 // hintUnpublishing prints staysValid, which describes what the withdrawal does not revoke.
 // It then advises a rollback if w offers one, and otherwise prints the advice removal.
-func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removal string) {
+func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removalAdvice string) {
 	if w.Rollback == nil {
-		a.Hintf("%s: %s", staysValid, removal)
+		a.Hintf("%s: %s", staysValid, removalAdvice)
 		return
 	}
 	command := append([]string{"rollback"}, w.Rollback...)
