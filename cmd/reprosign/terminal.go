@@ -26,7 +26,7 @@ import (
 
 // withResult runs work, which prints human-readable messages and returns a JSON document.
 // If output is "json", the messages are redirected to standard error, and the document is
-// printed to standard output. Otherwise the document is discarded.
+// printed to standard output unless work fails. Otherwise the document is discarded.
 func (a *app) withResult(output string, work func() (any, error)) error {
 	stdout := a.Stdout
 	if output == "json" {
@@ -84,9 +84,10 @@ func (a *app) watchHealth(ctx context.Context, conn *bus.Conn) (stop func()) {
 	return query.WatchHealth(ctx, conn, a.printWarning)
 }
 
-// printWarning prints a finding to standard error.
+// printWarning prints a health finding to standard error as a warning.
 func (a *app) printWarning(f health.Finding) { a.printFinding("warning", f) }
 
+// printFinding prints f and its advice. word is the label of the line, such as "warning".
 func (a *app) printFinding(word string, f health.Finding) {
 	text := f.Summary()
 	if f.Level == health.Stopped && f.Topic != health.Process {
@@ -126,7 +127,8 @@ type progress struct {
 	due     map[string]time.Time // time of the next progress line, by transfer
 }
 
-// Without a terminal, a transfer gets its first line after firstProgress, and then one every nextProgress.
+// Without a terminal, the progress of a download or upload is printed first after
+// firstProgress, and then at intervals of nextProgress.
 const (
 	firstProgress = 15 * time.Second
 	nextProgress  = time.Minute
@@ -220,7 +222,7 @@ func (a *app) reportWaitingOn(what, reason string) {
 // directory is made relative.
 func shellPath(path string) string { return words.Shell(pathArgument(path)) }
 
-// pathArgument is [shellPath] without the quotes.
+// pathArgument is like [shellPath], but does not quote the result.
 func pathArgument(path string) string {
 	if dir, err := os.Getwd(); err == nil {
 		if rest, ok := strings.CutPrefix(path, dir+"/"); ok {

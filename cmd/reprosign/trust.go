@@ -164,11 +164,14 @@ another server than the repository (--web-url).`,
 	return cmd
 }
 
-// flagsOfANewExport are the flags of trust export that require a new export, rather than
-// uploading an earlier one.
+// flagsOfANewExport are the flags of trust export that affect only a new export. If one of
+// them is given, --remote does not fall back to uploading an earlier export.
 var flagsOfANewExport = []string{"bundle", "certificate", "dashboard", "keyring", "log-url", "nats-url", "output", "url", "web-url"}
 
-// exportAndPrint exports, and prints the files or the next steps. If adviseUpload is false, the caller uploads the page.
+// exportAndPrint writes the export, the directory of trust files and keys that users need.
+// If the export has an installation page and the output is text, it prints the next steps,
+// and otherwise the names of the files. adviseUpload adds advice on uploading the page; it
+// is false if the caller does that itself.
 func (a *app) exportAndPrint(ctx context.Context, options export.Options, to exportFlags, adviseUpload bool) error {
 	r, err := a.exportTrust(ctx, options)
 	if err != nil {
@@ -210,7 +213,8 @@ func (a *app) uploadPage(ctx context.Context, from exportFlags, to remote.Addres
 	return nil
 }
 
-// printWebSteps prints what to upload, and what has changed for the project and for its users. Only the lines for users go to standard output.
+// printWebSteps prints the admin's next steps after an export with an installation page. If
+// the commands that users run have changed, it prints them too, on standard output.
 func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 	web := r.Web
 	a.Donef("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
@@ -240,8 +244,9 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 	}
 }
 
-// hintCommit prints into which projects the keyring directory dir must be committed, and
-// which project's tag then builds the package of k.
+// hintCommit prints into which projects the directory dir must be committed. A Git tag then
+// builds the keyring package k from that directory, which delivers new keys to users as an
+// ordinary upgrade.
 func (a *app) hintCommit(dir string, k export.TagKeyring) {
 	if len(k.Others) == 0 {
 		a.Hintf("copy %s into %s and commit it, so that the next tag builds %s", dir, cmp.Or(k.Owner, "your project"), k.Package)
@@ -255,7 +260,8 @@ func (a *app) hintCommit(dir string, k export.TagKeyring) {
 	}
 }
 
-// printInstallLines prints the usual lines of the installation page.
+// printInstallLines prints the commands with which the installation page tells users to add
+// each repository.
 func (a *app) printInstallLines(web *export.Web) {
 	a.Notef("%s tells users to run as root:", web.Page)
 	for _, offer := range web.Offers {

@@ -10,6 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
+// versionDocument is the JSON output of reprosign version. Modified is true if the program
+// was built with uncommitted changes.
 type versionDocument struct {
 	Schema   string `json:"schema"`
 	Version  string `json:"version"`

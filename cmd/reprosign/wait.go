@@ -104,9 +104,9 @@ func (w *waitFlags) defineTimeoutAndOutputFlags(cmd *cobra.Command) {
 	console.OutputFlag(cmd, &w.output, "text", "json", "github")
 }
 
-// prepareWait validates the flags w and starts the timeout. It returns the trust against
-// which evidence is verified. A trust file is required only with --for=signed. Otherwise
-// the result may be empty.
+// prepareWait validates the flags w and sets the command's deadline. It returns the content
+// of the trust file, the policy against which evidence is verified. That file is required
+// only with --for=signed; otherwise the result is zero if none is configured.
 func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 	if err := console.OneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
 		return evidence.Trust{}, err

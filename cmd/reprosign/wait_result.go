@@ -26,6 +26,8 @@ import (
 // retryAfter is the retry delay, in seconds, that the JSON output suggests after a timeout.
 const retryAfter = 60
 
+// waitDocument is the JSON output of reprosign wait. For is the awaited state, and Exit is
+// the command's exit status.
 type waitDocument struct {
 	Schema  string               `json:"schema"`
 	For     string               `json:"for"`
@@ -33,6 +35,9 @@ type waitDocument struct {
 	Results []waitResultDocument `json:"results"`
 }
 
+// waitResultDocument is the result for one target, such as a release or a file. Met is true
+// if the wait succeeded, and Verified if the evidence was checked on this machine. Caveats
+// are warnings to read before relying on the result.
 type waitResultDocument struct {
 	Target     string         `json:"target"`
 	Met        bool           `json:"met"`
@@ -89,10 +94,10 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 	return a.ReportButWorst(failures, exitCode)
 }
 
-// printWait prints a line for each target that reached its state. It describes a release only once,
-// although several targets may name it.
+// printWait prints a line for each target that reached the awaited state. Several targets
+// may name the same release, but its votes and each of its caveats are printed only once.
 func (a *app) printWait(results []publisher.WaitResult) {
-	printedCaveats := map[attest.Digest][]string{} // as printed, by release
+	printedCaveats := map[attest.Digest][]string{} // by release
 	for _, r := range results {
 		if r.Err != nil {
 			continue
@@ -137,6 +142,8 @@ func (a *app) printVotes(r publisher.WaitResult) {
 	}
 }
 
+// printCaveats prints caveats as warnings, except that a caveat that only describes an
+// insecure setup is printed as a note.
 func (a *app) printCaveats(caveats []string) {
 	for _, c := range caveats {
 		if level.Describes(c) {
@@ -160,8 +167,8 @@ func (a *app) hintReplacingTrust() {
 }
 
 // writeGitHubOutput appends the outputs and the summary of a GitHub Actions step to their
-// files. Untrusted text cannot inject lines there, because the strings in doc are already
-// sanitized.
+// files. The outputs consist of booleans, digests and a number, so untrusted text cannot
+// inject another output.
 func (a *app) writeGitHubOutput(doc waitDocument) error {
 	met, verified := true, true
 	var ids []string
@@ -189,7 +196,8 @@ func (a *app) writeGitHubOutput(doc waitDocument) error {
 	return nil
 }
 
-// escapeTableCell escapes s for a cell of a Markdown table, so that it cannot add markup.
+// escapeTableCell escapes s for a cell of a Markdown table, so that it cannot end the cell
+// or add HTML tags or link text.
 func escapeTableCell(s string) string {
 	return strings.NewReplacer("&", "&amp;", "<", "&lt;", "|", "&#124;", "`", "&#96;", "[", "&#91;", "*", "&#42;", "_", "&#95;").Replace(s)
 }
@@ -215,8 +223,8 @@ func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 }
 
 // explainResults adds the likely cause and the dashboard page to the results of releases
-// that will not be signed. It waits for their comparisons for at most
-// [query.ComparisonWait], and not beyond the client's deadline.
+// that will not be signed. The cause comes from a comparison of the differing files, for
+// which it waits at most [query.ComparisonWait], and not beyond the client's deadline.
 func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult) []publisher.WaitResult {
 	timeout := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
 	ctx, cancel := context.WithTimeout(ctx, timeout+inquiryTimeout)

@@ -97,7 +97,8 @@ type withdrawDocument struct {
 	Stopped     []string      `json:"stopped"` // human-readable; empty if the files are unknown
 }
 
-// printWithdrawn prints the effects of the accepted withdrawal w.
+// printWithdrawn prints the effects of the accepted withdrawal w, the statement with which
+// an admin or a publisher stops a release or a file.
 func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	a.Printf("%v", cmp.Or(w.File, w.Release))
 	for _, what := range w.Stopped {
@@ -137,8 +138,9 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	a.hintUnpublishing(w, "if it is signed already, those signatures stay valid", "remove its files from every repository, and publish again")
 }
 
-// hintUnpublishing prints staysValid, which describes what the withdrawal does not revoke.
-// It then advises a rollback if w offers one, and otherwise prints the advice removal.
+// hintUnpublishing prints staysValid, a sentence about the signatures that the withdrawal
+// does not revoke. If w.Rollback is set, it then prints the command that brings back the
+// package's previous version. Otherwise it prints removalAdvice.
 func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removalAdvice string) {
 	if w.Rollback == nil {
 		a.Hintf("%s: %s", staysValid, removalAdvice)
