@@ -91,8 +91,8 @@ func (w archiveWriter) file(name string, mode fs.FileMode, changed time.Time, si
 type pieceWriter struct {
 	archiveWriter
 
-	buffer  []byte
-	written int
+	buffer []byte
+	pieces int
 }
 
 // Write implements [io.Writer].
@@ -105,9 +105,9 @@ func (p *pieceWriter) Write(data []byte) (int, error) {
 }
 
 func (p *pieceWriter) flush() error {
-	err := p.file(pieceName(p.written), private, p.now, int64(len(p.buffer)), bytes.NewReader(p.buffer))
+	err := p.file(pieceName(p.pieces), private, p.now, int64(len(p.buffer)), bytes.NewReader(p.buffer))
 	p.buffer = p.buffer[:0]
-	p.written++
+	p.pieces++
 	return err
 }
 
@@ -236,8 +236,8 @@ func (r *archiveReader) manifest() (m manifest, err error) {
 	if m.Schema != schema {
 		return m, fmt.Errorf("the backup has format %.50q, expected %s; install the version of reprosign that wrote it, or a newer one", m.Schema, schema)
 	}
-	foreign := slices.ContainsFunc(m.Units, func(unit string) bool { return !setup.IsUnit(unit) })
-	if foreign || (m.Postgres > 0) != (r.pieces > 0) || m.Dir != "" && !filepath.IsAbs(m.Dir) {
+	hasForeignUnit := slices.ContainsFunc(m.Units, func(unit string) bool { return !setup.IsUnit(unit) })
+	if hasForeignUnit || (m.Postgres > 0) != (r.pieces > 0) || m.Dir != "" && !filepath.IsAbs(m.Dir) {
 		return m, fmt.Errorf("%w: %s does not match its content", errDamaged, manifestName)
 	}
 	if _, err := r.tar.Next(); !errors.Is(err, io.EOF) {

@@ -25,20 +25,20 @@ func (r *restore) checkAuthor() error {
 	if err != nil {
 		return err
 	}
-	author, unverified := r.findAuthor(trusted)
-	if unverified == nil {
+	author, whyUnverified := r.findAuthor(trusted)
+	if whyUnverified == nil {
 		r.Note("the backup is signed by %s, whose key is in policy %d", author, trusted.Serial)
 		return nil
 	}
 	if r.SignedBy != "" {
-		return failure.Advise(failure.Newf(failure.Denied, "the backup is not verified: %w", unverified), "use another backup, or omit --signed-by to see what is in this one; nothing was changed")
+		return failure.Advise(failure.Newf(failure.Denied, "the backup is not verified: %w", whyUnverified), "use another backup, or omit --signed-by to see what is in this one; nothing was changed")
 	}
-	r.Warn("the backup is not verified: %v; whoever could write to its storage may have chosen its keys, configuration and database", unverified)
+	r.Warn("the backup is not verified: %v; whoever could write to its storage may have chosen its keys, configuration and database", whyUnverified)
 	if !r.mustUnpack() { // The files are there already.
 		return nil
 	}
 	shown := r.showPrograms()
-	if !shown && !errors.Is(unverified, errContradicts) {
+	if !shown && !errors.Is(whyUnverified, errContradicts) {
 		return nil
 	}
 	if r.DryRun && trusted == nil { // The person tests only whether the file can be read.

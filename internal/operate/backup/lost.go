@@ -162,11 +162,11 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 		return err
 	}
 	// The signer beside the coordinator would report its copy too, but another signer may start first.
-	own, err := lostnames.InEndedLog(filepath.Join(r.Data.Signer, ledgerName), func(index int64, _ *translog.Fact) bool { return index >= r.Entries })
+	inLedger, err := lostnames.InEndedLog(filepath.Join(r.Data.Signer, ledgerName), func(index int64, _ *translog.Fact) bool { return index >= r.Entries })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		o.Warn("the names and withdrawals in the signer's copy of the log are not carried over: %v", err)
 	}
-	all := lostnames.Merge(found, own)
+	all := lostnames.Merge(found, inLedger)
 	decisions := readLostDecisions(r.Lost, chain)
 	r.Lost.Withdrawn = withdrawnEvidence(decisions, all.Withdrawals)
 	lost, err := db.filterMissing(ctx, all)
