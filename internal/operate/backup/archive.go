@@ -20,7 +20,10 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// The top directories of an archive.
+// A backup is an encrypted tar archive. It contains the database dump in numbered pieces,
+// then the machine's files, and last a manifest. An optional signature follows the archive.
+//
+// These are the areas, the top directories of the archive.
 const (
 	databaseArea = "database"
 	settingsArea = "settings"
@@ -41,8 +44,9 @@ const (
 	maxManifest = 64 << 20
 	// maxName is the longest name in an archive, in bytes.
 	maxName = 1024
-	// pieceSize is how many bytes of the database are held in memory. tar requires the size of
-	// a file first, and a temporary file would not be encrypted.
+	// pieceSize is the number of buffered bytes at which a piece of the database dump is
+	// written. The dump is split because tar requires the size of a file first, and a
+	// temporary file would not be encrypted.
 	pieceSize = 4 << 20
 )
 
@@ -58,7 +62,7 @@ type manifest struct {
 	Postgres int                `json:"postgres,omitzero"`
 	Entries  int64              `json:"entries"`         // lower bound on the size of the log
 	Policies []*attest.Envelope `json:"policies"`        // oldest first
-	MoveTo   string             `json:"moveTo,omitzero"` // the ticket, as an age recipient
+	MoveTo   string             `json:"moveTo,omitzero"` // for a move: the one-time age public key of the new machine
 	// Units are the systemd units that were enabled. If there are none, the backup has no
 	// drop-ins either.
 	Units []string `json:"units,omitempty"`
@@ -74,6 +78,7 @@ type archiveWriter struct {
 	now time.Time
 }
 
+// file adds a regular file with the first size bytes of content to the archive.
 func (w archiveWriter) file(name string, mode fs.FileMode, changed time.Time, size int64, content io.Reader) error {
 	// Reject a name that a restore would reject, so that the backup fails now.
 	if _, _, err := splitName(name); err != nil {
@@ -157,6 +162,7 @@ type archiveReader struct {
 	hash   hash.Hash // hashes the bytes that tar has read; tar never reads ahead
 	tar    *tar.Reader
 	header *tar.Header // of the current file
+	// pieces counts the pieces of the dump that have been read completely.
 	pieces int
 }
 
@@ -192,6 +198,8 @@ func readArchive(source io.Reader, database func(dump io.Reader) error, file fun
 	return r.manifest()
 }
 
+// next advances to the next file. It returns an error at the end of the archive, and for
+// anything but a regular, non-sparse file.
 func (r *archiveReader) next() (err error) {
 	if r.header, err = r.tar.Next(); err != nil {
 		return fmt.Errorf("%w: %w", errDamaged, err)
@@ -229,6 +237,8 @@ func (r *archiveReader) Read(data []byte) (int, error) {
 	return 0, io.EOF
 }
 
+// manifest parses the current file as the manifest, checks that the archive ends there, and
+// verifies the signature that may follow.
 func (r *archiveReader) manifest() (m manifest, err error) {
 	if err := json.UnmarshalRead(io.LimitReader(r.tar, maxManifest), &m); err != nil {
 		return m, fmt.Errorf("%w: %s: %w", errDamaged, manifestName, err)

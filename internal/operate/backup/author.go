@@ -16,10 +16,11 @@ import (
 // merely lack proof of their author.
 var errContradicts = errors.New("it contradicts the trust file")
 
-// checkAuthor verifies who has written the backup. An unverified backup is rejected if
-// r.SignedBy is set, and otherwise causes a warning. Before it is unpacked, it also
-// requires confirmation if it would install programs or contradicts the trust file. A dry
-// run without a trust file needs no confirmation.
+// checkAuthor verifies who has written the backup, using the policy in the user's trust
+// files. An unverified backup is rejected if r.SignedBy is set, and otherwise causes a
+// warning. If it has yet to be unpacked, and would install programs or contradicts the
+// trust file, the user must also confirm it. A dry run without a trust file needs no
+// confirmation.
 func (r *restore) checkAuthor() error {
 	trusted, err := r.trustedPolicy()
 	if err != nil {
@@ -41,14 +42,16 @@ func (r *restore) checkAuthor() error {
 	if !shown && !errors.Is(whyUnverified, errContradicts) {
 		return nil
 	}
-	if r.DryRun && trusted == nil { // The person tests only whether the file can be read.
+	if r.DryRun && trusted == nil { // Such a dry run only tests whether the file can be read.
 		r.Hint("a restore requires --trust, or --accept-unverified %s", r.manifest.digest)
 		return nil
 	}
 	return r.checkAccepted()
 }
 
-// checkAccepted requires the digest of the archive, so that the confirmation is for the content that was shown.
+// checkAccepted returns an error unless the user has passed the archive's digest as
+// --accept-unverified. The digest ties the confirmation to the content that the warnings
+// described.
 func (r *restore) checkAccepted() error {
 	if r.AcceptUnverified == r.manifest.digest.String() {
 		return nil
@@ -60,8 +63,9 @@ func (r *restore) checkAccepted() error {
 	return failure.Advise(err, "if you have read the warnings, and know that nobody else could write this file, add --accept-unverified %s", r.manifest.digest)
 }
 
-// trustedPolicy returns the newest policy that follows from the trust files, or nil if there are
-// none. The backup's own policies count only if the admins of a trusted policy have signed them.
+// trustedPolicy returns the newest policy that follows from the trust files, or nil if
+// there are none. If only the database is restored, the default trust file is the machine's
+// own. The backup's policies count only if the admins of a trusted policy have signed them.
 func (r *restore) trustedPolicy() (*policy.Version, error) {
 	files := r.Trust
 	if len(files) == 0 && r.keepsFiles {
@@ -95,6 +99,7 @@ func (r *restore) findAuthor(trusted *policy.Version) (string, error) {
 	party, _ := r.result.Party()
 	key := r.manifest.signedBy
 	switch {
+	// Before is the newest of the backup's policies and those added by --trust.
 	case trusted != nil && r.result.RunsCoordinator() && r.result.Before.Digest != trusted.Digest:
 		return "", fmt.Errorf("%w, because its policies do not follow from that", errContradicts)
 	case key.IsZero():

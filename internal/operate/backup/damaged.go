@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// damagedSuffix ends the name under which a damaged private database is kept.
+// damagedSuffix marks the directory in which a damaged private database is kept. A private
+// database is a PostgreSQL cluster that the coordinator runs itself.
 const damagedSuffix = ".damaged"
 
 // findDamaged sets r.replacesDatabase if the restore should replace only the private
@@ -32,9 +33,13 @@ func (r *restore) findDamaged(ctx context.Context, place setup.Place) error {
 	if r.progress.Backup.IsZero() {
 		r.replacesDatabase, err = failsToStart(ctx, here)
 	} else {
+		// An interrupted restore continues. It was replacing the private database if it
+		// kept the machine's files and loaded no separate server.
 		r.replacesDatabase = r.progress.KeepsFiles && !r.progress.Loads
 	}
-	if r.replacesDatabase { // These policies also keep out the backup of another installation.
+	// Trusting the machine's own policies also keeps out the backup of another
+	// installation.
+	if r.replacesDatabase {
 		r.Trust = append(policyFiles(here), r.Trust...)
 	}
 	return err

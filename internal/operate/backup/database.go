@@ -21,20 +21,22 @@ import (
 
 const databaseName = "reprosign"
 
-// createDatabase also creates the roles of the first migration, which are in no dump.
+// createDatabase creates the empty database, and the roles of the first migration, which a
+// dump does not contain.
 const createDatabase = `
 CREATE ROLE reprosign_dashboard NOLOGIN;
 CREATE ROLE reprosign_coordinator NOLOGIN IN ROLE reprosign_dashboard;
 CREATE DATABASE ` + databaseName
 
-// afterLoad marks the tasks of open releases for sending again, because the bus no longer
-// has them.
+// afterLoad runs after a dump is loaded. It marks the tasks of releases that still accept
+// votes for sending again, because the bus no longer has them.
 const afterLoad = `
 UPDATE reprosign.releases SET announced_at = NULL WHERE state IN ('building', 'held');
 ANALYZE`
 
-// database is the coordinator's database. The zero value stands for a machine without a
-// coordinator, or with a private database that has never run.
+// database is the coordinator's database. It is either private, which means that the
+// coordinator runs PostgreSQL itself, or on a separate server. The zero value stands for a
+// machine without a coordinator, or with a private database that was never created.
 type database struct {
 	// run runs a PostgreSQL client program that is connected to this database.
 	run     func(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error
@@ -57,6 +59,8 @@ func separateDatabase(client pgserver.Client) database {
 	}}
 }
 
+// openDatabase opens the installation's database, and starts a private one if necessary. It
+// returns the zero value if there is none.
 func openDatabase(ctx context.Context, in setup.Existing) (database, error) {
 	if !in.RunsCoordinator() {
 		return database{}, nil
@@ -130,6 +134,8 @@ func (d database) query(ctx context.Context, query string) ([]string, error) {
 	return strings.FieldsFunc(out.String(), isLineEnd), nil
 }
 
+// queryNumber returns the number in the first row of query's result, or 0 if there is no
+// row.
 func (d database) queryNumber(ctx context.Context, query string) (int64, error) {
 	rows, err := d.query(ctx, query)
 	if len(rows) == 0 {
@@ -174,15 +180,16 @@ func (d database) policies(ctx context.Context) ([]*attest.Envelope, error) {
 	return policies, nil
 }
 
-// unsignedReleases returns the releases that are decided and not signed, each as its id, a space and its title.
+// unsignedReleases returns the releases that are agreed or logged but not yet signed, each
+// as "ID SOURCE VERSION ARCHITECTURE".
 func (d database) unsignedReleases(ctx context.Context) ([]string, error) {
 	return d.query(ctx, `SELECT concat_ws(' ', encode(r.id, 'hex'), q.source, q.version, q.architecture)
 		FROM reprosign.releases r JOIN reprosign.openings o ON o.id = r.id JOIN reprosign.requests q ON q.digest = o.request
 		WHERE r.state IN ('agreed', 'logged') ORDER BY r.decided_at`)
 }
 
-// loggedBodies returns the set of those digests in bodies that the log contains, in
-// hexadecimal.
+// loggedBodies returns, in hexadecimal, those digests in bodies for which the log stores an
+// envelope.
 func (d database) loggedBodies(ctx context.Context, bodies []attest.Digest) (map[string]bool, error) {
 	list := make([]string, len(bodies))
 	for i, body := range bodies {

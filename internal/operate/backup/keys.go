@@ -65,6 +65,7 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 	return all, nil
 }
 
+// readIdentities reads the age private keys in file.
 func readIdentities(file string) ([]age.Identity, error) {
 	if hasRecipients(file) {
 		return nil, failure.Advise(failure.Usagef("%s is a public key (age1…), which cannot decrypt", file), "pass --identity with the file that age-keygen wrote")
@@ -82,8 +83,8 @@ func readIdentities(file string) ([]age.Identity, error) {
 	return identities, nil
 }
 
-// hasRecipients reports whether file contains age public keys. It does not read a pipe, and
-// returns false for it.
+// hasRecipients reports whether file is a regular file that consists of age public keys. It
+// does not read a pipe, which could be read only once.
 func hasRecipients(file string) bool {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return false

@@ -32,13 +32,19 @@ const witnessTimeout = 10 * time.Second
 
 // Lost describes the data that a restored installation is known to lack. More may be lost
 // for which no witness or evidence was available.
+//
+// A restore ends the old log, and the installation continues in a next log with a new key.
+// That log begins with the lost withdrawals and the lost names. A lost name binds the name
+// of a signed file or tag to its content, so that no other content is signed under that
+// name.
 type Lost struct {
 	// Size is the tree size of the largest checkpoint of the ended log that was found, or
 	// zero. SeenBy names the witness or the evidence file that had it.
 	Size   int64  `json:"size,omitzero"`
 	SeenBy string `json:"seen_by,omitzero"`
-	// Evidence are files whose decisions are not in the restored log. An index is left out if other
-	// evidence shows a later index in its place.
+	// Evidence lists the evidence files whose decisions are not in the restored log. The
+	// evidence of an index is left out if another file shows a later decision about the
+	// same index.
 	Evidence []string `json:"evidence,omitempty"`
 	// Withdrawn lists the files in Evidence that a withdrawal covers. Nobody should submit them again.
 	Withdrawn []string `json:"withdrawn,omitempty"`
@@ -46,8 +52,8 @@ type Lost struct {
 	Withdrawals []string `json:"-"`
 	// Unsigned are the ids of releases that were decided in the ended log, and now get no signature.
 	Unsigned []string `json:"unsigned,omitempty"`
-	// Titles maps each element of Evidence and Unsigned to its subject, such as "hello
-	// 1.7".
+	// Titles maps each element of Evidence and Unsigned to its subject, such as "hello 1.7
+	// amd64".
 	Titles map[string]string `json:"-"`
 	// CarriedOver counts the names and withdrawals with which the next log begins.
 	CarriedOver int `json:"-"`
@@ -55,6 +61,8 @@ type Lost struct {
 	replaced []string // evidence files of lost indexes that a later index has replaced
 }
 
+// recordCheckpoint records the size of c and its source by, if c is the largest checkpoint
+// so far.
 func (l *Lost) recordCheckpoint(c translog.Checkpoint, by string) {
 	if c.Size > l.Size {
 		l.Size = c.Size
@@ -63,8 +71,8 @@ func (l *Lost) recordCheckpoint(c translog.Checkpoint, by string) {
 }
 
 // recordEvidenceCheckpoint records the checkpoint in decision if the log key of one of
-// policies has signed it. It ignores a checkpoint of a log that had ended before these
-// policies, because an earlier restore has reported that loss.
+// policies has signed it. It thus ignores the checkpoints of logs that had ended before
+// these policies.
 func (l *Lost) recordEvidenceCheckpoint(decision *evidence.Sigstore, policies []*policy.Version, file string) {
 	for _, p := range policies {
 		if c, err := checkpointOf(decision, p); err == nil {
@@ -84,8 +92,8 @@ func checkExist(paths []string) error {
 }
 
 // findLost compares the database with the witnesses' checkpoints and with the evidence
-// files in o. policies are the database's newest policy and all later policies. They span
-// several logs if the same backup was restored before.
+// files in o. policies are the database's newest policy and all known later policies. They
+// can span several logs, for example if the same backup was restored before.
 func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db database, policies []*policy.Version) (lost Lost, err error) {
 	newest := policies[len(policies)-1]
 	for _, w := range newest.Witnesses.Keys {
@@ -161,7 +169,8 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 	if err := keepForSigner(r.Existing, found); err != nil {
 		return err
 	}
-	// The signer beside the coordinator would report its copy too, but another signer may start first.
+	// Take the names beyond the restored log's size from the local signer's copy of the
+	// log. That signer would report them too, but another signer may start first.
 	inLedger, err := lostnames.InEndedLog(filepath.Join(r.Data.Signer, ledgerName), func(index int64, _ *translog.Fact) bool { return index >= r.Entries })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		o.Warn("the names and withdrawals in the signer's copy of the log are not carried over: %v", err)
@@ -194,7 +203,9 @@ func keepForSigner(in setup.Existing, found attest.Lost) error {
 	return lostnames.AddLost(in.Data.Signer, attest.Lost{Withdrawals: found.Withdrawals})
 }
 
-// collectFromEvidence returns the names in these evidence files, and the withdrawals in all notices.
+// collectFromEvidence returns the names in the given evidence files, and the withdrawals in
+// the notices files below o.Evidence. A notices file lists the withdrawals of a published
+// repository. Faulty files cause a warning.
 func (o RestoreOptions) collectFromEvidence(files []string, chain *policy.Chain) (found attest.Lost) {
 	policies := chain.Since(0)
 	for _, file := range files {
@@ -217,9 +228,9 @@ func (o RestoreOptions) collectFromEvidence(files []string, chain *policy.Chain)
 	return found
 }
 
-// filterMissing returns the items of found that the database does not have. found contains
-// more than was lost: an index also lists the packages from before the backup, and notices
-// have all withdrawals.
+// filterMissing returns found without the withdrawals and file names that the database
+// already has. It keeps all names of tags. found contains more than was lost: an index also
+// lists the packages from before the backup, and notices also list older withdrawals.
 func (d database) filterMissing(ctx context.Context, found attest.Lost) (attest.Lost, error) {
 	rows, err := d.query(ctx, `SELECT encode(digest, 'hex') FROM reprosign.withdrawals
 		UNION ALL SELECT suite || '/' || name FROM reprosign.names WHERE bound`)
@@ -244,7 +255,8 @@ func fetchWitnessCheckpoint(ctx context.Context, p *policy.Version, address stri
 	return logkey.SeenBy(ctx, p, address)
 }
 
-// evidenceFiles returns the files of [RestoreOptions.filesInEvidence] that have a decision.
+// evidenceFiles returns the files in o.Evidence that should contain a decision. It leaves
+// out notices and key files.
 func (o RestoreOptions) evidenceFiles() []string {
 	hasNone := func(file string) bool {
 		return lostnames.IsNotices(file) || revoked.IsKeyFile(file) && !isEvidence(file)
@@ -272,6 +284,7 @@ func (o RestoreOptions) filesInEvidence(isWanted func(file string) bool) (files 
 	return files
 }
 
+// isEvidence reports whether file is named like an evidence file or a notices file.
 func isEvidence(file string) bool {
 	return strings.HasSuffix(file, ".evidence.json") || lostnames.IsServedEvidence(file) || lostnames.IsNotices(file)
 }
@@ -301,6 +314,8 @@ func readDecision(file string) (decision *evidence.Sigstore, title string, err e
 	return bundle.Decision, request.Source + " " + request.Version + " " + request.Architecture, nil
 }
 
+// checkpointOf returns the checkpoint in the inclusion proof of decision, if p's log key
+// has signed it.
 func checkpointOf(decision *evidence.Sigstore, p *policy.Version) (translog.Checkpoint, error) {
 	text, err := decision.TLogProof()
 	if err != nil {

@@ -13,13 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// knownLoss stores the findings of a restore that waits for the admins' signatures. The
-// call that finishes the restore can then report the same loss without repeating
-// --evidence.
+// knownLoss records what a restore has found out about the log entries that its backup
+// lacks. A restore that waits for the admins to sign a new policy is finished by a second
+// call, which can then report the same loss without repeating --evidence.
 type knownLoss struct {
-	Size     int64    `json:"size"` // as in [Lost]
+	Size int64 `json:"size"` // tree size of the largest checkpoint found
+	// SeenBy names the witness or evidence file that had this checkpoint.
 	SeenBy   string   `json:"seenBy"`
-	Evidence []string `json:"evidence"` // absolute paths
+	Evidence []string `json:"evidence"` // the arguments of --evidence, as absolute paths
 }
 
 // readKnownLoss returns the knownLoss of an unfinished restore at p, or the zero value.

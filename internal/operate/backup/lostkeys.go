@@ -11,7 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// warnOfLostKeys warns of each OpenPGP certificate that a policy names and this machine's signer lacks.
+// warnOfLostKeys warns of each OpenPGP certificate that newest names for a suite, and that
+// is not among the configured keys of this machine's signer. Such a key may have been
+// created after the backup. It does nothing on a machine without a signer.
 func (o RestoreOptions) warnOfLostKeys(in setup.Existing, newest *policy.Version) {
 	if !in.RunsSigner() {
 		return

@@ -30,13 +30,17 @@ const (
 	signedDraft   = "next-policy.json"
 )
 
-// stampLayout writes the time of a restore into the serial and the origin of the next policy.
+// stampLayout formats the time of a restore as 14 digits, for example for the serial and
+// the origin of the next policy.
 const stampLayout = "20060102150405"
 
-// NextLog is the policy that ends the log and begins the next one.
+// NextLog is the policy with which a restore ends the log and begins the next one. A backup
+// may lack the log's newest entries, so continuing under the old key could fork the log.
+// The next log therefore has a new key and a new origin (its name).
 type NextLog struct {
 	policy.Policy
 
+	// File is the path of the file that contains the policy.
 	File string
 	// Missing describes the signatures that the policy lacks, and is empty if it is in
 	// force. If it is not empty, the admins must sign File, whose predecessor is in the
@@ -45,13 +49,15 @@ type NextLog struct {
 	Previous, Signed string
 }
 
-// checkAdminOptions adds the policies in o.Trust to chain. It checks that o.Keys belong to
-// admins of the newest policy, and that the paths in o.Evidence exist.
+// checkAdminOptions adds the policies in o.Trust to chain. It checks that the newest policy
+// is not issued in the future, that o.Keys belong to its admins, and that the paths in
+// o.Evidence exist.
 func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 	if err := addTrust(chain, o.Trust); err != nil {
 		return err
 	}
 	newest := chain.Newest()
+	// Only a wrong clock is an error here, not an expired policy.
 	if err := newest.InForce(attest.At(time.Now())); err != nil && attest.At(time.Now()) < newest.Issued {
 		return failure.Advise(err, "set the clock of this machine")
 	}
@@ -66,12 +72,13 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 	return checkExist(o.Evidence)
 }
 
-// beginNextLog ends the log on a coordinator's machine, prepares the next log, and
-// completes r. It determines what was lost, carries that over, and signs the next policy.
-// If signatures are missing, the installation stays blocked.
+// beginNextLog ends the log on a coordinator's machine, prepares the next log, and fills in
+// r. It determines what was lost, stores the lost names, withdrawals and revocations for
+// the next log, and signs the next policy. If signatures are missing, the installation
+// stays blocked from starting. A dry run only checks the database and the options.
 //
-// server is empty, or names the new location of a separate database, like
-// [RestoreOptions].Database.
+// server is empty, or is a file with the admin's connection string for the server that now
+// has the separate database.
 func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server string) (err error) {
 	in := r.Existing
 	db, use, err := openRecovered(ctx, in, server)
@@ -113,7 +120,7 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server st
 	}
 	o.warnOfLostKeys(in, r.Before)
 	o.warnOfRetiredRebuilder(in, chain)
-	if hasMoved(in) { // its witness may have run at the other place
+	if hasMoved(in) { // After a failed move, the witness may have cosigned on the other machine.
 		if err := o.renewWitness(ctx, in); err != nil {
 			return err
 		}
@@ -121,15 +128,16 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server st
 	if err := in.Block("this installation waits for the policy of its next log; run " + inPlaceCommand(in.Place)); err != nil {
 		return err
 	}
-	if err := errors.Join(use(), pin(in.Place, chain)); err != nil { // the next call may lack --database and --trust
+	// Store both now, because the next call may lack --database and --trust.
+	if err := errors.Join(use(), pin(in.Place, chain)); err != nil {
 		return err
 	}
 	r.Next, err = o.signNextPolicy(ctx, in, chain)
 	return err
 }
 
-// examine fills in r's policies, log size and known losses from db, and returns all known
-// policies.
+// examine fills in r's policies, log size and, except in a dry run, known losses from db.
+// It returns the chain of known policies.
 func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (*policy.Chain, error) {
 	chain, stored, err := knownPolicies(ctx, r.Existing, db)
 	if err != nil {
@@ -191,8 +199,9 @@ func (o RestoreOptions) signNextPolicy(ctx context.Context, in setup.Existing, c
 }
 
 // commitNextLog installs the new log key, pins the newest policy, and unblocks the
-// installation. ended is the origin of the old log. The coordinator logs a pinned policy
-// before it signs a checkpoint, and no longer has the old key.
+// installation. ended is the origin of the old log. The old log cannot continue afterwards:
+// the coordinator logs a pinned policy before it signs a checkpoint, and is no longer
+// configured with the old key.
 func commitNextLog(in setup.Existing, chain *policy.Chain, ended string) error {
 	key, err := os.ReadFile(workFile(in.Place, nextKeyName))
 	if err != nil {
@@ -242,9 +251,9 @@ func nextDraft(ctx context.Context, p setup.Place, before *policy.Version) (poli
 	return result.Draft, err
 }
 
-// beginLog gives the policy next the log key key, and a serial and an origin that no lost
-// policy has. Two policies with the same serial would halt every party that knows the lost
-// policy.
+// beginLog sets the log key of next to key, and derives its serial and origin from its
+// issue time, so that they do not repeat those of a lost policy. Two policies with the same
+// serial would halt the parties that know the lost policy.
 func beginLog(next *policy.Policy, key crypto.PublicKey) error {
 	stamp, err := strconv.ParseUint(next.Issued.Time().UTC().Format(stampLayout), 10, 64)
 	if err != nil {
@@ -262,7 +271,8 @@ func (o RestoreOptions) loadKeys(p setup.Place, before policyedit.Draft) ([]atte
 	return before.LoadKeys(slices.Concat(adminKeys(p, before.Admins), o.Keys), &before, o.Note)
 }
 
-// adminKeys returns the files of the installation that have the key of one of these admins.
+// adminKeys returns the files in the installation's directory private/admin that have the
+// key of one of admins.
 func adminKeys(p setup.Place, admins policy.Admins) []string {
 	entries, _ := os.ReadDir(p.Private("admin", "")) // it may be missing: the manual advises moving it away
 	var files []string
@@ -291,7 +301,8 @@ func removeDrafts(p setup.Place) error {
 	return errors.Join(osfile.IgnoreMissing(os.Remove(p.Public(unsignedDraft))), osfile.IgnoreMissing(os.Remove(p.Public(signedDraft))))
 }
 
-// pin makes a chain the pinned policy of all processes.
+// pin makes the newest policy of chain the pinned policy, which the machine's coordinator,
+// signer, rebuilder and command trust from their start.
 func pin(p setup.Place, chain *policy.Chain) error {
 	policies := envelopes(chain)
 	trust, err := evidence.Trust{Policy: chain.Newest().Envelope, History: policies[:len(policies)-1]}.Encode()
