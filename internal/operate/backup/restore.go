@@ -301,8 +301,8 @@ func (r *restore) lock() (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, err := readProgress(in.Place)
-	if err == nil && !reflect.DeepEqual(now, r.progress) {
+	current, err := readProgress(in.Place)
+	if err == nil && !reflect.DeepEqual(current, r.progress) {
 		err = errors.New("another restore has used the directory since it was checked")
 	}
 	if err != nil {

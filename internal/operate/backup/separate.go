@@ -38,8 +38,8 @@ func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	err = checkVacant(ctx, r.admin, r.manifest.Postgres)
 	if errors.Is(err, pgserver.ErrOccupied) && r.progress.Loads {
 		// Only the server that an interrupted call has filled knows the new passwords.
-		passwords, unread := r.result.DatabasePasswords()
-		r.loaded = unread == nil && r.admin.Check(ctx, passwords) == nil
+		passwords, readErr := r.result.DatabasePasswords()
+		r.loaded = readErr == nil && r.admin.Check(ctx, passwords) == nil
 		if r.loaded {
 			return nil
 		}

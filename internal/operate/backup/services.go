@@ -45,12 +45,12 @@ func hasMoved(in setup.Existing) bool { return reason.MoveTicket(checkBlocked(in
 // checkStopped returns an error if this machine runs a coordinator, a signer, a rebuilder,
 // or one of the services in further. It also tests the locks on their data, to detect
 // processes that were started by hand.
-func checkStopped(ctx context.Context, in setup.Existing, db database, further ...string) error {
+func checkStopped(ctx context.Context, in setup.Existing, db database, otherServices ...string) error {
 	locks := []string{filepath.Join(in.Data.Signer, promisesName), filepath.Join(in.Data.Spool, "lock")}
-	if slices.Contains(further, "witness") {
+	if slices.Contains(otherServices, "witness") {
 		locks = append(locks, filepath.Join(in.Data.Witness, "lock"))
 	}
-	if (db.cluster == nil || !db.cluster.Shared) && !slices.ContainsFunc(locks, locked) && !in.Runs(ctx, append(further, "coordinator", "signer", "rebuilder")...) {
+	if (db.cluster == nil || !db.cluster.Shared) && !slices.ContainsFunc(locks, isLocked) && !in.Runs(ctx, append(otherServices, "coordinator", "signer", "rebuilder")...) {
 		return nil
 	}
 	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", stopAdvice(in.Place))
@@ -76,7 +76,7 @@ func checkAlone(ctx context.Context, db database) error {
 			"if that coordinator has already begun the next log, join with a new invitation from it instead")
 }
 
-func locked(path string) bool { return errors.Is(durable.CheckUnlocked(path), durable.ErrInUse) }
+func isLocked(path string) bool { return errors.Is(durable.CheckUnlocked(path), durable.ErrInUse) }
 
 // inPlaceCommand returns the command for [RestoreInPlace], for a shell.
 func inPlaceCommand(p setup.Place) string {
