@@ -13,20 +13,24 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// The files of the signer's copy of the log.
+// The files of the ledger, which is the signer's verified copy of the log. forkedName
+// records that the signer has seen a fork.
 const (
 	ledgerName = "log.jsonl"
 	forkedName = "forked.txt"
 )
 
+// ledgerFiles lists the ledger's files. awaited.json holds state that the signer has seen,
+// and that the log must show again.
 var ledgerFiles = []string{ledgerName, "awaited.json", forkedName}
 
 // endedSuffix marks files about an ended log that are kept only as evidence.
 const endedSuffix = ".ended"
 
-// endLedger renames the signer's copy of the log with this origin, so that the signer
-// beside a coordinator reads the next log from its first entry. The signer uses the renamed
-// copy to find the names and promises that belong to lost decisions.
+// endLedger renames the signer's copy of the log with this origin. A restore replaces that
+// log with a next log under a new key, which the signer beside the coordinator then reads
+// from its first entry. The signer uses the renamed copy to find out what it has signed for
+// decisions that are now lost.
 func endLedger(in setup.Existing, origin string) error {
 	for _, name := range ledgerFiles {
 		ended := name + endedSuffix
@@ -46,8 +50,8 @@ func renameSignerFile(in setup.Existing, from, to string) error {
 
 const onlyForSigners = "--evidence, and --trust with --in-place, are for the machine of a coordinator or a signer"
 
-// checkWithoutCoordinator validates o for a machine without a coordinator, and rejects
-// options that would have no effect there.
+// checkWithoutCoordinator validates o for a machine without a coordinator. It rejects
+// --database and --key, and --evidence unless the machine has a signer.
 func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
 	if o.Database != "" || len(o.Keys) > 0 {
 		return failure.Usagef("--database and --key are for a coordinator's machine")
@@ -63,7 +67,9 @@ func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
 	return checkExist(o.Evidence)
 }
 
-// repairParty is [RestoreInPlace] on a machine without a coordinator.
+// repairParty is [RestoreInPlace] on a machine without a coordinator. It makes the signer
+// follow the next log that o.Trust begins, and unblocks a machine that a failed move or an
+// unfinished restore has blocked from starting.
 func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	in := r.Existing
 	if err := o.checkWithoutCoordinator(in); err != nil {
@@ -89,7 +95,7 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	if o.DryRun {
 		return nil
 	}
-	if blocked { // its witness may have run at another place
+	if blocked { // After a failed move, the witness may have cosigned on the other machine.
 		if err := o.renewWitness(ctx, in); err != nil {
 			return err
 		}
@@ -97,15 +103,17 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	return unblock(in)
 }
 
-// updateSigner stores the lost names, withdrawals and revocations for this machine's
-// signer. If the trust files begin a next log, it confirms that log. It keeps the signer's
-// copy of the log, so that a second call does not let a coordinator hide entries.
+// updateSigner stores, for this machine's signer, the revocations that it finds, and the
+// withdrawals and signed file names in o.Evidence. If the trust files begin a next log, it
+// permits the signer to follow that log. It keeps the signer's copy of the log, so that a
+// second call does not let a coordinator hide entries.
 func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	in := r.Existing
 	if !in.RunsSigner() {
 		return nil
 	}
-	if len(o.Trust)+len(o.Evidence) == 0 { // The pinned policy may not have been in the backup.
+	// Do not load the pinned policy needlessly: its file may not have been in the backup.
+	if len(o.Trust)+len(o.Evidence) == 0 {
 		if !o.DryRun {
 			r.Revocations, err = o.carryRevocations(in, nil)
 		}
@@ -142,7 +150,8 @@ func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	return in.ConfirmLog(r.Follows)
 }
 
-// renewWitness gives the machine's witness a new key, if there is one.
+// renewWitness gives the machine's witness, if it has one, a new key. With the old key and
+// an outdated state, the witness could cosign a second history.
 func (o RestoreOptions) renewWitness(ctx context.Context, in setup.Existing) error {
 	if !in.RunsWitness() {
 		return nil

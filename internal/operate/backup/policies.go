@@ -16,8 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// knownPolicies returns the policies in the database, and newer policies that the coordinator has pinned. It
-// also returns the serial of the database's newest policy, or of the pinned one if the database has none.
+// knownPolicies returns the policies in the database, and the newer ones among the pinned
+// policies, which the coordinator is configured to trust. It also returns the serial of the
+// database's newest policy, or of the newest pinned policy if the database has none.
 func knownPolicies(ctx context.Context, in setup.Existing, db database) (_ *policy.Chain, serial uint64, _ error) {
 	stored, err := db.policies(ctx)
 	if err != nil && !in.PrivateDatabase() {
@@ -38,7 +39,8 @@ func knownPolicies(ctx context.Context, in setup.Existing, db database) (_ *poli
 	return chain, chain.Newest().Serial, nil
 }
 
-// withPinned returns the policies of a database, and newer ones that the coordinator has pinned.
+// withPinned returns the chain of the stored policies, extended by the newer pinned
+// policies. If stored is empty, it returns the pinned chain.
 func withPinned(in setup.Existing, stored []*attest.Envelope) (*policy.Chain, error) {
 	pinned, err := config.LoadPolicy(in.Pinned)
 	if err != nil || len(stored) == 0 {
@@ -50,6 +52,8 @@ func withPinned(in setup.Existing, stored []*attest.Envelope) (*policy.Chain, er
 	}
 	own := pinned.Newest()
 	isOwn := func(e *attest.Envelope) bool { return e.Digest() == own.Digest }
+	// A separate database is another installation's if its policies span the serial of the
+	// pinned policy, but do not include that policy.
 	if !in.PrivateDatabase() && own.Serial >= chain.Oldest().Serial && own.Serial <= chain.Newest().Serial && !slices.ContainsFunc(stored, isOwn) {
 		return nil, failure.Usagef("the database belongs to another installation: its log %s does not have the policy in %s", chain.Newest().Log.Origin, in.Pinned)
 	}
@@ -74,9 +78,9 @@ func chainOf(policies []*attest.Envelope) (*policy.Chain, error) {
 	return trust.Chain()
 }
 
-// addTrust adds to chain the policies in files that were issued after the backup. They must
-// form an unbroken sequence, because the log must contain each policy that a later policy
-// names.
+// addTrust adds to chain the policies in files that it lacks, ignoring those before its
+// oldest policy. They must continue chain without a gap, because the log must contain each
+// policy that a later policy names.
 func addTrust(chain *policy.Chain, files []string) error {
 	var given []*policy.Version
 	for _, file := range files {
@@ -110,12 +114,13 @@ func envelopes(chain *policy.Chain) (list []*attest.Envelope) {
 	return list
 }
 
-// warnOfNewerPolicy warns if a published repository in o.Evidence has a later policy than newest. The restore
-// would undo that policy, and might bring back a single operator or a stolen key.
+// warnOfNewerPolicy warns if a trust.json in o.Evidence, such as that of a published
+// repository, has a later policy than newest. The restore would undo that policy, and might
+// bring back a weaker quorum or a stolen key.
 func (o RestoreOptions) warnOfNewerPolicy(newest *policy.Version) {
 	isTrustFile := func(file string) bool { return filepath.Base(file) == "trust.json" }
 	for _, file := range o.filesInEvidence(isTrustFile) {
-		if !isTrustFile(file) { // It was named as evidence.
+		if !isTrustFile(file) { // o.Evidence names this other file directly.
 			continue
 		}
 		served, err := config.LoadPolicy(file)

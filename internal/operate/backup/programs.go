@@ -27,7 +27,9 @@ type keptFiles struct {
 // add keeps e if it is a systemd drop-in, a settings file or an executable.
 func (k *keptFiles) add(e entry) (err error) {
 	f := keptFile{area: e.area, path: e.path, executable: e.mode&0o111 != 0}
-	isText := e.area == unitsArea || setup.IsSettings(path.Base(e.path)) // A further rebuilder has a directory of its own.
+	// Match the base name, because an additional rebuilder has its settings in a
+	// subdirectory.
+	isText := e.area == unitsArea || setup.IsSettings(path.Base(e.path))
 	if !isText && !f.executable {
 		return nil
 	}
@@ -55,8 +57,9 @@ func (k *keptFiles) settings() map[string][]byte {
 	return texts
 }
 
-// showPrograms prints a warning for each file that the restore would install and that can
-// run commands. It reports whether there is any.
+// showPrograms prints a warning for each kept file that can run commands once it is
+// installed, and reports whether there is any. It prints nothing if only the database is
+// restored.
 func (r *restore) showPrograms() (shown bool) {
 	if r.keepsFiles {
 		return false
@@ -76,7 +79,8 @@ func (r *restore) showPrograms() (shown bool) {
 			}
 			continue
 		}
-		if f.executable && !strings.Contains("/"+f.path, "/private/") { // See [entry.extract].
+		// Files below private/ are extracted without execute permission.
+		if f.executable && !strings.Contains("/"+f.path, "/private/") {
 			show(f, "is executable", nil)
 		}
 		if lines := from.Programs(f.path, f.text); len(lines) > 0 {

@@ -20,15 +20,19 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// workDir, below the directory of the settings, exists from the start of a restore to its end.
+// workDir is the directory, below that of the settings, with the state of an unfinished
+// restore or a prepared move. A move transfers an installation to another machine and,
+// unlike other restores of a database, continues its log. The ticket, a one-time age
+// identity that [Prepare] stores here, ensures that only one backup can do so, and only
+// once.
 const workDir = "private/restore"
 
 // The files in workDir.
 const (
-	ticketName    = "ticket.txt"    // age identity for one move
-	progressName  = "progress.json" // see [progress]
-	nextKeyName   = "next-log.pem"  // until its policy is signed
-	knownLossName = "loss.json"     // see [knownLoss]
+	ticketName    = "ticket.txt"    // the ticket
+	progressName  = "progress.json" // a [progress]
+	nextKeyName   = "next-log.pem"  // the next log's private key, until its policy is signed
+	knownLossName = "loss.json"     // a [knownLoss]
 )
 
 func workFile(p setup.Place, name string) string { return p.Public(filepath.Join(workDir, name)) }
@@ -56,10 +60,11 @@ func removeWorkDir(p setup.Place) error {
 // begun.
 type progress struct {
 	Backup time.Time `json:"backup"` // the backup's time, which identifies it
-	// Unpacked is true once the files are complete. They are not written again, because the
-	// installation may have run since.
+	// Unpacked is true once the backup's files and database are in place. Later calls then
+	// skip the unpacking, because the installation may have run since, unless they add
+	// --database.
 	Unpacked bool `json:"unpacked"`
-	Moved    bool `json:"moved"` // the log continues; never set again once it is false
+	Moved    bool `json:"moved"` // the restore is a move, so the log continues
 	// Loads is true if the dump is loaded into a separate server. KeepsFiles is true if
 	// only the database is restored, because the machine has survived.
 	Loads      bool `json:"loads,omitzero"`
@@ -154,8 +159,8 @@ func readTicket(p setup.Place) (*age.X25519Identity, error) {
 	return age.ParseX25519Identity(string(data))
 }
 
-// checkEmpty returns an error if p contains data of an installation, or one of the files
-// named in settings.
+// checkEmpty returns an error if p contains the main files or data directories of an
+// installation, or one of the files named in settings. Empty directories are allowed.
 func checkEmpty(p setup.Place, settings ...string) error {
 	data := p.DefaultData()
 	paths := []string{p.Public(setup.AnswersFile), p.Public("policy.json"), p.Private("coordinator", ""), data.Coordinator, data.Signer, data.Spool, data.HSM}

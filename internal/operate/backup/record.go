@@ -46,7 +46,8 @@ func (r Record) store(data setup.Data) error {
 	return nil
 }
 
-// lockBackups lets one backup or restore of an installation run at a time.
+// lockBackups acquires the lock that lets only one backup or restore of an installation run
+// at a time. It fails instead of waiting.
 func lockBackups(data setup.Data) (*durable.Locked, error) {
 	if err := durable.InstallDirectory(data.Backup, publicDir); err != nil {
 		return nil, err

@@ -33,7 +33,9 @@ type RestoreOptions struct {
 	Identities []string // files with age identities
 	Keys       []string // files with admins' keys, in addition to the installation's keys
 	Trust      []string // files with policies that may be newer than the backup
-	Evidence   []string // evidence files, and directories with some; their names, withdrawals and revocations stay in force
+	// Evidence lists evidence files, and directories that contain some. The restore takes
+	// from them the withdrawals, revocations and signed file names that the backup lacks.
+	Evidence []string
 	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads
 	// the backup's database there, and [RestoreInPlace] finds a recovered copy there.
 	Database string
@@ -43,7 +45,7 @@ type RestoreOptions struct {
 	// AcceptUnverified confirms a backup that cannot be verified. It must be the digest
 	// that an earlier call of [Restore] reported.
 	AcceptUnverified string
-	// DryRun checks the backup and the options, and changes nothing.
+	// DryRun checks the backup and the options without restoring anything.
 	DryRun bool
 	// Note reports each step as it begins, Hint suggests next steps to the user, and Warn
 	// reports problems that do not stop the restore. All three are required.
@@ -54,17 +56,18 @@ type RestoreOptions struct {
 type Restored struct {
 	setup.Existing
 
-	Units []string // to start, under systemd
+	Units []string // the systemd units to start
 
 	Made      time.Time       // when the backup was made; zero if that is not known
 	Before    *policy.Version // the newest policy from before the restore; nil without a coordinator
-	Entries   int64           // of the log
+	Entries   int64           // size of the restored log
 	OwnPolicy uint64          // serial of the newest policy in the backup or the database; Before may be newer
-	// Moved is true if the log continues and nothing was lost. The fields below are then
-	// empty, as they are after a dry run.
+	// Moved is true after a planned move to another machine (see [Prepare]), in which the
+	// log continues and nothing is lost. The fields below are then empty. After a dry run,
+	// only Follows can be set.
 	Moved bool
 
-	Next NextLog // zero if the log goes on
+	Next NextLog // the policy that begins a new log; zero if the log continues
 	Lost Lost
 	// Revocations are all revocations that were found, whether or not the backup has them.
 	Revocations []Revocation
@@ -73,12 +76,17 @@ type Restored struct {
 }
 
 // Restore recreates a machine at an empty place from the backup in file. If the coordinator
-// at that place has survived, only its database is restored, provided that the database is
-// separate or does not start.
+// at that place has survived, only its database is restored: onto the server that
+// o.Database names, or in place of a private database (one that the coordinator runs
+// itself) that does not start.
 //
-// It checks the whole file and all options before it changes anything. After an
-// interruption, the same call resumes the restore. If [NextLog].Missing is set, the
-// installation does not start until [RestoreInPlace] finds the signatures.
+// A backup may lack the log's newest entries. So except in a planned move, a restored
+// database ends the log and begins a next log with a new key, whose policy the admins must
+// sign. If [NextLog].Missing is set, the installation does not start until [RestoreInPlace]
+// finds the signatures.
+//
+// Restore checks the whole file and the options before it restores anything. After an
+// interruption, the same call resumes the restore.
 func Restore(ctx context.Context, file string, o RestoreOptions) (Restored, error) {
 	r := &restore{RestoreOptions: o}
 	var err error
@@ -111,17 +119,18 @@ type restore struct {
 
 	file       *os.File
 	identities []age.Identity
-	chunks     []attest.Digest // see [repeatableReader]
+	chunks     []attest.Digest // digests of the first pass, which later passes must match
 	manifest   manifest
-	kept       keptFiles
-	policies   *policy.Chain
-	logKey     attest.VerifierKey // when the backup was made
-	progress   progress
-	result     Restored
+	// kept holds the backup's settings, systemd drop-ins and executables, for checking.
+	kept     keptFiles
+	policies *policy.Chain
+	logKey   attest.VerifierKey // the log's key when the backup was made
+	progress progress
+	result   Restored
 
 	admin      pgserver.Admin // of the server that gets the database
 	loaded     bool           // an interrupted call has already loaded the database
-	keepsFiles bool           // as in [progress]
+	keepsFiles bool           // the machine has survived, and only the database is restored
 
 	replacesDatabase bool // the machine's private database is damaged, and nothing else is restored
 }
@@ -178,6 +187,8 @@ func (r *restore) check(ctx context.Context) error {
 	return r.checkDatabase(ctx)
 }
 
+// checkPolicies builds r.policies from the policies of a coordinator's backup and r.Trust,
+// and checks the admins' options against them.
 func (r *restore) checkPolicies() (err error) {
 	if r.policies, err = chainOf(r.manifest.Policies); err != nil {
 		return fmt.Errorf("policies of the backup: %w", err)
@@ -225,8 +236,9 @@ func (r *restore) mustUnpack() bool {
 	return !r.progress.Unpacked || r.Database != "" && !r.progress.Loads
 }
 
-// readIdentities loads r.Identities and the ticket of place into r.identities. It returns
-// the ticket as an age recipient, or "" if there is none.
+// readIdentities loads into r.identities the files in r.Identities, and the ticket, which
+// is the one-time identity that [Prepare] stores at place for a move. It returns the ticket
+// as an age recipient, or "" if there is none.
 func (r *restore) readIdentities(place setup.Place) (string, error) {
 	for _, file := range r.Identities {
 		identities, err := readIdentities(file)
@@ -275,6 +287,7 @@ func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err erro
 	return r.kept.settings(), nil
 }
 
+// read decrypts the backup and makes one pass over it with [readArchive].
 func (r *restore) read(ctx context.Context, database func(io.Reader) error, file func(entry) error) (manifest, error) {
 	archive, err := decrypt(r.file, r.identities)
 	if err != nil {
@@ -311,8 +324,9 @@ func (r *restore) lock() (io.Closer, error) {
 	return lock, nil
 }
 
-// finish completes a restore after unpacking. It unblocks the installation, begins the next
-// log, or rejoins a surviving database, depending on the machine's role.
+// finish completes a restore after unpacking. Depending on the machine's role, it only
+// unblocks the installation so that it can start, or first begins the next log or rejoins a
+// surviving database.
 func (r *restore) finish(ctx context.Context) error {
 	in, err := setup.ReadExisting(r.result.Place)
 	if err != nil {

@@ -11,15 +11,17 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// Resumed is a request whose release a restore had paused.
+// Resumed is a request whose release a restore had paused. A restore pauses unfinished
+// releases, because their withdrawals may be lost.
 type Resumed struct {
 	Suite   string `json:"suite"`
 	Source  string `json:"source"`
 	Version string `json:"version"`
 }
 
-// Resume unpauses the releases that were unfinished in a restored backup, so that the
-// coordinator opens them again, and returns them. With DryRun it only returns them.
+// Resume unpauses the requests that were unfinished in a restored backup, so that the
+// coordinator can open them again, and returns those that are not withdrawn. With o.DryRun
+// it only returns them.
 func Resume(ctx context.Context, o RestoreOptions) (_ []Resumed, err error) {
 	place, err := locate(o.Dir)
 	if err != nil {
@@ -45,15 +47,16 @@ func Resume(ctx context.Context, o RestoreOptions) (_ []Resumed, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if uint64(stored) < pinned.Newest().Serial { // the coordinator pauses the releases at its first start
+	// The coordinator pauses the releases only when it stores the restore's new policy.
+	if uint64(stored) < pinned.Newest().Serial {
 		return nil, failure.Advise(fmt.Errorf("the coordinator has not begun log %s yet", pinned.Newest().Log.Origin), "start the installation first")
 	}
 	return db.resume(ctx, o.DryRun)
 }
 
 // resume unpauses the paused requests unless dryRun is set, and returns those that are not
-// withdrawn. It requires this version's schema, which the coordinator has checked when it
-// started.
+// withdrawn. It requires this version's schema, so the coordinator must have started since
+// the restore.
 func (d database) resume(ctx context.Context, dryRun bool) (all []Resumed, _ error) {
 	paused := `UPDATE reprosign.request_progress SET paused = false WHERE paused RETURNING request, withdrawn`
 	if dryRun {

@@ -16,7 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// Revocation is a revocation that a restore has carried over.
+// Revocation is the revocation of an OpenPGP key that a restore has found and carried over
+// to the restored installation. A backup from before the revocation would otherwise let the
+// key sign again.
 type Revocation struct {
 	Certificate string    `json:"certificate"` // the fingerprint by which a policy names it
 	Reason      string    `json:"reason"`
@@ -35,7 +37,8 @@ var besideTrust = []string{"primary-keys", "approved/primary-keys", certificates
 // unpacking the backup may overwrite those files.
 func (o RestoreOptions) rescueRevocations(in setup.Existing) error {
 	var s revoked.Search
-	if err := o.searchMachine(&s, in); err != nil { // An interrupted call may have unpacked only a part of a file.
+	// Only warn, because an interrupted call may have left a partial file.
+	if err := o.searchMachine(&s, in); err != nil {
 		o.Warn("%v", err)
 	}
 	return revoked.Carry(workFile(in.Place, ""), s.Revocations(s.Keys()))
@@ -75,8 +78,8 @@ func (o RestoreOptions) carryRevocations(in setup.Existing, named []string) ([]R
 	return carried, nil
 }
 
-// revokeCertificateFiles adds revocations to the installation's certificates, because the admins
-// give these files to users.
+// revokeCertificateFiles adds the revocations in found to the files in the installation's
+// [certificatesDir], because the admins give these files to users.
 func (o RestoreOptions) revokeCertificateFiles(in setup.Existing, found []revoked.Revocation) error {
 	for _, file := range armoredIn(in.Public(certificatesDir)) {
 		err := revoked.AddToFile(file, found)
@@ -113,7 +116,7 @@ func (o RestoreOptions) searchMachine(s *revoked.Search, in setup.Existing) erro
 func (o RestoreOptions) searchPublished(s *revoked.Search) {
 	for _, file := range o.filesInEvidence(revoked.IsKeyFile) {
 		switch {
-		case isEvidence(file): // It was named, and has no revocation.
+		case isEvidence(file): // Evidence that --evidence names directly; it has no revocation.
 		case isPrivate(file) && !slices.Contains(o.Evidence, file):
 			o.warnOfPrepared(file)
 		default:
@@ -135,8 +138,8 @@ func (o RestoreOptions) searchFiles(s *revoked.Search, files []string) {
 	}
 }
 
-// isPrivate reports whether only its owner can read file. reprosign key revoke uses that
-// mode for a revoked certificate that is only prepared, and that the admins may never put
+// isPrivate reports whether only the owner of file can read it. reprosign key revoke uses
+// that mode for a revocation that is prepared in advance, and that the admins may never put
 // into force.
 func isPrivate(file string) bool {
 	const readableByOthers = 0o044
@@ -153,6 +156,7 @@ func (o RestoreOptions) warnOfPrepared(file string) {
 	}
 }
 
+// armoredIn returns the paths of the .asc files in dir.
 func armoredIn(dir string) (files []string) {
 	entries, _ := os.ReadDir(dir) // It need not exist.
 	for _, e := range entries {
@@ -163,7 +167,8 @@ func armoredIn(dir string) (files []string) {
 	return files
 }
 
-// fingerprintsIn returns the OpenPGP certificates of all policies, because a later policy may name a retired key again.
+// fingerprintsIn returns the fingerprints of the suites' certificates in all policies of
+// chain. It includes old policies, because a later policy may name a retired key again.
 func fingerprintsIn(chain *policy.Chain) (all []string) {
 	for _, v := range chain.Since(0) {
 		for i := range v.Suites {

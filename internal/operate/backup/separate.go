@@ -17,8 +17,10 @@ import (
 
 const lostDatabaseAdvice = "if the database is lost, run reprosign restore FILE --database admin.dsn, which names an empty server"
 
-// checkDatabase returns an error if the separate server, or this machine's PostgreSQL,
-// cannot load the dump. It sets r.loaded if an interrupted call has loaded it already.
+// checkDatabase returns an error if the PostgreSQL that is to load the backup's dump cannot
+// do so. That is either the separate server that r.Database names, or the private database,
+// which the coordinator runs itself. It sets r.loaded if an interrupted call has already
+// loaded the dump into the separate server.
 func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	switch in := r.result.Existing; {
 	case !r.mustUnpack():
@@ -29,7 +31,8 @@ func (r *restore) checkDatabase(ctx context.Context) (err error) {
 		return checkPrivate(ctx, in.Data.Database(), r.manifest.Postgres)
 	case r.Database == "":
 		return nil
-	case r.progress.Unpacked && (r.progress.Moved || in.PrivateDatabase()): // it may have run since
+	// The installation may have run with that database since.
+	case r.progress.Unpacked && (r.progress.Moved || in.PrivateDatabase()):
 		return failure.Usagef("the unfinished restore in %s has its database already; omit --database", in.Public(""))
 	}
 	if r.admin, err = pgserver.ReadAdmin(r.Database); err != nil {
@@ -47,6 +50,8 @@ func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	return err
 }
 
+// checkPrivate returns an error unless this machine can run a private database in dir that
+// loads a dump of the PostgreSQL version dumpMajor.
 func checkPrivate(ctx context.Context, dir string, dumpMajor int) error {
 	if err := box.CheckPostgres(ctx, dir); err != nil {
 		return err
@@ -58,6 +63,8 @@ func checkPrivate(ctx context.Context, dir string, dumpMajor int) error {
 	return checkMajor("this machine", major, dumpMajor)
 }
 
+// checkVacant returns an error unless pg_restore is installed, and admin's server holds no
+// installation and has at least the version dumpMajor.
 func checkVacant(ctx context.Context, admin pgserver.Admin, dumpMajor int) error {
 	if _, err := box.ClientProgram(ctx, "pg_restore"); err != nil {
 		return err

@@ -17,15 +17,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// locate returns the place of the whole machine, even if dir belongs to one of its further
-// rebuilders.
+// locate returns the place of the machine's main installation, even if dir belongs to an
+// additional rebuilder that the machine runs for another installation.
 func locate(dir string) (setup.Place, error) {
 	place, err := setup.Locate(dir)
 	return setup.Place{Dir: place.Dir}, err
 }
 
-// checkBlocked returns an error if the installation is blocked. It also checks the
-// coordinator's state directory, which the settings may have moved.
+// checkBlocked returns an error if the installation is blocked from starting, as it is
+// during a restore and after a move to another machine. It also checks the coordinator's
+// state directory, which the settings may have put elsewhere.
 func checkBlocked(in setup.Existing) error {
 	if err := in.CheckBlocked(); err != nil {
 		return err
@@ -33,9 +34,9 @@ func checkBlocked(in setup.Existing) error {
 	return config.CheckBlocked(in.Data.Coordinator)
 }
 
-// movedReason returns the reason why a machine that has moved is blocked. Programs of all
-// versions parse the sentence up to the ticket, as [reason.MoveTicket] does, so those words
-// must not change.
+// movedReason returns the reason why a machine that has moved is blocked. ticket is the
+// one-time public key that identifies the move. Programs of other versions parse the
+// sentence up to the ticket, as [reason.MoveTicket] does, so those words must not change.
 func movedReason(ticket string, place setup.Place) string {
 	return fmt.Sprintf("this installation has moved (ticket %s) and does not start again; if the move failed, run %s", ticket, inPlaceCommand(place))
 }
@@ -43,8 +44,9 @@ func movedReason(ticket string, place setup.Place) string {
 func hasMoved(in setup.Existing) bool { return reason.MoveTicket(checkBlocked(in)) != "" }
 
 // checkStopped returns an error if this machine runs a coordinator, a signer, a rebuilder,
-// or one of the services in further. It also tests the locks on their data, to detect
-// processes that were started by hand.
+// or one of otherServices. To detect processes that were started by hand, it also tests the
+// locks on the data of the signer, the rebuilder and, if listed, the witness, and whether
+// another process runs the private database db.
 func checkStopped(ctx context.Context, in setup.Existing, db database, otherServices ...string) error {
 	locks := []string{filepath.Join(in.Data.Signer, promisesName), filepath.Join(in.Data.Spool, "lock")}
 	if slices.Contains(otherServices, "witness") {
@@ -92,7 +94,9 @@ func unitsToStart(in setup.Existing, begun progress) []string {
 		return nil
 	}
 	list := append(setup.EnabledUnits(), begun.Units...)
-	if in.FromInit() && len(begun.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") { // a backup of a directory, or of an earlier version
+	// A backup of a directory, or by an earlier version, lists no units, so use those of
+	// init.
+	if in.FromInit() && len(begun.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") {
 		list = append(list, in.Units()...)
 	}
 	if osfile.Exists(in.Public(RecipientsFile)) {

@@ -24,7 +24,8 @@ const (
 	chunkSize = 1 << 20
 )
 
-// signature follows the end of the tar archive, where tar and earlier versions ignore it.
+// signature proves who wrote a backup, which age encryption does not. It follows the end of
+// the tar archive, where tar ignores it.
 type signature struct {
 	Key attest.VerifierKey `json:"key"` // its name proves nothing; the policy has the party's name
 	Sig []byte             `json:"sig"`
@@ -34,12 +35,13 @@ func signedMessage(archive attest.Digest) []byte {
 	return (&attest.Envelope{PayloadType: signedType, Payload: archive[:]}).PAE()
 }
 
-// sign writes the signature over the digest archive to w. An unsigned backup is better than
-// none, so it writes nothing if the machine has no usable key, and only warns if the key
-// cannot be read.
+// sign writes to w the signature over archive, the digest of the tar archive. An unsigned
+// backup is better than none, so it writes nothing if the machine has no key or keeps it in
+// ssh-agent, and only warns if the key cannot be read.
 func (b *writer) sign(w io.Writer, archive attest.Digest) error {
 	party, file := b.in.Party()
-	if file == "" || config.AgentKey(file) != nil { // Nobody is there to unlock an agent for the timer.
+	// Backups run unattended, so nobody could unlock an agent.
+	if file == "" || config.AgentKey(file) != nil {
 		return nil
 	}
 	key, err := config.LoadKey(file, string(party))
