@@ -19,9 +19,9 @@ import (
 // datedName is the name of a backup in a directory, as a layout of package time.
 const datedName = "reprosign-20060102T150405Z.age"
 
-// dated matches names in the layout datedName, and the temporary files that an interrupted
+// datedPattern matches names in the layout datedName, and the temporary files that an interrupted
 // backup by an earlier version may have left.
-var dated = regexp.MustCompile(`^reprosign-\d{8}T\d{6}Z\.age(\.new)?$`)
+var datedPattern = regexp.MustCompile(`^reprosign-\d{8}T\d{6}Z\.age(\.new)?$`)
 
 // ageMagic begins every file that age has encrypted.
 const ageMagic = "age-encryption.org/"
@@ -48,13 +48,13 @@ func targetOf(o Options, place setup.Place, now time.Time) (t target, err error)
 		return t, failure.Advise(failure.Usagef("%s is inside the installation", o.File), "choose a place outside %s, preferably on another disk", place.Public(""))
 	case errors.Is(err, fs.ErrNotExist):
 		_, err = os.Stat(filepath.Dir(t.file))
-	case err == nil && !t.dated && (!info.Mode().IsRegular() || !encrypted(t.file)):
+	case err == nil && !t.dated && (!info.Mode().IsRegular() || !isAgeFile(t.file)):
 		return t, failure.Advise(failure.Usagef("%s exists and is not a backup", o.File), "choose another name")
 	}
 	return t, failure.New(failure.Usage, err)
 }
 
-func encrypted(file string) bool {
+func isAgeFile(file string) bool {
 	f, err := os.Open(file)
 	if err != nil {
 		return false
@@ -89,7 +89,7 @@ func (t target) prune(keep int) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range slices.Backward(entries) {
 		switch name := e.Name(); {
-		case !dated.MatchString(name) || name == filepath.Base(t.file):
+		case !datedPattern.MatchString(name) || name == filepath.Base(t.file):
 		case keep > 1 && filepath.Ext(name) == ".age":
 			keep--
 		default:

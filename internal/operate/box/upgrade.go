@@ -33,14 +33,14 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	if err := errors.Join(err, p.halt()); err != nil {
 		return err
 	}
-	var pages []string
+	var checksumFlags []string
 	switch {
 	case checksums == "on":
-		pages = []string{"--data-checksums"}
+		checksumFlags = []string{"--data-checksums"}
 	case newer.major >= noChecksumsMajor:
-		pages = []string{"--no-data-checksums"}
+		checksumFlags = []string{"--no-data-checksums"}
 	}
-	err = p.initdb(ctx, newer, pages...)
+	err = p.initdb(ctx, newer, checksumFlags...)
 	if err == nil {
 		err = p.copyInto(ctx, newer)
 	}
@@ -85,11 +85,11 @@ func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
 }
 
 // stopLeftOver stops the server that an interrupted pg_upgrade left on a data directory.
-func (p *Postgres) stopLeftOver(of programs, data string) error {
+func (p *Postgres) stopLeftOver(tools programs, data string) error {
 	if _, err := os.Stat(filepath.Join(data, "postmaster.pid")); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	stop, err := spawn(p.as.command(p.dir, filepath.Join(of.dir, "pg_ctl"), "stop", "-m", "fast", "-D", data), p.output)
+	stop, err := spawn(p.as.command(p.dir, filepath.Join(tools.dir, "pg_ctl"), "stop", "-m", "fast", "-D", data), p.output)
 	if err != nil {
 		return err
 	}

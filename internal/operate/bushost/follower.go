@@ -41,15 +41,15 @@ func (f *follower) run(ctx context.Context, report func(fault error)) error {
 	if err := f.conn.AnswerHosts(f.policyAfter); err != nil {
 		return err
 	}
-	var refused, logged error
+	var fetchErr, lastFault error
 	for {
-		fault := errors.Join(refused, f.apply(ctx))
-		if fault != nil && fmt.Sprint(logged) != fault.Error() && ctx.Err() == nil {
+		fault := errors.Join(fetchErr, f.apply(ctx))
+		if fault != nil && fmt.Sprint(lastFault) != fault.Error() && ctx.Err() == nil {
 			f.log.ErrorContext(ctx, "the bus does not follow the policy, retrying", slog.Any("reason", fault))
 		}
-		logged = fault
+		lastFault = fault
 		report(fault)
-		refused = f.fetchPolicies(ctx)
+		fetchErr = f.fetchPolicies(ctx)
 		if err := retry.Sleep(ctx, pollInterval); err != nil {
 			return err
 		}

@@ -26,14 +26,14 @@ type Proxy struct {
 	open      []net.Conn
 }
 
-// address finds the server's socket in what [box.Postgres.DSN] returns.
-var address = regexp.MustCompile(`^host=(\S+) port=(\d+)`)
+// socketInDSN finds the server's socket in what [box.Postgres.DSN] returns.
+var socketInDSN = regexp.MustCompile(`^host=(\S+) port=(\d+)`)
 
 // Proxies starts n proxies for the server in dsn, and returns them with a DSN that names them
 // all.
 func Proxies(t testing.TB, dsn string, n int) (string, []*Proxy) {
 	t.Helper()
-	server := address.FindStringSubmatch(dsn)
+	server := socketInDSN.FindStringSubmatch(dsn)
 	if server == nil {
 		t.Fatalf("no socket of a PostgreSQL for tests: %q", dsn)
 	}
