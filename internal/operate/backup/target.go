@@ -28,10 +28,15 @@ const ageMagic = "age-encryption.org/"
 
 // target is the destination of a backup.
 type target struct {
-	file  string // absolute
+	file string // absolute
+	// dated is true if the user named a directory, in which the file gets a name with the
+	// time.
 	dated bool
 }
 
+// targetOf returns the destination that o names for a backup made at now. It rejects a
+// destination inside the installation at place, and an existing file that age has not
+// encrypted.
 func targetOf(o Options, place setup.Place, now time.Time) (t target, err error) {
 	if t.file, err = filepath.Abs(o.File); err != nil {
 		return t, err
@@ -54,6 +59,7 @@ func targetOf(o Options, place setup.Place, now time.Time) (t target, err error)
 	return t, failure.New(failure.Usage, err)
 }
 
+// isAgeFile reports whether file begins with [ageMagic].
 func isAgeFile(file string) bool {
 	f, err := os.Open(file)
 	if err != nil {
@@ -67,7 +73,9 @@ func isAgeFile(file string) bool {
 
 // write atomically replaces t.file with the output of fill, and returns its size in bytes.
 func (t target) write(fill func(io.Writer) error) (int64, error) {
-	_ = durable.RemovePartial(filepath.Dir(t.file)) // in a shared directory they may be another user's
+	// Remove the leftovers of interrupted writes. That may fail in a shared directory,
+	// where they can be another user's.
+	_ = durable.RemovePartial(filepath.Dir(t.file))
 	err := durable.File{Path: t.file, Mode: private, Fill: func(f *os.File) error { return fill(f) }}.Write()
 	if err != nil {
 		return 0, err
@@ -79,8 +87,9 @@ func (t target) write(fill func(io.Writer) error) (int64, error) {
 	return info.Size(), nil
 }
 
-// prune deletes all but the newest keep backups in the directory; zero keeps all. The
-// backup that was just written stays, even if the clock was set back.
+// prune deletes all but the newest keep backups in the directory, and the temporary files
+// that [datedPattern] matches. It does nothing if keep is zero. The backup that was just
+// written counts as the newest, even if the clock was set back.
 func (t target) prune(keep int) error {
 	if keep == 0 {
 		return nil

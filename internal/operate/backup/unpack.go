@@ -18,7 +18,8 @@ import (
 )
 
 // unpack writes the content of the backup to its place. It first blocks the installation,
-// so that no service can start meanwhile.
+// so that no service can start meanwhile. It records its progress, so that an interrupted
+// restore can be resumed.
 func (r *restore) unpack(ctx context.Context) error {
 	in := r.result.Existing
 	r.progress = progress{Backup: r.manifest.Time, Moved: r.result.Moved, Loads: r.Database != "", KeepsFiles: r.keepsFiles}
@@ -31,7 +32,9 @@ func (r *restore) unpack(ctx context.Context) error {
 	if err := in.Block("the restore of this installation is unfinished; run the same reprosign restore again"); err != nil {
 		return err
 	}
-	if !r.keepsFiles && !r.loaded { // the loaded database has new passwords, which the backup would overwrite
+	// If an interrupted call has loaded the database, the files have its new passwords,
+	// which the backup would overwrite.
+	if !r.keepsFiles && !r.loaded {
 		if err := r.unpackFiles(ctx, in); err != nil {
 			return err
 		}
@@ -50,8 +53,8 @@ func (r *restore) unpack(ctx context.Context) error {
 	return r.progress.store(in.Place)
 }
 
-// unpackFiles extracts the backup's files, loads a private database, and adapts the
-// configuration to this machine.
+// unpackFiles extracts the backup's files, loads the database if the coordinator runs it
+// itself (a private database), and adapts the configuration to this machine.
 func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	dirs := map[string]string{
 		settingsArea: in.Public(""), hsmArea: in.Data.HSM, deviceArea: string(in.Data.HSMBackups), signerArea: in.Data.Signer,
@@ -60,7 +63,9 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	if in.System() {
 		dirs[unitsArea] = setup.UnitDirectory
 	}
-	if !r.result.Moved && !in.PrivateDatabase() { // the rebuilder may have finished its tasks since
+	// Unless this is a planned move, the log may have continued elsewhere, and the
+	// rebuilder may have voted on the tasks in its spool since.
+	if !r.result.Moved && !in.PrivateDatabase() {
 		delete(dirs, spoolArea)
 	}
 	load := skipDump
@@ -83,7 +88,7 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	if err := in.Adopt(ctx, setup.Place{Dir: r.manifest.Dir}, len(r.manifest.Units) > 0); err != nil {
 		return fmt.Errorf("adapting the configuration: %w", err)
 	}
-	if in.RunsCoordinator() { // the file that it had pinned may not be in the backup
+	if in.RunsCoordinator() { // Write the trusted policy again, because its file may not be in the backup.
 		if err := pin(in.Place, r.policies); err != nil {
 			return err
 		}
@@ -135,7 +140,9 @@ func (e entry) extract(dir string) error {
 		return err
 	}
 	defer root.Close()
-	if above, _, found := strings.Cut(e.path, "/private/"); found { // it has the settings of a further rebuilder
+	// The parent of private/ has the settings of an additional rebuilder, and must stay
+	// readable.
+	if above, _, found := strings.Cut(e.path, "/private/"); found {
 		if err := durable.InstallDirectoryIn(root, above, publicDir); err != nil {
 			return err
 		}

@@ -14,16 +14,21 @@ import (
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
-// lostDecision is a lost decision about a release or an approved file.
+// lostDecision is a decision about a release, or about an approved file or tag, that has an
+// evidence file but is not in the restored log. A restore advises the user to repeat such a
+// decision, unless a withdrawal covers it.
 type lostDecision struct {
 	evidenceFile string
 	title        string
-	request      attest.Digest // zero for an approved file
-	names        []attest.LostName
+	request      attest.Digest // digest of the release's request; zero for an approval
+	// names are the files or the tag that the decision permitted to sign, with their
+	// digests.
+	names []attest.LostName
 }
 
-// readLostDecisions leaves out indexes, which must be published again whatever is withdrawn. It
-// also skips faulty files, of which the restore has warned already.
+// readLostDecisions reads the decisions in lost.Evidence. It leaves out indexes, which must
+// be published again whatever is withdrawn. It also skips faulty files, of which the
+// restore has warned already.
 func readLostDecisions(lost Lost, chain *policy.Chain) (decisions []lostDecision) {
 	for _, file := range lost.Evidence {
 		data, err := userfile.ReadSaved(file, evidence.MaxBundle)
@@ -46,6 +51,7 @@ func readLostDecisions(lost Lost, chain *policy.Chain) (decisions []lostDecision
 	return decisions
 }
 
+// isCoveredBy reports whether w withdraws the release of d or one of its files.
 func (d lostDecision) isCoveredBy(w attest.LostWithdrawal) bool {
 	if !w.Request.IsZero() && w.Request == d.request {
 		return true

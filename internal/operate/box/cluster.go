@@ -18,8 +18,9 @@ import (
 // ErrNoCluster means that a directory has no PostgreSQL cluster yet.
 var ErrNoCluster = errors.New("no PostgreSQL cluster")
 
-// Cluster is a private cluster that a maintenance command uses, whether its server runs or not.
-// Root runs PostgreSQL's programs as the owner of the cluster.
+// Cluster gives a maintenance command, such as a backup, access to a private PostgreSQL
+// cluster, which a coordinator runs itself. It works whether or not the coordinator is
+// running. If the caller is root, PostgreSQL's programs run as the owner of the cluster.
 type Cluster struct {
 	p *Postgres
 	// Shared is true if another process runs the server. Otherwise this Cluster holds the
@@ -59,8 +60,8 @@ func OpenCluster(ctx context.Context, dir string) (*Cluster, error) {
 	return &Cluster{p: p}, nil
 }
 
-// CreateCluster starts an empty cluster in a directory. It deletes an earlier one there, unless
-// that is in use.
+// CreateCluster starts an empty cluster in dir. It deletes an earlier cluster there, and
+// fails if that is in use.
 func CreateCluster(ctx context.Context, dir string) (*Cluster, error) {
 	if lock, err := awaitLock(ctx, dir); err == nil {
 		if err := errors.Join(os.RemoveAll(filepath.Join(dir, "data")), lock.Close()); err != nil {
@@ -82,7 +83,9 @@ func NewestMajor(ctx context.Context) (int, error) {
 	return p.major, err
 }
 
-// ClientProgram returns the newest installed version of a program such as pg_dump, for a separate server.
+// ClientProgram returns the path of a client program such as pg_dump, for use with a
+// separate server. It takes the first match in the directories of [programDirs], and then
+// in $PATH.
 func ClientProgram(ctx context.Context, name string) (string, error) {
 	for _, dir := range append(programDirs(ctx), "") {
 		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
@@ -92,7 +95,8 @@ func ClientProgram(ctx context.Context, name string) (string, error) {
 	return "", fmt.Errorf("%s is not installed; install PostgreSQL's client programs (Debian: postgresql-client), in the server's version or a newer one", name)
 }
 
-// ownerOf returns the account for an existing cluster.
+// ownerOf returns the account of the user who owns dir. It returns an error if that is
+// root.
 func ownerOf(dir string) (account, error) {
 	root, err := OpenState(dir)
 	if err != nil {

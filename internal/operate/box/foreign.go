@@ -17,7 +17,7 @@ import (
 // could have created the symlink.
 func OpenState(dir string) (*os.Root, error) {
 	dir = filepath.Clean(dir)
-	root, err := os.OpenRoot(dir + "/") // with the slash, a pipe is not opened
+	root, err := os.OpenRoot(dir + "/") // With the slash, a named pipe causes an error instead of blocking.
 	if err != nil {
 		return nil, err
 	}

@@ -12,18 +12,20 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Reader grants a process of another system user access to a private cluster, with one
-// login to one database. The zero value grants no access.
+// Reader lets a process of another system user, such as the dashboard, connect to a private
+// PostgreSQL cluster, with one login to one database. The zero value grants no access.
 type Reader struct {
 	// Dir is an existing directory for a second socket. Its permissions decide who can use the login.
 	Dir             string
 	Database, Login string
 }
 
+// These are the templates of pg_hba.conf and pg_ident.conf for a cluster with a [Reader].
+//
 // PostgreSQL's access rules cannot distinguish between sockets. So with a second socket,
 // all other logins use peer authentication, and require the cluster's own user or root. The
-// reader's login cannot use that: in a unit with PrivateUsers=yes, every other user appears
-// as nobody.
+// reader's login cannot use peer authentication: in a systemd unit with PrivateUsers=yes,
+// every other user appears as nobody.
 const (
 	accessRules = `# Written by reprosign at each start.
 local "%s" "%s" trust

@@ -20,8 +20,9 @@ const (
 	maxStartFailure = 2000
 )
 
-// StartFailure returns, in one line, why the last start of the cluster in a directory has failed.
-// It returns "" if that start has succeeded, or if this user cannot read the directory.
+// StartFailure returns, in one line, the recorded reason why the PostgreSQL cluster in dir
+// failed to start. It returns "" if no failure is recorded, if a later start has succeeded,
+// or if this user cannot read the record.
 func StartFailure(dir string) string {
 	text, err := osfile.ReadSmall(filepath.Join(dir, startFailureName))
 	if err != nil {
@@ -49,8 +50,7 @@ func (p *Postgres) recordStart(ctx context.Context, failed error) {
 }
 
 // OwnerAdvice returns repair instructions if the data of the cluster in dir has a different
-// owner than dir itself, which each start assigns to PostgreSQL's user. Otherwise it
-// returns "".
+// owner than dir itself, which belongs to PostgreSQL's user. Otherwise it returns "".
 func OwnerAdvice(dir string) string {
 	data := filepath.Join(dir, "data")
 	outer, outerErr := os.Stat(dir)

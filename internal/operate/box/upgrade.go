@@ -16,10 +16,11 @@ import (
 // default, and so needs --no-data-checksums to disable them.
 const noChecksumsMajor = 18
 
-// upgrade migrates the data to the newer major version, which an upgrade of the operating
-// system may have installed. The old data stays in p.unfinished() until the new server runs
-// (see cleanUpUpgrade). If a step fails, the old data stays in use. No server runs before
-// or after the call. The caller must hold p.mu.
+// upgrade migrates the data to the major version of newer, which an upgrade of the
+// operating system may have installed. It builds the new cluster in the directory
+// p.unfinished(), and then swaps that with the data directory. The old data stays in
+// p.unfinished() until cleanUpUpgrade removes it. If a step fails, the old data stays in
+// use. No server runs before or after the call. The caller must hold p.mu.
 func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	old := p.programs
 	p.logger.InfoContext(ctx, "upgrading the private database to a newer version of PostgreSQL",
@@ -72,7 +73,8 @@ func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
 	cmd := p.as.command(p.unfinished(), filepath.Join(newer.dir, "pg_upgrade"),
 		"--old-bindir", p.programs.dir, "--new-bindir", newer.dir, "--old-datadir", p.data(), "--new-datadir", p.unfinished(),
 		"--username", superuser, "--socketdir", p.dir)
-	cmd.ExtraFiles = []*os.File{p.lock} // pg_upgrade runs both servers, which may outlive it
+	// Pass on the cluster's lock, because pg_upgrade's servers may outlive this process.
+	cmd.ExtraFiles = []*os.File{p.lock}
 	upgrade, err := spawn(cmd, p.output)
 	if err != nil {
 		return fmt.Errorf("starting pg_upgrade: %w", err)

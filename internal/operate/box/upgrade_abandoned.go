@@ -14,11 +14,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// stopAbandonedUpgrade asks the servers of a pg_upgrade whose owner was killed to shut down.
-// pg_upgrade detaches its servers, so they would keep the lock file for ever.
+// stopAbandonedUpgrade asks the PostgreSQL servers that an interrupted pg_upgrade has left
+// in dir to shut down. pg_upgrade detaches its servers, so they would hold the cluster's
+// lock forever. It does nothing while the process that started the upgrade is alive.
 func stopAbandonedUpgrade(dir string) error {
 	lock, err := lockUpgrade(dir, unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) { // The owner is alive, and its upgrade goes on.
+	if errors.Is(err, unix.EWOULDBLOCK) { // The process that started the upgrade still holds this lock.
 		return nil
 	}
 	if err != nil {

@@ -82,7 +82,8 @@ func serverFindings(conn *bus.Conn) func(context.Context) []health.Finding {
 	})
 	return func(ctx context.Context) []health.Finding {
 		findings := recent.Findings(ctx)
-		if slices.Contains(findings, health.Checking) { // Checking has the level Stopped, which would be misleading
+		// Checking only means that no result exists yet, but its level is Stopped.
+		if slices.Contains(findings, health.Checking) {
 			return nil
 		}
 		return findings
@@ -100,9 +101,9 @@ func AccountsFor(followerSeed, reloaderSeed string) (bus.ServerOptions, error) {
 	return bus.ServerOptions{AccountsOnly: true, Follower: follower.Public(), Reloader: reloader.Public()}, err
 }
 
-// loadTrustedPolicy returns the pinned policy, or the policy that an earlier run verified
-// and stored, if that is newer. A removed party thus stays locked out after a restart, even
-// while no coordinator is reachable.
+// loadTrustedPolicy returns the pinned policy, which the settings name, or the policy that
+// an earlier run verified and stored, if that is newer. A removed party thus stays locked
+// out after a restart, even while no coordinator is reachable.
 func loadTrustedPolicy(s settings.BusHost) (*policy.Chain, error) {
 	pinned, err := config.LoadPolicy(s.Policy)
 	if err != nil {

@@ -26,9 +26,12 @@ const (
 
 // follower polls for new policies and applies them to the NATS server on this host.
 type follower struct {
-	trust          *policy.Chain
-	state          string
-	accounts       bus.ServerOptions
+	trust *policy.Chain
+	// state is the directory in which the policy and the server's accounts are stored.
+	state    string
+	accounts bus.ServerOptions
+	// conn fetches and serves policies, and reloader makes the server reload its
+	// configuration.
 	conn, reloader *bus.Conn
 	log            *slog.Logger
 
@@ -65,11 +68,13 @@ func (f *follower) policyAfter(after uint64) *attest.Envelope {
 	return nil
 }
 
-// fetchPolicies requests newer policies and adds them to f.trust. It returns an error if it
-// rejects a policy. A failed request is not an error, because it is no fault of this host.
+// fetchPolicies requests newer policies from a coordinator and from the other bus hosts,
+// and adds them to f.trust. The hosts are asked too, because the coordinator that replies
+// here may be the very coordinator that the next policy removes.
 //
-// It queries the other bus hosts too, because the coordinator that replies here may be the
-// very coordinator that the next policy removes.
+// It returns an error if it rejects the policy of a host or, if no host replies, a policy
+// of the coordinator. A failed request is not an error, because it is no fault of this
+// host.
 func (f *follower) fetchPolicies(ctx context.Context) error {
 	requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -29,9 +29,9 @@ type Result struct {
 	Next     Step
 }
 
-// Policy signs the policy in file, and submits it if that is possible. p.Current must be
-// the policy in force. isOnline is true if p.Current comes from the coordinator, and false
-// if it comes from a trust file.
+// Policy signs the policy in file, and submits it if that is possible. p.Current is the
+// policy to compare it with. isOnline is true if p.Current comes from the coordinator, and
+// false if it comes from a trust file, which may be outdated.
 func Policy(ctx context.Context, file string, p policyedit.Proposal, isOnline bool) (Result, error) {
 	next, err := policyedit.Read(file)
 	if err != nil {
@@ -50,18 +50,20 @@ func Policy(ctx context.Context, file string, p policyedit.Proposal, isOnline bo
 	switch {
 	case completesRestore(signed):
 		r.Next = FinishRestore
-	case signed.State == policyedit.Signed && changesLog && isOnline: // An old trust file may only have missed a switch.
+	// Offline, the keys may differ only because the trust file is outdated.
+	case signed.State == policyedit.Signed && changesLog && isOnline:
 		r.Next = SwitchLog
 	}
 	return r, nil
 }
 
-// completesRestore reports whether r is an unsubmitted policy that begins a restored log
-// and has enough signatures.
+// completesRestore reports whether r is an unsubmitted policy that begins the new log after
+// a restore from a backup, and has enough signatures.
 func completesRestore(r policyedit.Result) bool {
 	if !setup.BeginsRestoredLog(r.Policy) || r.State == policyedit.Submitted {
 		return false
 	}
-	// A restore keeps the admins, so they count even if the trust file is too old to know them.
+	// Count against the policy's own admins. A restore does not change them, and the trust
+	// file may be too old to know them.
 	return policyedit.Count(r.Admins, r.Envelope).Missing == 0
 }

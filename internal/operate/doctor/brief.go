@@ -8,13 +8,14 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// agentsShown is the largest number of healthy agents that get a line each, with version,
-// slots and disk.
+// agentsShown is the largest number of healthy agents (rebuilder processes) that get a line
+// each, with version, slots and disk.
 const agentsShown = 4
 
 // Brief condenses and orders findings so that they fit on a screen. It returns first one
 // summary for each topic's OK findings, and then the remaining findings with the most
-// severe last.
+// severe last. The OK findings about agents are summarized only if there are more than
+// [agentsShown].
 func Brief(findings []health.Finding) []health.Finding {
 	var topics []health.Topic
 	var others []health.Finding

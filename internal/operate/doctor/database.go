@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// explainDatabase checks whether the last start of the coordinator's private database
-// failed. If so, it replaces the findings that merely follow from that failure with one
-// finding about the cause. Otherwise it returns findings unchanged.
+// explainDatabase checks whether the last start of the private database, the PostgreSQL
+// that the coordinator runs itself, failed. If so, it replaces the findings that merely
+// follow from that failure with one finding about the cause. Otherwise it returns findings
+// unchanged.
 func (in installation) explainDatabase(findings []health.Finding) []health.Finding {
 	p, here := in.find(coordinator)
 	if !here || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
@@ -41,7 +42,7 @@ func followsFromDatabase(f health.Finding) bool {
 	if !f.Level.AtLeast(health.Problem) {
 		return false
 	}
-	if f.Topic == health.Process { // Without a name, the finding says that no process runs.
+	if f.Topic == health.Process { // Keep the nameless finding, which says that no process runs at all.
 		return f.Name != ""
 	}
 	return slices.Contains([]health.Topic{health.Database, health.Coordinator, health.Log, health.Releases}, f.Topic)

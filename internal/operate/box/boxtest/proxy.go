@@ -55,16 +55,16 @@ func Proxies(t testing.TB, dsn string, n int) (string, []*Proxy) {
 	return fmt.Sprintf("host=%s port=%s", strings.Join(hosts, ","), strings.Join(ports, ",")) + strings.TrimPrefix(dsn, server[0]), proxies
 }
 
-// Hang stops forwarding data, for ever. New connections are still accepted, but get no answer
-// either.
+// Hang permanently stops forwarding data. New connections are still accepted, but get no
+// response either.
 func (p *Proxy) Hang() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.hang()
 }
 
-// HangAfter makes the proxy hang after a client has sent text. The server still gets the
-// text, but the client does not get the response.
+// HangAfter makes the proxy hang once text appears within a single read from a client. The
+// server still gets the text, but the client does not get the response.
 func (p *Proxy) HangAfter(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,6 +129,8 @@ func (p *Proxy) shouldForward(sent []byte) bool {
 	return true
 }
 
+// copy forwards data until from ends. Once passes rejects some data, copy blocks until the
+// proxy is closed.
 func (p *Proxy) copy(to, from net.Conn, passes func([]byte) bool) {
 	defer to.Close()
 	buffer := make([]byte, 32<<10)

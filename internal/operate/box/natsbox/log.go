@@ -15,8 +15,9 @@ import (
 // make up keys.
 const maxRefusedKeys = 100
 
-// natsLog forwards the server's log lines to slog: errors and warnings at their levels, and
-// everything else at debug level.
+// natsLog forwards the NATS server's log lines to slog. All lines go to Output, which logs
+// them at debug level and keeps the last ones. Warnings and errors are also logged at their
+// own levels, except for repeated refusals of a key.
 type natsLog struct {
 	*box.Output
 
@@ -45,8 +46,9 @@ func (l *natsLog) Errorf(format string, v ...any) {
 	}
 }
 
-// repeatsRefusal reports whether line refuses a key that was refused before. A new rebuilder
-// connects every few seconds until the admins add it, which can take days.
+// repeatsRefusal reports whether line refuses a key that is already in l.refused, and
+// otherwise records the refused key. A new rebuilder connects every few seconds until the
+// admins add it, which can take days.
 func (l *natsLog) repeatsRefusal(line string) bool {
 	_, key, isRefusal := strings.Cut(line, " - authentication error - Nkey ")
 	if !isRefusal {
@@ -64,8 +66,8 @@ func (l *natsLog) repeatsRefusal(line string) bool {
 	return false
 }
 
-// Fatalf only logs. The server shuts down by itself afterwards, and Start reports the
-// failure with this line.
+// Fatalf logs an error and, unlike a typical Fatalf, does not exit. [Start] detects a
+// server that has failed to start.
 func (l *natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
 
 // line writes one log line. It ignores the result, because Output.Write cannot fail.
