@@ -16,11 +16,11 @@ import (
 // reaches them publishes the entries that all coordinators have stored.
 func readinessCheck(w *store.Writer, seq *sequencer.Sequencer, trust *policy.Chain, key attest.VerifierKey) func(context.Context) error {
 	return func(context.Context) error {
-		switch unnamed := health.OfOwnKey("coordinator", key, trust.Newest().CoordinatorKey); {
+		switch keyFindings := health.OfOwnKey("coordinator", key, trust.Newest().CoordinatorKey); {
 		case w.Reachable() != nil:
 			return errors.New("the coordinator's database is unavailable; try again later")
-		case len(unnamed) > 0:
-			return errors.New(unnamed[0].Text)
+		case len(keyFindings) > 0:
+			return errors.New(keyFindings[0].Text)
 		case seq.Halted():
 			return errors.New("the log is " + seq.Delay())
 		}

@@ -13,12 +13,12 @@ import (
 
 // logLost adds to the log the names, withdrawals and revocations that reprosign restore
 // carried over. They are stored in the directory of the policy file pinned.
-func logLost(ctx context.Context, domain *coordinator.Coordinator, pinned string) error {
-	lost, err := lostnames.ReadLost(filepath.Dir(pinned))
+func logLost(ctx context.Context, domain *coordinator.Coordinator, policyFile string) error {
+	lost, err := lostnames.ReadLost(filepath.Dir(policyFile))
 	if err != nil {
 		return err
 	}
-	if err := logCarriedRevocations(ctx, domain.API(), filepath.Dir(pinned)); err != nil {
+	if err := logCarriedRevocations(ctx, domain.API(), filepath.Dir(policyFile)); err != nil {
 		return err
 	}
 	return domain.LogLost(ctx, lost)

@@ -51,19 +51,19 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 	if err != nil {
 		return err
 	}
-	database, connect := p.Expect("database"), p.Bus(bus.RoleCoordinator, s.Name)
+	setDatabaseCheck, connect := p.Expect("database"), p.Bus(bus.RoleCoordinator, s.Name)
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
-		box, err := openDatabase(ctx, s, p.Log)
+		services, err := openDatabase(ctx, s, p.Log)
 		if err != nil {
 			return err
 		}
-		defer box.close(p.Log)
-		w, err := store.OpenWriter(ctx, box.dsn, p.Log)
+		defer services.close(p.Log)
+		w, err := store.OpenWriter(ctx, services.dsn, p.Log)
 		if err != nil {
 			return fmt.Errorf("reading database.dsn: %w", err)
 		}
 		defer w.Close()
-		database(w.CheckSchema)
+		setDatabaseCheck(w.CheckSchema)
 		if err := awaitSchema(ctx, w, p.Log); err != nil {
 			return err
 		}
@@ -73,10 +73,10 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}
-		if err := box.openBus(ctx, s, trust.Newest(), p.Log); err != nil {
+		if err := services.openBus(ctx, s, trust.Newest(), p.Log); err != nil {
 			return err
 		}
-		s.NATS.URL = box.natsURL
+		s.NATS.URL = services.natsURL
 		conn, err := connect(ctx, s.NATS.Bus)
 		if err != nil {
 			return err
@@ -86,13 +86,13 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}
-		return runCoordinator(ctx, p, s, trust, box, w, conn, ready)
+		return runCoordinator(ctx, p, s, trust, services, w, conn, ready)
 	})
 }
 
 // runCoordinator connects the coordinator to the store, the bus and the log, calls ready,
 // and runs all its loops until one fails or ctx is done.
-func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
+func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, services *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
 	openingKey, err := config.LoadKey(s.OpeningKey, s.Name)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	if err != nil {
 		return err
 	}
-	r, err := store.OpenReader(ctx, box.dsn)
+	r, err := store.OpenReader(ctx, services.dsn)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	defer savePolicies(ctx, s.State, trust, p.Log) // onPolicy runs asynchronously, and may miss a last change
 	onPolicy := func(ctx context.Context, v *policy.Version) error {
 		savePolicies(ctx, s.State, trust, p.Log)
-		return box.reconfigureBus(ctx, v)
+		return services.reconfigureBus(ctx, v)
 	}
 	domain, err := coordinator.New(coordinator.Config{
 		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy, Dashboard: s.PublicURL,
@@ -149,7 +149,7 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return box.supervisePostgres(ctx, p.Log) })
+	group.Go(func() error { return services.supervisePostgres(ctx, p.Log) })
 	group.Go(func() error { return conn.WatchAbility(ctx, readinessCheck(w, seq, trust, openingKey.VerifierKey)) })
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return domain.Run(ctx) })

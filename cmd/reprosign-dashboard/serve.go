@@ -90,14 +90,14 @@ func run(ctx context.Context, s settings.Dashboard, configFile string) error {
 	if err := checkRequired(s); err != nil {
 		return err
 	}
-	database := p.Expect("database")
+	setDatabaseCheck := p.Expect("database")
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
 		reader, err := openReader(ctx, s, p.Log)
 		if err != nil {
 			return err
 		}
 		defer reader.Close()
-		database(reader.Check)
+		setDatabaseCheck(reader.Check)
 		group, ctx := errgroup.WithContext(ctx)
 		board, err := dashboard.New(dashboard.Config{Reader: reader, Logger: p.Log, Changes: reader.Changes(ctx)})
 		if err != nil {

@@ -29,7 +29,7 @@ func (d *demo) attack(ctx context.Context) error {
 	}
 	for _, a := range []struct {
 		tried, by string
-		do        func(context.Context) (reason string, err error)
+		try       func(context.Context) (reason string, err error)
 	}{
 		{"get a decision about release " + stampedName + " with votes that were altered to agree", signerName, d.sendAlteredVotes},
 		{"get release " + stampedName + " signed with a decision from an unknown key", signerName, d.sendForgedDecision},
@@ -39,7 +39,7 @@ func (d *demo) attack(ctx context.Context) error {
 		{"pass reprosign's check with a signed file in which one byte is changed", "reprosign verify", d.verifyTamperedWithReprosign},
 	} {
 		d.screen.event("attacker", "tries to %s", a.tried)
-		reason, err := a.do(ctx)
+		reason, err := a.try(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
