@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// openAnchor returns the loop that anchors decisions in an external transparency log. If no
-// such log is configured, the loop returns immediately.
+// openAnchor returns the loop that anchors decisions: it records them in a second, external
+// transparency log, such as Sigstore's Rekor. If no such log is configured, the loop
+// returns immediately.
 func openAnchor(s settings.Anchor, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
 	if s.Root != "" {
 		return openTrustedRoot(s, w, p)

@@ -57,8 +57,8 @@ func openDatabase(ctx context.Context, s settings.Coordinator, log *slog.Logger)
 	return l, nil
 }
 
-// dashboardLogin is the dashboard's login in a private database. It can read only the
-// public views, whichever role it requests.
+// dashboardLogin is the dashboard's login in a private database. It is a member of only the
+// role that reads the public views.
 const dashboardLogin = "reprosign_dashboard_login"
 
 func (l *localServices) createDashboardLogin(ctx context.Context, state string) error {
@@ -94,6 +94,7 @@ func (l *localServices) supervisePostgres(ctx context.Context, log *slog.Logger)
 }
 
 func (l *localServices) startPostgres(ctx context.Context, s settings.Coordinator, log *slog.Logger) error {
+	// A move or a restore of the installation blocks the state directory against a start.
 	err := config.CheckBlocked(s.State)
 	if err != nil {
 		return err
@@ -144,9 +145,9 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 	return writeSetting(s.State, "nats.url", l.natsURL)
 }
 
-// reconfigureBus makes the private NATS server admit exactly the parties of p. If the
-// parties have changed, it restarts the server instead of reloading it, because a reload
-// compares accounts while their clients modify them (nats-server 2.15.2).
+// reconfigureBus makes the private NATS server, if there is one, admit exactly the parties
+// of p. If the parties have changed, it restarts the server. A reload would be a data race
+// in nats-server 2.15.2, which compares accounts while their clients modify them.
 func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) error {
 	// A separate bus updates itself, and a needless restart would interrupt every client.
 	if l.nats == nil || bus.SameParties(&l.configured, &p.Policy) {

@@ -53,15 +53,15 @@ func (certificatePublisher) report(ctx context.Context, log *slog.Logger, err er
 }
 
 func (p certificatePublisher) storeRevocations(ctx context.Context) error {
-	revocations, _ := p.conn.SignerRevocations(ctx) // the examiner reports an unresponsive signer
+	revocations, _ := p.conn.SignerRevocations(ctx) // the health checks report an unresponsive signer
 	if len(revocations) == 0 {
 		return nil
 	}
 	return p.writer.AddRevocations(ctx, revocations)
 }
 
-// logRevocations adds to the transparency log each stored revocation of a certificate in
-// the newest policy.
+// logRevocations adds to the transparency log the stored revocations of the newest policy's
+// certificates, unless they are logged already. It skips a certificate that is not stored.
 func (p certificatePublisher) logRevocations(ctx context.Context) error {
 	signatures, err := p.reader.Revocations(ctx)
 	if err != nil || len(signatures) == 0 {
@@ -74,6 +74,8 @@ func (p certificatePublisher) logRevocations(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// logRevocationsOf logs those of signatures that revoke the OpenPGP certificate with the
+// given fingerprint.
 func (p certificatePublisher) logRevocationsOf(ctx context.Context, fingerprint string, signatures [][]byte) error {
 	if attest.IsX509(fingerprint) {
 		return nil
@@ -101,6 +103,9 @@ func (p certificatePublisher) logRevocationsOf(ctx context.Context, fingerprint 
 	return nil
 }
 
+// storeCertificates fetches the newest policy's certificates from the signers, and stores
+// those that are new or supersede the stored version. It stops without an error at the
+// first certificate that it cannot fetch.
 func (p certificatePublisher) storeCertificates(ctx context.Context) error {
 	for _, fingerprint := range fingerprints(&p.trust.Newest().Policy) {
 		offered, err := p.conn.SignerCertificate(ctx, fingerprint)
@@ -133,8 +138,8 @@ func fingerprints(p *policy.Policy) (all []string) {
 }
 
 // supersedes reports whether the certificate offered has the given fingerprint and should
-// replace stored, which may be nil. A signer may offer an outdated version, if it has not
-// received an extension yet.
+// replace stored, which may be nil. A signer may offer an outdated version, for example one
+// from before the expiry date was extended.
 func supersedes(offered, stored []byte, fingerprint string) bool {
 	if bytes.Equal(offered, stored) {
 		return false

@@ -29,6 +29,8 @@ func checkRequired(s settings.Coordinator) error {
 	return program.CheckRequired(required...)
 }
 
+// check implements the check command, which reports to c whether a coordinator could start
+// with the settings s.
 func check(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
@@ -73,11 +75,13 @@ func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.
 // checkDatabase checks the database, and also the settings for anchoring and webhooks,
 // which depend on it.
 func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
+	// openAnchor and openWebhooks require a program, but nothing is run or served.
 	p, err := program.New(settings.Log{Format: "text", Level: "error"}, "")
 	if err != nil {
 		c.Report("log", "", err)
 		return
 	}
+	// w stays nil for a private database, which is not started for a check.
 	var w *store.Writer
 	if s.Database.DSN == "" {
 		c.Report("database", "private, will be started with the coordinator", box.CheckPrograms(ctx))

@@ -19,9 +19,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// recallPolicies extends trust with the policies stored in the database. This must happen
-// before the bus starts, because the bus must admit the newest policy's parties, including
-// this coordinator.
+// recallPolicies extends trust, the verified chain of policies, with the policies stored in
+// the database. Call it before the private bus starts, because the bus must admit the
+// newest policy's parties, including this coordinator.
 func recallPolicies(ctx context.Context, trust *policy.Chain, w *store.Writer) error {
 	stored, err := w.Policies(ctx, 0)
 	if err != nil {
@@ -52,7 +52,7 @@ func savePolicies(ctx context.Context, state string, trust *policy.Chain, log *s
 
 // recallPoliciesForCheck is like [recallPolicies], but works while the coordinator is not
 // running. For a private database it reads the file that savePolicies wrote. It ignores a
-// database that cannot be read, because checkDatabase reports that.
+// database that is unreachable or has the wrong schema, because checkDatabase reports that.
 func recallPoliciesForCheck(ctx context.Context, s settings.Coordinator, trust *policy.Chain) error {
 	if s.Database.DSN == "" {
 		saved, err := config.LoadPolicy(filepath.Join(s.State, health.PolicyFile))

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/revoked"
 )
 
-// logLost adds to the log the names, withdrawals and revocations that reprosign restore
-// carried over. They are stored in the directory of the policy file pinned.
+// logLost adds to the log what a restore from a backup would otherwise lose: the file names
+// that were signed, the withdrawals and the key revocations from after the backup.
+// reprosign restore stores those that it finds in the directory of policyFile.
 func logLost(ctx context.Context, domain *coordinator.Coordinator, policyFile string) error {
 	lost, err := lostnames.ReadLost(filepath.Dir(policyFile))
 	if err != nil {

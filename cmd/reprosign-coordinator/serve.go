@@ -39,6 +39,8 @@ func newCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
+// serve opens the database and the message bus, starting private servers where the settings
+// name none, and then runs the coordinator until ctx is done.
 func serve(ctx context.Context, s settings.Coordinator) error {
 	if err := checkRequired(s); err != nil {
 		return err
@@ -129,6 +131,8 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	if err := logLost(ctx, domain, s.Policy); err != nil {
 		return err
 	}
+	// The fields are the policy chain, the bus, the database's reader and writer, and the
+	// API that logs revocations.
 	certificates := certificatePublisher{trust, conn, r, w, domain.API()}
 	// A backup from an earlier version may contain revocations that are stored but not yet
 	// in the log.

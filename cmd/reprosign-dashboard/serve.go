@@ -137,6 +137,8 @@ func openReader(ctx context.Context, s settings.Dashboard, log *slog.Logger) (*s
 	}
 }
 
+// tryReader makes one attempt to open the database and check its schema. It reads the DSN
+// file each time, because the coordinator may not have written it yet.
 func tryReader(ctx context.Context, s settings.Dashboard) (*store.Reader, error) {
 	dsn, from := s.Database.DSN, "database.dsn"
 	if s.Database.DSNFile != "" {

@@ -58,8 +58,8 @@ func (d *demo) attack(ctx context.Context) error {
 	return nil
 }
 
-// stolenVotes holds the task and the votes of a release, as an attacker would read them
-// from the rebuilders' spools.
+// stolenVotes holds the task (the signed request to build) and the votes of a release, as
+// an attacker would read them from the rebuilders' disks.
 type stolenVotes struct {
 	task  bus.Task
 	votes map[string]bus.Vote // by rebuilder

@@ -13,8 +13,9 @@ import (
 // auditTimeout bounds the wait until the last statement is in the log.
 const auditTimeout = 30 * time.Second
 
-// auditSignatures compares the HSM's own count of signatures with the signatures that the
-// log and the key ceremony account for.
+// auditSignatures compares the HSM's own count of signatures with the signatures that are
+// accounted for: those in the log, and those from the key ceremony, in which each new key
+// signs its own certificate.
 func (d *demo) auditSignatures(ctx context.Context) error {
 	d.screen.section("Count of signatures")
 	d.screen.live("reading the log")
@@ -32,6 +33,8 @@ func (d *demo) auditSignatures(ctx context.Context) error {
 	if a.balanced() {
 		d.screen.good("audit", "the HSM counts %d signatures: %d in the log, and %d on its own certificates", a.HSM, a.Log, a.Ceremony)
 	}
+	// The rebuilders never agree on the release stampedName, so its suite's key must have
+	// signed no file.
 	count, err := d.hsm.operator.Signatures(ctx, d.findRelease(stampedName).suite)
 	if err != nil {
 		return err

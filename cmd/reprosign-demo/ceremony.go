@@ -18,7 +18,8 @@ import (
 
 const certificateLife = 365 * 24 * time.Hour
 
-// hsm is the demo's software HSM after its setup, accessed with the operator's credentials.
+// hsm is the demo's software HSM after the key ceremony, which sets the device up and
+// generates its keys. operator accesses it with the signer's credentials.
 type hsm struct {
 	operator *nethsm.Device
 	// ceremony is the number of signatures made during the key ceremony.
@@ -42,6 +43,7 @@ func (d *demo) startHSM(ctx context.Context) error {
 		<-p.Exited()
 		return p.exitError()
 	}
+	// The line has the form "listening URL FINGERPRINT".
 	words := strings.Fields(line)
 	if len(words) != 3 || words[0] != "listening" {
 		return fmt.Errorf("%s printed %q instead of its address", hsmName, strings.TrimSpace(line))
