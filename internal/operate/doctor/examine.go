@@ -90,24 +90,24 @@ func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 // needed, and of the files, and merges them.
 func (in installation) examineAll(ctx context.Context, o Options) []health.Finding {
 	findings, answers := in.examineProcesses(ctx, o.Run)
-	var others []health.Finding
+	var remote []health.Finding
 	switch p, here := in.find(coordinator); {
 	case !here:
-		others = in.queryRemote(ctx, o.Connect)
-		in.allowForSchedule(findings, others)
+		remote = in.queryRemote(ctx, o.Connect)
+		in.allowForSchedule(findings, remote)
 	case p.nats.URL != "" && isStopped(findings, health.RoleCoordinator):
 		// A separate bus may have other coordinators, and only they know whether signing goes on.
 		health.Tolerate(findings, health.RoleCoordinator)
-		others = in.queryRemote(ctx, o.Connect)
+		remote = in.queryRemote(ctx, o.Connect)
 	}
-	findings = in.explainDatabase(append(findings, others...))
+	findings = in.explainDatabase(append(findings, remote...))
 	if in.signerHasMoved(answers, findings) {
 		in, findings = in.withoutSigner(findings)
 	}
 	now := time.Now()
 	findings = slices.Concat(in.examineDevice(ctx, now), in.examinePostgres(ctx, answers), findings, in.examineFiles(findings, now))
 	// A signer that cannot connect to the bus cannot know whether other signers work.
-	cutOff := len(others) > 0 && !hasTopic(others, health.Coordinator)
+	cutOff := len(remote) > 0 && !hasTopic(remote, health.Coordinator)
 	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
 		health.Tolerate(findings, health.RoleSigner)
 	}

@@ -40,31 +40,31 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	if newest == nil {
 		return append(findings, problems...)
 	}
-	var dated []health.Finding
+	var policyFindings []health.Finding
 	if !hasTopic(known, health.Policy) {
-		dated = health.OfPolicy(newest, now)
+		policyFindings = health.OfPolicy(newest, now)
 	}
 	if p, here := in.find(signer); here && !hasTopic(known, health.Certificate) {
-		var held []keyhealth.Held
+		var certificates []keyhealth.Held
 		revocations := signingkey.Revocations(p.signer.Uses().OpenPGP, p.signer.KeyState())
 		for _, c := range p.signer.Certificates {
 			if h, err := keyhealth.ReadCertificate(c.File, revocations); err != nil {
 				problems = append(problems, keyhealth.Unusable(c.File, err))
 			} else {
-				held = append(held, h)
+				certificates = append(certificates, h)
 			}
 		}
-		dated = append(dated, keyhealth.OfCertificates(newest, held, now)...)
+		policyFindings = append(policyFindings, keyhealth.OfCertificates(newest, certificates, now)...)
 		// Only the signer can query its device, so the device check always passes here.
-		dated = append(dated, keyhealth.OfSecureBoot(newest, p.signer.Uses().SecureBoot, func(string, signingkey.X509) error { return nil })...)
+		policyFindings = append(policyFindings, keyhealth.OfSecureBoot(newest, p.signer.Uses().SecureBoot, func(string, signingkey.X509) error { return nil })...)
 	}
-	dated = append(dated, examineTagRules(newest, now)...)
+	policyFindings = append(policyFindings, examineTagRules(newest, now)...)
 	if pinned != "" {
-		dated = markPossiblyOutdated(pinned, dated)
+		policyFindings = markPossiblyOutdated(pinned, policyFindings)
 	}
 	// The coordinator writes its copy of a new policy a moment after that policy has come into force.
 	current := pinned == "" && !health.ReportsOtherPolicy(known, newest)
-	return slices.Concat(findings, problems, dated, in.examineRebuilderKeys(newest), in.examineWeaknesses(newest, current))
+	return slices.Concat(findings, problems, policyFindings, in.examineRebuilderKeys(newest), in.examineWeaknesses(newest, current))
 }
 
 func (in installation) examineDisks() []health.Finding {

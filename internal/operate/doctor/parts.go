@@ -98,9 +98,9 @@ func readInstallation(dir string) (installation, error) {
 		return installation{}, err
 	}
 	var in installation
-	system := append(setup.Instances(), setup.Place{})
-	if i := slices.IndexFunc(system, func(p setup.Place) bool { return p.Public("") == dir }); i >= 0 {
-		in.Place = system[i]
+	systemPlaces := append(setup.Instances(), setup.Place{})
+	if i := slices.IndexFunc(systemPlaces, func(p setup.Place) bool { return p.Public("") == dir }); i >= 0 {
+		in.Place = systemPlaces[i]
 	} else {
 		in.Dir = dir
 	}
@@ -111,25 +111,25 @@ func readInstallation(dir string) (installation, error) {
 	if err != nil {
 		return in, fmt.Errorf("reading the installation: %w", err)
 	}
-	var started []setup.Process
+	var listed []setup.Process
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == setup.ProcessesFile }) {
-		if started, err = setup.ReadProcesses(dir); err != nil {
+		if listed, err = setup.ReadProcesses(dir); err != nil {
 			return in, err
 		}
 	}
 	for _, e := range entries {
 		name, isSettings := strings.CutSuffix(e.Name(), ".toml")
 		kind, instance, _ := strings.Cut(name, "-")
-		isStarted := func(p setup.Process) bool {
+		usesFile := func(p setup.Process) bool {
 			return slices.ContainsFunc(p.Args, func(arg string) bool { return filepath.Base(arg) == e.Name() })
 		}
-		switch i := slices.IndexFunc(started, isStarted); {
+		switch i := slices.IndexFunc(listed, usesFile); {
 		case !isSettings, !slices.Contains([]string{coordinator, signer, dashboard, rebuilder, witness, monitor, busHost}, kind):
-		case started == nil && (instance == "" || kind == rebuilder):
+		case listed == nil && (instance == "" || kind == rebuilder):
 			in.parts = append(in.parts, in.readPart(name, kind, instance))
 		case i >= 0:
 			p := in.readPart(name, kind, instance)
-			p.notStarted = !in.System() && !started[i].MayRun(dir)
+			p.notStarted = !in.System() && !listed[i].MayRun(dir)
 			in.parts = append(in.parts, p)
 		}
 	}

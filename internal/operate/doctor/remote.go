@@ -21,7 +21,7 @@ type connector = func(context.Context) (*bus.Conn, error)
 // queryRemote returns findings about the bus and a coordinator. It connects as a local
 // rebuilder, signer or monitor if it finds the seed file of one. Otherwise it uses own,
 // which connects with the user's settings, and returns nil if own is nil.
-func (in installation) queryRemote(ctx context.Context, own connector) []health.Finding {
+func (in installation) queryRemote(ctx context.Context, connectAsUser connector) []health.Finding {
 	for _, kind := range []string{rebuilder, signer, monitor} {
 		p, here := in.find(kind)
 		if strings.HasPrefix(p.nats.Seed, "credential:") { // only the systemd unit can read credentials
@@ -31,10 +31,10 @@ func (in installation) queryRemote(ctx context.Context, own connector) []health.
 			return in.queryCoordinatorAs(ctx, p)
 		}
 	}
-	if own == nil {
+	if connectAsUser == nil {
 		return nil
 	}
-	return queryCoordinator(ctx, own)
+	return queryCoordinator(ctx, connectAsUser)
 }
 
 // queryCoordinatorAs is like [queryCoordinator], but connects with the identity of the

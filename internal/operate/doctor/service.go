@@ -64,7 +64,7 @@ func (a answer) findings() []health.Finding {
 	if a.vital() {
 		f.Level = health.Stopped
 	}
-	explained := slices.ContainsFunc(a.state.Findings, func(f health.Finding) bool { return f.Level == health.Stopped && f.Topic != health.Process })
+	hasKnownCause := slices.ContainsFunc(a.state.Findings, func(f health.Finding) bool { return f.Level == health.Stopped && f.Topic != health.Process })
 	switch {
 	case a.notStarted:
 		f.Text = "process " + a.name + " does not run"
@@ -80,7 +80,7 @@ func (a answer) findings() []health.Finding {
 	case a.err != nil:
 		f.Text = "process " + a.name + " does not answer at " + a.address
 		f.Advice = a.startAdvice
-	case !a.state.Started, len(a.state.Failing) > 0 && !explained:
+	case !a.state.Started, len(a.state.Failing) > 0 && !hasKnownCause:
 		f.Text = "process " + a.name + " is not ready"
 		f.Party = "" // it may be waiting for another party
 		f.Detail = strings.Join(a.state.Failing, "; ")

@@ -25,9 +25,9 @@ func (in installation) signerHasMoved(answers []answer, findings []health.Findin
 	if !here || !slices.ContainsFunc(answers, func(a answer) bool { return a.name == signer && !a.listens() }) {
 		return false
 	}
-	_, noKeys := os.Stat(in.Private(signer, ""))
-	_, noState := os.Stat(p.signer.State)
-	return loneSignerWorks(findings) || hasTopic(findings, health.Signer) && errors.Is(noKeys, fs.ErrNotExist) && errors.Is(noState, fs.ErrNotExist)
+	_, keysErr := os.Stat(in.Private(signer, ""))
+	_, stateErr := os.Stat(p.signer.State)
+	return loneSignerWorks(findings) || hasTopic(findings, health.Signer) && errors.Is(keysErr, fs.ErrNotExist) && errors.Is(stateErr, fs.ErrNotExist)
 }
 
 // withoutSigner returns the installation without its signer, so that the signer's files are

@@ -105,12 +105,12 @@ func (w *watcher) update(answers []answer, now time.Time) {
 		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
 			continue
 		}
-		about := findingKey{f.Level, f.Topic, f.Name}
+		key := findingKey{f.Level, f.Topic, f.Name}
 		grace := findingGrace
 		if f.Topic == health.Process {
 			grace = startGrace
 		}
-		s, known := before[about]
+		s, known := before[key]
 		if !known {
 			s.since = now
 		}
@@ -122,7 +122,7 @@ func (w *watcher) update(answers []answer, now time.Time) {
 				w.reportedStopped = true
 			}
 		}
-		w.active[about] = s
+		w.active[key] = s
 	}
 	if ready && !w.reportedReady {
 		w.reportedReady = true
