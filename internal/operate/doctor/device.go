@@ -18,8 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// pinTimeout bounds the wait for a PIN attempt in progress. During an attempt, the mark
-// file does not mean that the PIN was refused.
+// pinTimeout bounds the wait for a PIN attempt in progress. The signer keeps a mark file
+// while it tries a PIN, and leaves it if the device refuses the PIN. So the file proves a
+// refusal only after the attempt.
 const pinTimeout = 2 * time.Second
 
 // examineDevice returns findings about the signing device, based on the files of this
@@ -40,8 +41,10 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	if !s.Administers() {
 		return findings
 	}
+	// The three findings have the same topic and name, so Merge keeps only the worst.
 	backup := health.Merge(examineHSMBackupContent(s), examineHSMBackupSize(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
-	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup includes its keys
+	// The installation's own backup includes the keys of a software HSM.
+	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK {
 		backup.Level = health.Note
 	}
 	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.KeyState()))
@@ -88,7 +91,9 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 	return f
 }
 
-// examineRotation reports a rotation of the HSM's passphrases that has not ended with new shares.
+// examineRotation reports an unfinished rotation of the HSM's passphrases. The passphrases
+// are sealed in a file whose key is split into shares, and a rotation ends by issuing new
+// shares.
 func examineRotation(p setup.Place) []health.Finding {
 	if !osfile.NameExists(p.HSMRotating()) {
 		return nil
@@ -131,7 +136,7 @@ func examineHSMBackupSize(s *setup.Signer) []health.Finding {
 }
 
 // examineSealing reports administrator passphrases that are stored in unsealed files, where
-// one person can use them alone.
+// one person can use them alone. That is accepted for a software HSM without a sealed file.
 func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 	var files []string
 	for _, file := range in.HSMAdminFiles() {
@@ -181,8 +186,9 @@ func examineRestore(state signingkey.State) []health.Finding {
 	return nil
 }
 
-// examinePIN reports that the signer withholds its PIN from the device. It reads the mark
-// file in the directory state, so it works even while the signer is down.
+// examinePIN reports that the signer withholds its PIN from the device after a failed
+// attempt. It reads the mark file in the directory state, so it works even while the signer
+// is down.
 func examinePIN(ctx context.Context, state string) []health.Finding {
 	if !osfile.NameExists(filepath.Join(state, pin.MarkFile)) {
 		return nil

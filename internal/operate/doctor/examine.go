@@ -33,14 +33,15 @@ type Options struct {
 	// Connect, if not nil, connects to the bus with the user's own settings. It is used if
 	// no process on this machine has bus credentials that doctor can use.
 	Connect func(context.Context) (*bus.Conn, error)
-	// Trust is the path of the user's trust file, or empty. It is read if Dir is empty and
-	// no coordinator reports on the policy.
+	// Trust is the path of the user's trust file, or empty. It is used only if Dir is
+	// empty.
 	Trust string
 }
 
 // Examine checks the installations that o names, and returns their findings: healthy parts,
 // faults and upcoming expiries. The findings of each installation are sorted by topic. It
-// returns an error if there is nothing to examine, or if o.Dir cannot be read.
+// returns an error if there is nothing to examine, or if o.Dir cannot be read or contains
+// no installation.
 func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
 	o.adoptProxy()
 	further := make([][]health.Finding, len(o.Further))
@@ -68,7 +69,7 @@ func examineFurther(ctx context.Context, place setup.Place) []health.Finding {
 }
 
 // examineOne examines the installation in o.Dir or, if that is empty, the user's own
-// connection and trust file.
+// connection and trust file. It returns nothing if o names only further rebuilders.
 func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 	if o.Dir == "" && o.Connect == nil && len(o.Further) > 0 {
 		return nil, nil
@@ -106,7 +107,8 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 	}
 	now := time.Now()
 	findings = slices.Concat(in.examineDevice(ctx, now), in.examinePostgres(ctx, answers), findings, in.examineFiles(findings, now))
-	// A signer that cannot connect to the bus cannot know whether other signers work.
+	// Downgrade a stopped signer to a problem if another signer works, or if no coordinator
+	// was reached, so that it is unknown whether another one works.
 	cutOff := len(remote) > 0 && !hasTopic(remote, health.Coordinator)
 	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
 		health.Tolerate(findings, health.RoleSigner)
@@ -114,8 +116,9 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 	return health.Merge(health.CompareRPMSignatures(findings))
 }
 
-// examinePostgres reports a coordinator that cannot start because PostgreSQL's programs are
-// missing. Such a coordinator exits at once, so it cannot report this itself.
+// examinePostgres reports a coordinator that cannot start because the PostgreSQL programs
+// for its own (private) database are missing. Such a coordinator exits at once, so it
+// cannot report this itself.
 func (in installation) examinePostgres(ctx context.Context, answers []answer) []health.Finding {
 	p, here := in.find(coordinator)
 	started := slices.ContainsFunc(answers, func(a answer) bool { return a.name == p.name && a.state.Started })
@@ -177,8 +180,9 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 	return health.Merge(health.CompareRPMSignatures(findings)), nil
 }
 
-// examineProcesses queries the health checks of each process, and returns the findings and
-// the raw answers. run is the command that the advice names if no process runs.
+// examineProcesses returns findings about each process, and the raw answers of those whose
+// health checks it has queried. run is the command that the advice names if no process
+// runs.
 func (in installation) examineProcesses(ctx context.Context, run string) (findings []health.Finding, answers []answer) {
 	var services []service
 	for _, p := range in.parts {

@@ -25,8 +25,9 @@ import (
 )
 
 // examineFiles returns the findings that can be derived from the installation's files.
-// known holds the findings of the processes. If it already covers the policy, the signing
-// certificates or the bus certificate, the corresponding check is skipped.
+// known holds the findings of the processes. If it already covers the expiry of the policy,
+// of the signing certificates or of the bus certificate, the corresponding check is
+// skipped.
 func (in installation) examineFiles(known []health.Finding, now time.Time) []health.Finding {
 	findings := in.examineDisks()
 	findings = append(findings, in.examineState(now)...)
@@ -62,7 +63,8 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	if pinned != "" {
 		policyFindings = markPossiblyOutdated(pinned, policyFindings)
 	}
-	// The coordinator writes its copy of a new policy a moment after that policy has come into force.
+	// newest counts as the policy in force if it is the coordinator's copy, and no process
+	// reports another policy. That copy lags a moment behind a new policy.
 	current := pinned == "" && !health.ReportsOtherPolicy(known, newest)
 	return slices.Concat(findings, problems, policyFindings, in.examineRebuilderKeys(newest), in.examineWeaknesses(newest, current))
 }
@@ -108,7 +110,8 @@ func (in installation) examineState(now time.Time) (findings []health.Finding) {
 }
 
 // examineBusCertificate checks the expiry of the CA certificate with which the processes
-// verify the bus. After init, that is the bus's own certificate.
+// verify the bus. After init, that is the bus's own certificate. It uses the first CA file
+// that consists of exactly one certificate.
 func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 	for _, p := range in.parts {
 		if p.nats.CA == "" {
@@ -125,9 +128,9 @@ func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 }
 
 // newestPolicy returns the newest policy on this machine, or nil. It prefers the
-// coordinator's copy of the policy in force, unless a pinned policy is newer. pinned is the
-// policy's file if it is a pinned policy, and empty otherwise. problems reports the pinned
-// policies that cannot be read.
+// coordinator's copy of the policy in force, unless a pinned policy, which the settings of
+// a process name, is newer. pinned is the policy's file if it is a pinned policy, and empty
+// otherwise. problems reports the pinned policies that cannot be read.
 func (in installation) newestPolicy() (newest *policy.Policy, pinned string, problems []health.Finding) {
 	for _, p := range in.parts {
 		if p.policy == "" {
@@ -153,7 +156,8 @@ func (in installation) newestPolicy() (newest *policy.Policy, pinned string, pro
 	return newest, pinned, problems
 }
 
-// examineTagRules reports expiring tag keys, and tag rules that a publisher can bypass.
+// examineTagRules reports expiring tag keys, with which maintainers sign Git tags, and the
+// suites in which a publisher can bypass the rules that require such signatures.
 func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding) {
 	for _, text := range policyedit.EndingTagKeys(p, attest.At(now)) {
 		findings = append(findings, health.Finding{
@@ -184,9 +188,9 @@ func markPossiblyOutdated(file string, findings []health.Finding) []health.Findi
 	return findings
 }
 
-// examineWeaknesses returns one note that lists the weaknesses that init warned of and that
-// still exist, or nil. It checks p only if current is true, which means that p is the
-// policy in force.
+// examineWeaknesses returns one note that lists the weaknesses of the signer's machine and
+// of p, such as a signing key in a file, or nil if there are none. It checks p only if
+// current is true, which means that p is the policy in force.
 func (in installation) examineWeaknesses(p *policy.Policy, current bool) []health.Finding {
 	var weak []string
 	if s, here := in.find(signer); here {

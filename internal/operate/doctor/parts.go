@@ -84,7 +84,7 @@ type installation struct {
 }
 
 // IsInstallation reports whether dir contains the settings of processes. It also returns
-// true if dir cannot be read.
+// true if dir exists but cannot be read.
 func IsInstallation(dir string) bool {
 	in, err := readInstallation(dir)
 	return err != nil || len(in.parts) > 0
@@ -125,6 +125,8 @@ func readInstallation(dir string) (installation, error) {
 		}
 		switch i := slices.IndexFunc(listed, usesFile); {
 		case !isSettings, !slices.Contains([]string{coordinator, signer, dashboard, rebuilder, witness, monitor, busHost}, kind):
+		// Without a list of processes, only rebuilders can have several instances, such as
+		// rebuilder-2.toml.
 		case listed == nil && (instance == "" || kind == rebuilder):
 			in.parts = append(in.parts, in.readPart(name, kind, instance))
 		case i >= 0:
@@ -136,6 +138,8 @@ func readInstallation(dir string) (installation, error) {
 	return in, nil
 }
 
+// readPart returns the process with the settings file name.toml. name is kind, or
+// "kind-instance".
 func (in installation) readPart(name, kind, instance string) part {
 	p := part{service: service{name: name}, kind: kind, file: in.Public(name + ".toml")}
 	p.settingsErr = p.readSettings()

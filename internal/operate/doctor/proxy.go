@@ -6,8 +6,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// adoptProxy makes this process use the same proxy as the machine's services. The first
-// proxy found wins, because a process can have only one.
+// adoptProxy sets the proxy variables of this process to those that are stored for the
+// machine's rebuilders and monitors. A process can have only one proxy, so for each
+// variable the last file that sets it wins.
 func (o Options) adoptProxy() {
 	places := o.Further
 	if o.Dir != "" {
@@ -15,7 +16,9 @@ func (o Options) adoptProxy() {
 	}
 	for _, p := range places {
 		for _, role := range []bus.Role{bus.RoleRebuilder, bus.RoleMonitor} {
-			_ = proxy.Adopt(p.ProxyFile(string(role))) // a user who cannot read it gets an error about the keys beside it
+			// Ignore the error: a user who cannot read this file gets an error about the
+			// keys beside it.
+			_ = proxy.Adopt(p.ProxyFile(string(role)))
 		}
 	}
 }

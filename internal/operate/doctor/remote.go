@@ -19,8 +19,9 @@ import (
 type connector = func(context.Context) (*bus.Conn, error)
 
 // queryRemote returns findings about the bus and a coordinator. It connects as a local
-// rebuilder, signer or monitor if it finds the seed file of one. Otherwise it uses own,
-// which connects with the user's settings, and returns nil if own is nil.
+// rebuilder, signer or monitor if it finds the seed file (the private key for the bus) of
+// one. Otherwise it uses connectAsUser, which connects with the user's settings, and
+// returns nil if that is nil.
 func (in installation) queryRemote(ctx context.Context, connectAsUser connector) []health.Finding {
 	for _, kind := range []string{rebuilder, signer, monitor} {
 		p, here := in.find(kind)
@@ -45,6 +46,7 @@ func (in installation) queryCoordinatorAs(ctx context.Context, p part) []health.
 			URL: p.nats.URL, CAFile: p.nats.CA, SeedFile: p.nats.Seed, Once: true, Identity: bus.Identity{Role: bus.Role(p.kind), Name: p.party},
 		})
 	})
+	// Add the advice that fits this party to a refusal by the bus.
 	if i := slices.Index(findings, unknownKeysFinding(nil)); i >= 0 {
 		owner := setup.KeyOwner{Role: p.kind, Name: p.party, Dir: in.Public("")}
 		findings[i] = unknownKeysFinding(owner.UnknownKeysAdvice()).About(health.Role(p.kind), p.party)
@@ -61,7 +63,8 @@ func unknownKeysFinding(advice []string) health.Finding {
 }
 
 // queryCoordinator connects to the bus and returns a coordinator's findings. A failure to
-// connect or to get a reply is returned as a finding too.
+// connect or to get a reply is returned as a finding too. With a monitor's identity it
+// checks only the connection.
 func queryCoordinator(ctx context.Context, connect connector) []health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
 	defer cancel()

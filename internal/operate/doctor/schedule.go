@@ -7,9 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// allowForSchedule corrects the finding in local that no process runs, if the installation is a single
-// rebuilder. Its operator may build in a scheduled job elsewhere, which only the coordinator's
-// findings in remote can show. The coordinator itself warns if such a job is overdue.
+// allowForSchedule adjusts the finding in local that no process runs, if the installation
+// is a single rebuilder. Its operator may build in a scheduled job elsewhere. If the
+// coordinator's findings in remote show such a job, the finding becomes a note. Otherwise
+// its advice mentions that possibility.
 func (in installation) allowForSchedule(local, remote []health.Finding) {
 	if len(in.parts) != 1 || in.parts[0].kind != rebuilder {
 		return

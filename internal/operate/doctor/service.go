@@ -18,10 +18,11 @@ type service struct {
 	party       string // its name in the policy, if known
 	address     string // of its health checks
 	startAdvice string // advice for the case that it does not run
-	notStarted  bool   // if true, a reply at its address would come from another process
+	notStarted  bool   // the process is known not to run, so another program would reply at its address
 }
 
-// vital reports whether signing stops without the service.
+// vital reports whether the service is a coordinator or a signer, the roles without which
+// nothing is signed.
 func (s service) vital() bool { return s.name == coordinator || s.name == signer }
 
 // role returns the role of the service, or "" for the dashboard, which is not a party.

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// loneSignerWorks reports whether findings show a single signer, without replicas, that has
-// just replied to a coordinator.
+// loneSignerWorks reports whether findings show a single signer that works. It assumes a
+// single signer if no finding about a signer has a name, because findings about replicas
+// are named.
 func loneSignerWorks(findings []health.Finding) bool {
 	replicas := slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == health.Signer && f.Name != "" })
 	return !replicas && slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == health.Signer && f.Level == health.OK })

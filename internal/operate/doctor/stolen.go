@@ -32,8 +32,8 @@ func (in installation) examineRebuilderKeys(newest *policy.Policy) []health.Find
 	return findings
 }
 
-// hasStolenKey reports whether a policy declares the key of a rebuilder stolen. It reports false
-// for a key that this user cannot read.
+// hasStolenKey reports whether newest declares the key of the rebuilder p stolen. It
+// returns false if this user cannot read the key from a regular file.
 func (p *part) hasStolenKey(newest *policy.Policy) bool {
 	file, _ := config.SecretFile(p.rebuilder.Key)
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
@@ -47,6 +47,7 @@ func (p *part) hasStolenKey(newest *policy.Policy) bool {
 	if err != nil {
 		return false
 	}
+	// The largest log index matches a declaration whenever it takes effect.
 	_, stolen := newest.StolenAt(key.VerifierKey, math.MaxInt64)
 	return stolen
 }

@@ -25,10 +25,11 @@ const (
 )
 
 // Watch polls the health checks of programs, which belong to the installation in dir, until
-// stop is called. It calls ready when all programs have become ready, and again after each
-// recovery. It calls report once for each occurrence of a fault that stops signing, of a
-// process that is not ready, or of an upcoming expiry. The callbacks are never called
-// concurrently.
+// stop is called or ctx ends. It calls ready when all programs with health checks have
+// become ready, and again when they recover from a reported outage. It calls report once
+// for each lasting occurrence of a fault that stops signing, of a process that is not
+// ready, or of a warning about the policy, a key or a certificate. The callbacks are never
+// called concurrently.
 func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(), report func(health.Finding)) (stop func()) {
 	in, _ := readInstallation(dir) // Without its settings, only the programs' own findings are reported.
 	var services []service
@@ -69,7 +70,7 @@ type watcher struct {
 	report func(health.Finding)
 
 	active                         map[findingKey]findingState
-	reportedReady, reportedStopped bool // which of the two was reported last
+	reportedReady, reportedStopped bool // whether readiness or an outage was reported last
 }
 
 // findingKey identifies a finding across polls. It omits the text, which may change while
@@ -102,6 +103,7 @@ func (w *watcher) update(answers []answer, now time.Time) {
 	before := w.active
 	w.active = map[findingKey]findingState{}
 	for _, f := range health.Merge(w.in.explainDatabase(findings)) {
+		// Report only findings that concern all users, and faults of processes.
 		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
 			continue
 		}

@@ -1,5 +1,6 @@
-// Package installpage uploads an exported installation page to a bucket or a Git branch. It does the
-// work of reprosign trust export --remote.
+// Package installpage uploads an installation page, which gives users a repository's keys,
+// trust file and setup instructions, to a bucket or a Git branch. It does the work of
+// reprosign trust export --remote.
 package installpage
 
 import (
@@ -25,13 +26,16 @@ type Result struct {
 	remote.Summary
 
 	HasOwnIndex bool // the host's index.html is not from an export, and was kept
-	// Unpublished has the suites whose evidence on the host is older than the page's trust file, and may
-	// not satisfy it. New users of the install-time check are then refused until the next publication.
+	// Unpublished lists the suites that were last published on the host under a weaker
+	// policy than that of the page's trust file. Their evidence may not satisfy that file,
+	// so new users who verify packages at installation may be refused until the next
+	// publication.
 	Unpublished []string
 }
 
-// Upload replaces the installation page at address, by the rules of [export.Page.CopyTo]. It does not
-// download packages, and changes neither packages nor indexes.
+// Upload replaces the installation page at address. Unless force is set, it refuses to
+// replace a page that is newer or that no export wrote; see [export.Page.CopyTo]. It does
+// not download packages, and changes neither packages nor indexes.
 func Upload(ctx context.Context, page *export.Page, address remote.Address, force bool) (Result, error) {
 	for attempt := 1; ; attempt++ {
 		result, err := uploadOnce(ctx, page, address, force)
@@ -76,7 +80,9 @@ func unpublishedSuites(dir string, newest *policy.Version) []string {
 	return names
 }
 
-// isWeaker reports whether served is older than newest, and accepts evidence for suite that newest may refuse.
+// isWeaker reports whether served is an older policy than newest that has suite too, and
+// either requires fewer votes for it or is outdated according to
+// [policyedit.OutdatedTrust].
 func isWeaker(served, newest *policy.Version, suite *policy.Suite) bool {
 	earlier, err := served.Suite(suite.Name)
 	if err != nil || served.Serial >= newest.Serial {
