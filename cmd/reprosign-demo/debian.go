@@ -37,7 +37,7 @@ func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 	if !osfile.Exists(aptProgram) {
 		return nil, errors.New("this machine has no apt")
 	}
-	known, err := commandOutput(ctx, "/", aptProgram, "indextargets", "--format", "$(CODENAME) $(SITE)", "Origin: Debian")
+	mirrors, err := commandOutput(ctx, "/", aptProgram, "indextargets", "--format", "$(CODENAME) $(SITE)", "Origin: Debian")
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 			return nil, err
 		}
 		for i, a := range archives {
-			if urls := mirrorsOf(a.Release, known); urls != nil {
+			if urls := mirrorsOf(a.Release, mirrors); urls != nil {
 				archives[i].URLs = urls
 			}
 		}

@@ -51,21 +51,21 @@ var errNotVerified = errors.New("some checks failed; see above")
 // demo is finished. Otherwise it keeps the dashboard open until ctx is done.
 func run(ctx context.Context, s *screen, dir string, o options) error {
 	defer s.startRefresh(ctx)()
-	p, err := newWorkspace(dir, o.cache)
+	dirs, err := newWorkspace(dir, o.cache)
 	if err != nil {
 		return err
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return errors.Join(fmt.Errorf("finding the programs: %w", err), p.remove(ctx))
+		return errors.Join(fmt.Errorf("finding the programs: %w", err), dirs.remove(ctx))
 	}
-	interrupted := ctx
+	parent := ctx
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	d := &demo{screen: s, workspace: p, all: o.all, supervisor: &supervisor{bin: filepath.Dir(self), logs: p.resultPath(logsDir), fail: fail}}
+	d := &demo{screen: s, workspace: dirs, all: o.all, supervisor: &supervisor{bin: filepath.Dir(self), logs: dirs.resultPath(logsDir), fail: fail}}
 
 	if err := d.plan(ctx); err != nil {
-		return errors.Join(err, p.remove(ctx))
+		return errors.Join(err, dirs.remove(ctx))
 	}
 	err = d.runSteps(ctx)
 	if err == nil && !o.once {
@@ -73,7 +73,7 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	}
 	d.close(ctx)
 	switch cause := context.Cause(ctx); {
-	case interrupted.Err() != nil:
+	case parent.Err() != nil:
 		if !o.once && d.summary.complete {
 			return d.result()
 		}
@@ -81,7 +81,7 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	case cause != nil: // a process died, which explains every other error
 		return cause
 	case err != nil:
-		return fmt.Errorf("%w\nThe logs of all processes are in %s", err, p.resultPath(logsDir))
+		return fmt.Errorf("%w\nThe logs of all processes are in %s", err, dirs.resultPath(logsDir))
 	}
 	return d.result()
 }

@@ -189,11 +189,11 @@ func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, seen map[string
 	for _, v := range status.Votes {
 		// A vote that arrives after the release is final is compared with the others a
 		// moment later.
-		compared := v.View != viewReported || !status.Final
-		if v.View == string(policy.ViewPending) || !compared {
+		isCurrent := v.View != viewReported || !status.Final
+		if v.View == string(policy.ViewPending) || !isCurrent {
 			waiting = append(waiting, v.Rebuilder)
 		}
-		if seen[v.Rebuilder] == v.View || !compared {
+		if seen[v.Rebuilder] == v.View || !isCurrent {
 			continue
 		}
 		seen[v.Rebuilder] = v.View
@@ -218,12 +218,12 @@ var signingStates = []string{"building", "agreed", "logged", "signed"}
 
 // printStates prints what happened since the release was seen in state before.
 func (d *demo) printStates(r *release, before string, status *bus.ReleaseStatus) {
-	passed := slices.Index(signingStates, status.State)
-	if passed < 0 {
+	reached := slices.Index(signingStates, status.State)
+	if reached < 0 {
 		d.screen.notable("verdict", "%s: %s", status.State, status.Reason)
 		return
 	}
-	for _, state := range signingStates[slices.Index(signingStates, before)+1 : passed+1] {
+	for _, state := range signingStates[slices.Index(signingStates, before)+1 : reached+1] {
 		switch state {
 		case "building":
 			d.screen.event("rebuilders", "check the request against their own copy of the policy, and build")

@@ -170,7 +170,7 @@ func (d *demo) genuineProof() (bus.LogProof, error) {
 // replayVote sends alpha's vote, byte for byte, with delta's credentials. It returns the
 // reason in the coordinator's signed rejection.
 func (d *demo) replayVote(ctx context.Context) (string, error) {
-	l, err := d.steal(d.signed)
+	loot, err := d.steal(d.signed)
 	if err != nil {
 		return "", err
 	}
@@ -179,7 +179,7 @@ func (d *demo) replayVote(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer conn.Close()
-	stolen, err := bus.EncodeVote(l.votes["alpha"])
+	stolen, err := bus.EncodeVote(loot.votes["alpha"])
 	if err != nil {
 		return "", err
 	}

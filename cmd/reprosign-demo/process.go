@@ -124,8 +124,8 @@ func (s *supervisor) stopAll() {
 	running := s.running
 	s.running = nil
 	s.mu.Unlock()
-	base := slices.IndexFunc(running, func(p *party) bool { return p.name == coordinatorName }) + 1
-	for _, wave := range [][]*party{running[base:], running[:base]} {
+	afterCoordinator := slices.IndexFunc(running, func(p *party) bool { return p.name == coordinatorName }) + 1
+	for _, wave := range [][]*party{running[afterCoordinator:], running[:afterCoordinator]} {
 		var group sync.WaitGroup
 		for _, p := range wave {
 			group.Go(p.stop)
