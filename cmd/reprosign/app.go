@@ -33,9 +33,9 @@ type app struct {
 	argsParsed   bool // the arguments are valid, so later errors are not syntax errors
 	newConfig    bool // the command creates the configuration file that was named
 
-	downloaded atomic.Pointer[policy.Policy] // the coordinator's newest policy; nil until it is fetched
+	downloaded atomic.Pointer[policy.Policy] // the coordinator's newest policy, for hints in errors; nil until it is fetched
 
-	deadline time.Time // of --timeout; zero if the command does not wait
+	deadline time.Time // when --timeout expires; zero if the command does not wait
 	progress progress
 
 	display *live.Display // nil unless standard error is a terminal that can move its cursor
@@ -191,7 +191,7 @@ func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
 }
 
 // checkCommandFor returns the "check" subcommand of a long-running command whose settings
-// have type S.
+// have type S. The subcommand loads the settings and passes them to check.
 func checkCommandFor[S any](a *app, example, short string, defaults S, check func(context.Context, *program.Checkup, S)) *cobra.Command {
 	cmd := program.CheckCommand(environOf(a, defaults), short, defaults, func(ctx context.Context, c *program.Checkup, s S) {
 		a.argsParsed = true

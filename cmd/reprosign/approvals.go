@@ -41,6 +41,8 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 			if tags {
 				approvals.Kinds = append(approvals.Kinds, attest.ApprovedTag)
 			}
+			// Without --key, sign with the admin key that is stored beside the
+			// configuration.
 			f.proposal.ownKey = true
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
 				return i.EnableApprovals(ctx, addition, approvals)

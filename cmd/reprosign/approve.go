@@ -54,6 +54,7 @@ the policy in the trust file.`,
 			return err
 		}
 		return a.withResult(output, func() (any, error) {
+			// A further approver can sign without a trust file.
 			if first || a.settings.Trust != "" {
 				if approver.Policy, approver.Newest, err = a.knownPolicy(ctx, 3*time.Second); err != nil {
 					return nil, err
@@ -106,6 +107,7 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 	required := []string{}
 	excluded := []string{"reason", "valid-for", "message", "source"}
 	switch {
+	// Both or neither of --tag and an argument were given.
 	case given("tag") == (len(args) > 0):
 		return false, failure.Usagef("name either a file, or an approval, or a tag with --tag")
 	case given("tag"):
@@ -132,8 +134,9 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 	return first, nil
 }
 
-// knownPolicy returns the newest policy and true if a coordinator responds within timeout.
-// Otherwise it returns the policy of the trust file and false.
+// knownPolicy returns the newest policy and true if it can get that policy from a
+// coordinator within timeout. Otherwise it returns the policy of the trust file and false.
+// It returns an error only if the trust file is unusable.
 func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy.Version, newest bool, err error) {
 	trust, err := a.trust()
 	if err != nil {
@@ -148,6 +151,7 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	// Do not retry an unreachable bus, because the command also works offline.
 	a.settings.NATS.Patience = 0
 	conn, err := a.connect(ctx)
 	if err == nil {
@@ -200,7 +204,8 @@ type approveDocument struct {
 	Name     string              `json:"name"`
 	SHA256   attest.Digest       `json:"sha256"`
 	Until    attest.Time         `json:"until"`
-	// Approvers and Missing are set only if the policy's approvers are known.
+	// Approvers lists who has signed, and Missing is the number of signatures that are
+	// still required. Both are set only if the policy's approvers are known.
 	Approvers []string `json:"approvers,omitzero"`
 	Missing   *int     `json:"missing,omitzero"`
 }

@@ -13,11 +13,13 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
+// attachDocument is the JSON output of reprosign attach for one file.
 type attachDocument struct {
 	Schema string `json:"schema"`
 	export.AttachResult
 }
 
+// attachDirDocument is the JSON output of reprosign attach --dir.
 type attachDirDocument struct {
 	Schema string                `json:"schema"`
 	Files  []export.AttachResult `json:"files"`
@@ -56,6 +58,7 @@ gets a warning.`,
 		if err := console.RefuseEmpty(cmd, "dir", "out", "certificate", "trust"); err != nil {
 			return failure.New(failure.Usage, err)
 		}
+		// Exactly one of --dir and a file argument is required.
 		if (dir == "") == (len(args) == 0) {
 			return failure.Usagef("pass either a file or --dir DIRECTORY")
 		}
@@ -91,6 +94,8 @@ gets a warning.`,
 	return cmd
 }
 
+// attachAll attaches the missing signatures to the verified files in dir. After an error,
+// it still reports the files that were signed until then.
 func (a *app) attachAll(ctx context.Context, dir, output string) error {
 	trust, err := a.trust()
 	if err != nil {
@@ -102,7 +107,8 @@ func (a *app) attachAll(ctx context.Context, dir, output string) error {
 	}
 	var lastCaveats []string
 	for _, r := range results {
-		// The files of one release have the same caveats.
+		// The files of one release have the same caveats, so print them only when they
+		// change.
 		if slices.Equal(r.Caveats, lastCaveats) {
 			r.Caveats = nil
 		} else {

@@ -60,7 +60,8 @@ type backupDocument struct {
 	backup.Written
 }
 
-// installationOfSettings returns the directory of the settings file if it is an installation, or "".
+// installationOfSettings returns the directory of the configuration file if it has an entry
+// named private, where an installation keeps its secrets. Otherwise it returns "".
 func (a *app) installationOfSettings() string {
 	file, err := a.configFile()
 	if err != nil || file == "" || !osfile.Exists(filepath.Join(filepath.Dir(file), "private")) {
@@ -69,6 +70,8 @@ func (a *app) installationOfSettings() string {
 	return filepath.Dir(file)
 }
 
+// explainBackup describes the backup that was written. moved is true if it was made with
+// --move-to.
 func (a *app) explainBackup(w backup.Written, moved bool) {
 	what := "settings and keys"
 	if w.Log != "" {

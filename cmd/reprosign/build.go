@@ -87,6 +87,7 @@ directory.`,
 			if verbose {
 				o.Log = a.showLogLine
 			}
+			// name is the first argument, or "." if there is none.
 			if name := append(args, ".")[0]; localbuild.IsDebianSource(name) {
 				o.DebianSource = name
 			} else if o.Target, err = gitsource.ParseTarget(name); err != nil {
@@ -161,6 +162,8 @@ func (a *app) showLogLine(line string) { fmt.Fprintln(a.Stderr, "  "+plainLine(l
 // that the indentation is preserved.
 func plainLine(line string) string { return words.Plain(strings.ReplaceAll(line, "\t", "    ")) }
 
+// printBuilds prints the result of the local builds. It returns an error if they differ
+// from each other, or from a file of --compare.
 func (a *app) printBuilds(r *localbuild.Result) error {
 	if len(r.Different) == 0 {
 		for _, file := range r.Same {

@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// splitCompared splits args into projects and further files for --compare, which result
-// when the shell expands a pattern such as dist/*. Every regular file is a file to compare,
-// except that a leading .dsc or .buildinfo is the project if there is no other.
+// splitCompared splits the arguments of reprosign build into projects and further files for
+// --compare, which result when the shell expands a pattern such as dist/*. Every regular
+// file is a file to compare. But if all arguments are files and the first describes a
+// Debian build, such as a .dsc, that file is the project.
 func splitCompared(args []string) (projects, files []string) {
 	for _, arg := range args {
 		if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
@@ -26,7 +27,9 @@ func splitCompared(args []string) (projects, files []string) {
 	return projects, files
 }
 
-// printShipped prints the result of --compare, and returns an error if a file differs.
+// printShipped prints the result of --compare, which compares the files that the maintainer
+// ships with the built files. It returns an error if a shipped file differs or was not
+// built.
 func (a *app) printShipped(r *localbuild.Result) error {
 	if len(r.Shipped) == 0 {
 		return nil

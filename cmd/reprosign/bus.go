@@ -14,6 +14,7 @@ func (a *app) busCommand() *cobra.Command {
 	defaults := bushost.Defaults()
 	cmd := program.Command(environOf(a, defaults), "bus", "Keep the accounts of a separate NATS server in step with the policy", defaults,
 		func(ctx context.Context, s settings.BusHost) error {
+			// The command line is valid, so later errors need no usage hints.
 			a.argsParsed = true
 			return bushost.Run(ctx, s)
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
+// indexRules lists the rules that say which packages of an index must have been rebuilt.
 var indexRules = []string{string(attest.IndexReport), string(attest.IndexNew), string(attest.IndexAll)}
 
 // addCompletions registers shell completions for the flags of cmd and its subcommands. A
