@@ -226,15 +226,15 @@ func (s *countersigning) signApproval(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	own := approve.Copy{File: optionalArg(s.copies, 0)}
-	if own.File == "" && approval.Kind == attest.ApprovedFile {
-		own.File, err = approval.CopyBeside(s.file)
+	ownCopy := approve.Copy{File: optionalArg(s.copies, 0)}
+	if ownCopy.File == "" && approval.Kind == attest.ApprovedFile {
+		ownCopy.File, err = approval.CopyBeside(s.file)
 		if err != nil {
 			return failure.Advise(err, "get your own copy, and pass it: reprosign countersign %s %s --key KEY", shellPath(s.file), words.Shell(approval.Name))
 		}
 	}
 	p := approve.Approver{Keys: s.keys, Dir: ".", Policy: s.policy, Newest: s.isOnline, Progress: s.showProgress(), Confirm: s.confirmApproval(s.yes)}
-	r, err := p.Join(ctx, s.file, own)
+	r, err := p.Join(ctx, s.file, ownCopy)
 	if err != nil {
 		return err
 	}
@@ -242,8 +242,8 @@ func (s *countersigning) signApproval(ctx context.Context) error {
 		s.reportApproved(r)
 		return nil
 	}
-	_, err = s.signApproved(ctx, s.file, approve.Signing{Dir: ".", File: own.File, Timeout: signTimeout})
-	return failure.Advise(err, "%s has enough signatures; to try again, run `%s sign %s`", shellPath(s.file), s.commandPrefix(), signArguments(s.file, own.File))
+	_, err = s.signApproved(ctx, s.file, approve.Signing{Dir: ".", File: ownCopy.File, Timeout: signTimeout})
+	return failure.Advise(err, "%s has enough signatures; to try again, run `%s sign %s`", shellPath(s.file), s.commandPrefix(), signArguments(s.file, ownCopy.File))
 }
 
 // signArguments returns the arguments of reprosign sign. file is empty for a tag.

@@ -89,9 +89,9 @@ func (d *attachedDevice) certificatePath(name string) string {
 // Certify implements [setup.HSM].
 func (d *attachedDevice) Certify(ctx context.Context, wanted setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
 	name := wanted.ID
-	made, err := signingkey.Read(d.certificatePath(name))
+	stored, err := signingkey.Read(d.certificatePath(name))
 	if err == nil {
-		return made.Certificate(), d.checkKeyMatches(ctx, d.keyID(name, made.Certificate().SigningKey()), made.Certificate())
+		return stored.Certificate(), d.checkKeyMatches(ctx, d.keyID(name, stored.Certificate().SigningKey()), stored.Certificate())
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -193,11 +193,11 @@ func (d *attachedDevice) checkKeyMatches(ctx context.Context, id string, c *open
 
 // Signer implements [setup.HSM], for a key that Certify has made.
 func (d *attachedDevice) Signer(ctx context.Context, name, purpose string) (crypto.Signer, error) {
-	made, err := signingkey.Read(d.certificatePath(name))
+	stored, err := signingkey.Read(d.certificatePath(name))
 	if err != nil {
 		return nil, err
 	}
-	return d.signer(ctx, d.keyID(name, made.Certificate().SigningKey()), purpose)
+	return d.signer(ctx, d.keyID(name, stored.Certificate().SigningKey()), purpose)
 }
 
 // signer opens the key id, and records that it is about to make a signature for purpose.

@@ -29,9 +29,9 @@ type gpgAgent struct {
 // Locate implements [setup.Device]. If socket is empty, it uses the socket of the user's
 // own agent.
 func (gpgAgent) Locate(ctx context.Context, socket string) (string, error) {
-	own, err := ownAgentSocket(ctx)
-	if socket == "" || socket == own { // Open starts the user's own agent
-		return own, failure.Advise(err, "install GnuPG, or name the socket: --hsm gpg-agent:SOCKET")
+	ownSocket, err := ownAgentSocket(ctx)
+	if socket == "" || socket == ownSocket { // Open starts the user's own agent
+		return ownSocket, failure.Advise(err, "install GnuPG, or name the socket: --hsm gpg-agent:SOCKET")
 	}
 	if socket, err = filepath.Abs(socket); err != nil {
 		return "", err

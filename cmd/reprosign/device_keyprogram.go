@@ -62,9 +62,9 @@ func (p keyProgram) Open(_ context.Context, at setup.Attachment) (setup.HSM, err
 // generate creates the named key in the service. If the key already exists, it is used,
 // provided that its type is suitable.
 func (p keyProgram) generate(ctx context.Context, device *keyprogram.Device, name string, kind setup.KeyType) error {
-	held, err := device.Open(ctx, name)
+	existing, err := device.Open(ctx, name)
 	if err == nil {
-		return p.useExistingKey("the service", name, held, kind)
+		return p.useExistingKey("the service", name, existing, kind)
 	}
 	if !errors.Is(err, keyprogram.ErrNoKey) {
 		return err

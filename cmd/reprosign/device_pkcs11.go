@@ -33,8 +33,8 @@ func (pkcs11Token) Locate(ctx context.Context, location string) (string, error) 
 		return "", failure.Usagef("--hsm: %w", err)
 	}
 	for _, name := range moduleVariables {
-		named := func(v string) bool { return strings.HasPrefix(v, name+"=") }
-		if file := os.Getenv(name); file != "" && !slices.ContainsFunc(given.Env, named) {
+		setsVariable := func(v string) bool { return strings.HasPrefix(v, name+"=") }
+		if file := os.Getenv(name); file != "" && !slices.ContainsFunc(given.Env, setsVariable) {
 			if file, err = filepath.Abs(file); err != nil {
 				return "", err
 			}
@@ -94,9 +94,9 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 // generate creates a key with the given label in the token. If the key already exists, it
 // is used, provided that its type is suitable.
 func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label string, kind setup.KeyType) error {
-	held, err := device.Open(ctx, label)
+	existing, err := device.Open(ctx, label)
 	if err == nil {
-		return t.useExistingKey("the token", label, held, kind)
+		return t.useExistingKey("the token", label, existing, kind)
 	}
 	if !errors.Is(err, key.ErrMisconfigured) {
 		return err
