@@ -18,17 +18,22 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// countersigning holds the state of one run of reprosign countersign.
+// countersigning holds the state of one run of reprosign countersign. The command adds an
+// admin's signature to a document that several people must sign. That is a policy, an
+// exemption (which lets an index list files without a decision), a rollback to a lower
+// version, the lift of a withdrawal, or the approval of a file or tag that nobody rebuilt.
 type countersigning struct {
 	*app
 
+	// file is the document to sign, copies are the user's own copies of the files that it
+	// is about, and keys are the files with the signing keys.
 	file   string
 	copies []string
 	keys   []string
 	yes    bool
 
 	policy   *policy.Version // newest available policy; nil without a trust file
-	isOnline bool            // a coordinator has responded
+	isOnline bool            // policy came from a coordinator
 }
 
 func (a *app) countersignCommand() *cobra.Command {
@@ -74,6 +79,7 @@ func (s *countersigning) run(ctx context.Context) error {
 	if len(s.copies) > 0 && !takesCopies {
 		return failure.Usagef("unexpected argument %s; sign one file at a time", s.copies[len(s.copies)-1])
 	}
+	// If no bus is configured, use the configuration that belongs to the first key.
 	if err := s.adoptSettings(s.keys); err != nil {
 		return err
 	}
@@ -142,8 +148,8 @@ func (s *countersigning) signPolicyWithoutTrust(ctx context.Context, out string)
 	return nil
 }
 
-// restoredDirFlag returns " --dir DIR" for the installation whose directory contains file,
-// or "" if there is none.
+// restoredDirFlag returns " --dir DIR" if file is directly in the directory of an
+// installation, other than /etc/reprosign. Otherwise it returns "".
 func restoredDirFlag(file string) string {
 	dir := setup.DirOfSettings(file)
 	if dir == "" {
@@ -216,7 +222,9 @@ func (s *countersigning) signLift(ctx context.Context) error {
 	return s.saveApproval(approval, s.explainLift)
 }
 
-// saveApproval is [app.printApproval] for an approval that replaces its file.
+// saveApproval writes approval back to s.file if signatures are still missing. Otherwise
+// the approval has been submitted, and saveApproval calls explain and prints the approval's
+// digest.
 func (s *countersigning) saveApproval(approval *admin.Approval, explain func()) error {
 	return s.printApproval(approvalFlags{out: s.file, force: true}, approval, explain)
 }

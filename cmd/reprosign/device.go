@@ -25,8 +25,8 @@ import (
 // because users' tools would accept the signature as valid.
 const testSignatureText = "This is a test signature by a key that reprosign is going to use. It stands for nothing.\n"
 
-// deviceDrivers returns the setup driver for each kind in [settings.Devices] that has a URL
-// scheme. pinFile is the file with the device's PIN or token, and may be empty.
+// deviceDrivers returns the setup drivers for gpg-agent, PKCS #11 tokens and key programs.
+// pinFile is the file with the device's PIN or token, and may be empty.
 func (a *app) deviceDrivers(pinFile string) map[setup.Kind]setup.Device {
 	return map[setup.Kind]setup.Device{
 		settings.GPGAgentKind:   gpgAgent{a, pinFile},
@@ -35,7 +35,9 @@ func (a *app) deviceDrivers(pinFile string) map[setup.Kind]setup.Device {
 	}
 }
 
-// attachedDevice implements [setup.HSM] for devices other than the NetHSM.
+// attachedDevice implements [setup.HSM] for gpg-agent, PKCS #11 tokens and key programs.
+// Commands such as init use it to create, import and certify signing keys. The function
+// fields hold what differs between the kinds of device.
 type attachedDevice struct {
 	*app
 	setup.Attachment
@@ -54,8 +56,8 @@ type attachedDevice struct {
 }
 
 // useExistingKey prints that the existing key is used instead of a new key. It returns an
-// error if the key does not have the wanted type, or is too short for a new certificate.
-// deviceName is used in messages.
+// error if wanted is set and names the other algorithm (Ed25519 or RSA), or if an RSA key
+// has fewer than 4096 bits although RSA-2048 is not wanted. deviceName is used in messages.
 func (a *app) useExistingKey(deviceName, name string, existing key.Key, wanted setup.KeyType) error {
 	_, isEd25519 := existing.Public().(ed25519.PublicKey)
 	if wanted != "" && isEd25519 != (wanted == setup.Ed25519) {
@@ -69,9 +71,9 @@ func (a *app) useExistingKey(deviceName, name string, existing key.Key, wanted s
 	return nil
 }
 
-// pinDirectory returns the directory in which a rejected PIN is recorded. That is the
-// signer's state directory if it exists and the PIN is the signer's stored PIN. Otherwise
-// it returns "", and nothing is recorded.
+// pinDirectory returns the directory in which a rejected PIN is recorded, so that repeated
+// tries do not block the device. That is the signer's state directory if it exists and the
+// PIN is the signer's stored PIN. Otherwise it returns "", and nothing is recorded.
 func pinDirectory(at setup.Attachment) string {
 	if _, err := os.Stat(string(at.State)); err != nil || !at.Stored {
 		return ""
@@ -140,6 +142,7 @@ func (d *attachedDevice) FindX509(ctx context.Context, name string, c signingkey
 func (d *attachedDevice) Import(ctx context.Context, name string, old *signingkey.Existing) error {
 	c := old.Certificate()
 	id := d.keyID(name, c.SigningKey())
+	// ErrMisconfigured means here that the device does not have the key yet.
 	if _, err := d.device.Open(ctx, id); errors.Is(err, key.ErrMisconfigured) && old.HasSecret() {
 		if err := old.Use(ctx, func(private crypto.Signer) error { return d.store(ctx, id, private) }); err != nil {
 			return err
@@ -200,7 +203,9 @@ func (d *attachedDevice) Signer(ctx context.Context, name, purpose string) (cryp
 	return d.signer(ctx, d.keyID(name, stored.Certificate().SigningKey()), purpose)
 }
 
-// signer opens the key id, and records that it is about to make a signature for purpose.
+// signer opens the key id, and records in the signer's state that it is about to make a
+// signature for purpose. Monitors need that record to explain the device's count of
+// signatures.
 func (d *attachedDevice) signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
 	// Read the PIN first, because a request to the device would time out while the user
 	// types.

@@ -19,7 +19,8 @@ import (
 // RSA key.
 const agentTimeout = 3 * time.Minute
 
-// gpgAgent is the [setup.Device] for the keys of a gpg-agent.
+// gpgAgent is the [setup.Device] for the keys of a gpg-agent, which may be on an OpenPGP
+// card. Commands such as init use it to set up the signing keys.
 type gpgAgent struct {
 	*app
 
@@ -52,10 +53,12 @@ func (g gpgAgent) PIN(ctx context.Context, _ string) ([]byte, error) {
 	if g.pinFile == "" && !g.interactive() {
 		return nil, nil
 	}
+	// The PIN is not a new secret, so isNew is false, and the user types it only once.
 	return readPassphrase(ctx, g.pinFile, "--hsm-pin", "PIN of the card or passphrase of the key, which the signer stores; Enter for none", false)
 }
 
-// KeyID implements [setup.Device].
+// KeyID implements [setup.Device]. gpg-agent has no names for keys; it identifies a key by
+// its keygrip, a hash of the public key.
 func (gpgAgent) KeyID(_ string, public crypto.PublicKey) string {
 	return gpgagent.Keygrip(public)
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// keyProgram is the [setup.Device] for a key service behind a key program.
+// keyProgram is the [setup.Device] for a key service, such as Vault or AWS KMS. The signer
+// reaches the service by running a key program, and the device's location is that program's
+// command line.
 type keyProgram struct {
 	*app
 
@@ -28,7 +30,8 @@ func (keyProgram) Locate(_ context.Context, command string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
-// PIN implements [setup.Device].
+// PIN implements [setup.Device]. The PIN of a key service is the token with which the
+// program logs in.
 func (p keyProgram) PIN(ctx context.Context, _ string) ([]byte, error) {
 	if p.secretFile == "" && !p.interactive() {
 		return nil, nil

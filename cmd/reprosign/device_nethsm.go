@@ -17,10 +17,15 @@ import (
 
 // hsmFlags holds the flags that give access to a signing device.
 type hsmFlags struct {
-	// Files with the passphrases of a NetHSM, or the PIN of another device. If a name is
-	// empty, the user is prompted, unless the passphrases are sealed.
+	// These fields name the files with a NetHSM's passphrases, or with the PIN of another
+	// device. If a name is empty, the secret may be read from the terminal or from the
+	// sealed file.
 	admin, unlock, backup, namespace, pin string
 
+	// A NetHSM's passphrases can be sealed: encrypted so that only several people, the
+	// holders, can open them together, each with a share of the key. shares names the
+	// shares that open the sealed file, and holders names the people for whom it is sealed
+	// next.
 	shares              shareFlags
 	holders             holderFlags
 	group               *sealed.Group // set once readHolders has read the holders' keys
@@ -92,6 +97,8 @@ func (n netHSM) open(s *setup.Signer) (*hsm.Device, error) {
 	})
 }
 
+// holders returns a function that turns the sealed file's current holders into those that
+// the flags name. It returns nil if the flags name none.
 func (n netHSM) holders() func(sealed.Group) (sealed.Group, error) {
 	if !n.flags.holders.given() {
 		return nil

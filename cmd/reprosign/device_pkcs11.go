@@ -19,14 +19,16 @@ import (
 // PKCS #11 modules.
 var moduleVariables = []string{"KMS_PKCS11_CONFIG", "OPENSC_CONF", "SOFTHSM2_CONF", "YUBIHSM_PKCS11_CONF"}
 
-// pkcs11Token is the [setup.Device] for a token behind a PKCS #11 module.
+// pkcs11Token is the [setup.Device] for a hardware token or HSM behind a PKCS #11 module.
+// Its location is a pkcs11: URI.
 type pkcs11Token struct {
 	*app
 	pinFile string
 }
 
-// Locate implements [setup.Device]. It adds the [moduleVariables] that are set to the URI, because
-// the signer will not run in this shell.
+// Locate implements [setup.Device]. For each of the [moduleVariables] that is set, it adds
+// an attribute module-env to the URI unless there is one, because the signer will not run
+// in this shell.
 func (pkcs11Token) Locate(ctx context.Context, location string) (string, error) {
 	given, err := pkcs11.ParseURI(location)
 	if err != nil {
@@ -41,6 +43,7 @@ func (pkcs11Token) Locate(ctx context.Context, location string) (string, error) 
 			location += "&module-env=" + name + "=" + strings.NewReplacer("%", "%25", "&", "%26").Replace(file)
 		}
 	}
+	// This call only checks that the URI matches exactly one token.
 	_, err = tokenRequiresPIN(ctx, location)
 	return location, err
 }
@@ -98,6 +101,7 @@ func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label 
 	if err == nil {
 		return t.useExistingKey("the token", label, existing, kind)
 	}
+	// ErrMisconfigured is how the driver reports that no key has the label.
 	if !errors.Is(err, key.ErrMisconfigured) {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
+// doctorDocument is the JSON output of reprosign doctor.
 type doctorDocument struct {
 	Schema   string           `json:"schema"`
 	OK       bool             `json:"ok"`
@@ -54,6 +55,8 @@ Notes, such as the one about a software HSM, do not count.`,
 	return cmd
 }
 
+// doctorOptions chooses what to examine: the directory in args, or else the first
+// installation among the usual places, and the bus if one is configured.
 func (a *app) doctorOptions(args []string) doctor.Options {
 	if len(args) > 0 {
 		return doctor.Options{Dir: args[0]}
@@ -64,6 +67,7 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 		places = append(places, filepath.Dir(file))
 	}
 	if a.settings.NATS.URL != "" {
+		// Report an unreachable bus at once, without retries.
 		o.Connect, a.settings.NATS.Patience = a.connect, 0
 	} else { // a configuration that names a bus may belong to an installation on another machine
 		places = append(places, setup.SystemSettings, ".", "reprosign")
@@ -73,6 +77,8 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 			o.Dir = dir
 		}
 	}
+	// When the examination is about the machine as a whole, include the rebuilders that it
+	// runs for other installations.
 	if o.Dir == setup.SystemSettings || o.Dir == "" && o.Connect == nil {
 		o.Further = setup.Instances()
 	}

@@ -22,6 +22,7 @@ func (a *app) evidenceCommand() *cobra.Command {
 		a.evidenceAnchorCommand(), a.evidenceComplaintCommand(), a.evidenceVotesCommand())
 }
 
+// evidenceDocument is the JSON output of reprosign evidence show for a release.
 type evidenceDocument struct {
 	Schema string `json:"schema"`
 	verify.Contents
@@ -91,6 +92,8 @@ func (a *app) printWitnesses(seen attest.Time, by []verify.Witness) {
 	}
 }
 
+// printBundle prints the contents of a release's evidence. report is nil if the evidence
+// was not verified.
 func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 	a.Printf("%s %s %s (%s), requested by %s", d.Source, d.Version, d.Architecture, d.Suite, d.Publisher)
 	a.Printf("  release   %v, attempt %d", d.Release, d.Attempt)
@@ -127,6 +130,8 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 	a.PrintNotes(d.Caveats)
 }
 
+// approvedEvidenceDocument is the JSON output of reprosign evidence show for a file or tag
+// that people approved and nobody rebuilt.
 type approvedEvidenceDocument struct {
 	Schema string `json:"schema"`
 	verify.ApprovedContents

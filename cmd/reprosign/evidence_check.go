@@ -54,6 +54,8 @@ except for the files.`,
 	return cmd
 }
 
+// anchorDocument is the JSON output of reprosign evidence anchor. An anchor proves that
+// another transparency log contains a decision.
 type anchorDocument struct {
 	Schema string `json:"schema"`
 	verify.Anchored
@@ -94,6 +96,8 @@ fault that was, or that the decision would have been different.`,
 	return cmd
 }
 
+// complaintDocument is the JSON output of reprosign evidence complaint. A complaint is a
+// rebuilder's proof that a decision left out its statement.
 type complaintDocument struct {
 	Schema string `json:"schema"`
 	verify.Justified
@@ -114,6 +118,7 @@ func (a *app) printComplaint(c verify.Justified) {
 	}
 }
 
+// votesDocument is the JSON output of reprosign evidence votes.
 type votesDocument struct {
 	Schema  string        `json:"schema"`
 	Release attest.Digest `json:"release"`

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
+// updateDocument is the JSON output of reprosign evidence update.
 type updateDocument struct {
 	Schema string        `json:"schema"`
 	Files  []updatedFile `json:"files"`
@@ -75,7 +76,7 @@ func (a *app) updater(ctx context.Context) (*refresh.Updater, error) {
 }
 
 // updateFiles updates each evidence file and prints the results. It continues after a
-// failure, and returns the most severe error.
+// failure unless ctx has ended, and returns the most severe error.
 func (a *app) updateFiles(ctx context.Context, updater *refresh.Updater, files []string, output string) error {
 	doc := updateDocument{Schema: "reprosign/evidence-update/v1"}
 	var failures []error
@@ -103,8 +104,8 @@ func (a *app) updateFiles(ctx context.Context, updater *refresh.Updater, files [
 	return a.ReportButWorst(failures, exitCode)
 }
 
-// explainEvidence adds advice to err if the evidence file bundle does not match the trust
-// file.
+// explainEvidence adds the known advice, if any, to err, an error from verifying the
+// evidence file bundle.
 func (a *app) explainEvidence(err error, bundle string) error {
 	return a.verifySettings().AdviseUpdate(verify.Explain(err), bundle)
 }
