@@ -74,7 +74,7 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 // explain fetches the explanation for t. It queries the dashboard if --dashboard is given
 // or if only a dashboard is configured, and otherwise a coordinator. With a coordinator, it
 // also compares the user's file with the signed or rebuilt file if they differ.
-func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, error) {
+func (a *app) explain(ctx context.Context, target query.Target) (query.Explanation, error) {
 	if a.settingFlags.Changed("dashboard") || a.settings.Dashboard != "" && a.settings.NATS.URL == "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
 		if err != nil {
@@ -83,10 +83,10 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 		for _, f := range dashboard.Findings(ctx) {
 			a.printWarning(f)
 		}
-		if t, err = t.Resolve(ctx, dashboard, query.ToShow, a.Notef); err != nil {
+		if target, err = target.Resolve(ctx, dashboard, query.ToShow, a.Notef); err != nil {
 			return query.Explanation{}, err
 		}
-		return dashboard.Explain(ctx, t)
+		return dashboard.Explain(ctx, target)
 	}
 	conn, err := a.connect(ctx)
 	if err != nil {
@@ -94,23 +94,23 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 	}
 	defer conn.Close()
 	defer a.watchHealth(ctx, conn)()
-	if t, err = t.Resolve(ctx, conn, query.ToShow, a.Notef); err != nil {
+	if target, err = target.Resolve(ctx, conn, query.ToShow, a.Notef); err != nil {
 		return query.Explanation{}, err
 	}
-	x, err := a.inquiry(conn).Explain(ctx, t)
+	x, err := a.inquiry(conn).Explain(ctx, target)
 	switch {
 	case err != nil:
 	case x.Release != nil && x.Release.State == "building":
-		a.warnOfMissingAgents(ctx, conn, x.Release)
+		a.warnOfMissingRebuilders(ctx, conn, x.Release)
 	case x.DiffersFrom != nil:
-		x.Comparison = archivediff.Describe(a.compareWithSigned(ctx, conn, x, t.File))
-	case t.File != "" && x.Release != nil && x.Release.ContradictsClaim():
-		x.Comparison = a.compareWithRebuilt(ctx, conn, x.Release, t.File)
+		x.Comparison = archivediff.Describe(a.compareWithSigned(ctx, conn, x, target.File))
+	case target.File != "" && x.Release != nil && x.Release.ContradictsClaim():
+		x.Comparison = a.compareWithRebuilt(ctx, conn, x.Release, target.File)
 		if x.Comparison != nil && x.Differences != nil && len(x.Differences.Files) == 0 {
 			x.Differences.NotCompared = "" // this text would advise running the current command
 		}
-	case t.File != "" && x.Release != nil && x.Release.State == "signed" && !x.Uncovered:
-		a.addUncountedNote(ctx, conn, &x, t.File)
+	case target.File != "" && x.Release != nil && x.Release.State == "signed" && !x.Uncovered:
+		a.addUncountedNote(ctx, conn, &x, target.File)
 	}
 	return x, err
 }
@@ -127,9 +127,9 @@ func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Exp
 	}
 }
 
-// warnOfMissingAgents warns about stopped or missing rebuilder processes that the release d
+// warnOfMissingRebuilders warns about stopped or missing rebuilder processes that the release d
 // is waiting for.
-func (a *app) warnOfMissingAgents(ctx context.Context, conn *bus.Conn, d *query.Release) {
+func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, d *query.Release) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release})
 	if err == nil && reply.Release != nil { // The explanation is complete without the warning.
 		new(query.MissingAgents).Warn(ctx, conn, reply.Release, a.Warnf)

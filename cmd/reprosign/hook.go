@@ -84,11 +84,11 @@ If the database is refused, clients keep the old one. If the command is interrup
 // withHook adds the flags of index sign to cmd, makes cmd run call with a configured hook,
 // and returns cmd.
 func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
-	var s indexSignFlags
+	var signFlags indexSignFlags
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		stopWatching := func() {}
-		connect := func(within context.Context) (*publisher.Client, error) {
-			c, err := a.hookClient(within, s)
+		connect := func(connectCtx context.Context) (*publisher.Client, error) {
+			c, err := a.hookClient(connectCtx, signFlags)
 			if err == nil {
 				stopWatching = a.watchHealth(ctx, c.Conn)
 			}
@@ -98,14 +98,14 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 			Connect: connect,
 			Trust:   a.trust,
 			Report:  func(r *publisher.IndexResult) error { return a.printIndex(r, "text") },
-			Name:    s.name,
+			Name:    signFlags.name,
 		}
 		defer signer.Close()
 		defer func() { stopWatching() }()
-		hook := &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: func(file string) { a.printUnlisted(file) }}
+		hook := &repohook.Hook{Signer: signer, Timeout: signFlags.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: func(file string) { a.printUnlisted(file) }}
 		return call(ctx, hook, args)
 	})
-	s.define(cmd)
+	signFlags.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }

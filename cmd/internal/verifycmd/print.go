@@ -69,22 +69,22 @@ func (p Program) printChecks(r *verify.Result, first bool) {
 	if !r.Verified {
 		return
 	}
-	under := ""
+	policySuffix := ""
 	if serial := r.DecidedUnder(); serial != r.TrustedSerial {
-		under = fmt.Sprintf("; decided under policy %d", serial)
+		policySuffix = fmt.Sprintf("; decided under policy %d", serial)
 	}
 	switch {
 	case r.Approval != nil:
 		p.printReason(r.Approval)
-		p.Printf("%s: %s%s", ApprovedVerdict(r.Approval, r.Unwitnessed()), r.Approval.Title(), under)
+		p.Printf("%s: %s%s", ApprovedVerdict(r.Approval, r.Unwitnessed()), r.Approval.Title(), policySuffix)
 	case r.Index != nil:
-		p.Printf("%s: %s%s", Verdict(r.Unwitnessed()), r.Index.Summary, under)
+		p.Printf("%s: %s%s", Verdict(r.Unwitnessed()), r.Index.Summary, policySuffix)
 	default:
 		once := ""
 		if r.Comparison == verify.BuiltOnce {
 			once = "; " + reproduced.BuiltOnce
 		}
-		p.Printf("%s: %s of %s %s %s (%s)%s%s", Verdict(r.Unwitnessed()), outputname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, under, once)
+		p.Printf("%s: %s of %s %s %s (%s)%s%s", Verdict(r.Unwitnessed()), outputname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, policySuffix, once)
 	}
 }
 
