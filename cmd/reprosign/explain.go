@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
+// explainDocument is the JSON output of reprosign explain.
 type explainDocument struct {
 	Schema string `json:"schema"`
 	query.Explanation
@@ -71,9 +72,10 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 	return cmd
 }
 
-// explain fetches the explanation for t. It queries the dashboard if --dashboard is given
-// or if only a dashboard is configured, and otherwise a coordinator. With a coordinator, it
-// also compares the user's file with the signed or rebuilt file if they differ.
+// explain fetches the explanation for target. It queries the dashboard if --dashboard is
+// given or if only a dashboard is configured, and otherwise a coordinator. With a
+// coordinator, a publisher also gets a comparison of its file with the signed or rebuilt
+// file, if they differ.
 func (a *app) explain(ctx context.Context, target query.Target) (query.Explanation, error) {
 	if a.settingFlags.Changed("dashboard") || a.settings.Dashboard != "" && a.settings.NATS.URL == "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
@@ -102,21 +104,25 @@ func (a *app) explain(ctx context.Context, target query.Target) (query.Explanati
 	case err != nil:
 	case x.Release != nil && x.Release.State == "building":
 		a.warnOfMissingRebuilders(ctx, conn, x.Release)
+	// Another file was signed under the name of the user's file.
 	case x.DiffersFrom != nil:
 		x.Comparison = archivediff.Describe(a.compareWithSigned(ctx, conn, x, target.File))
+	// The release ended unsigned because builds differ, for example from the publisher's
+	// claim (the digests of its own build).
 	case target.File != "" && x.Release != nil && x.Release.ContradictsClaim():
 		x.Comparison = a.compareWithRebuilt(ctx, conn, x.Release, target.File)
 		if x.Comparison != nil && x.Differences != nil && len(x.Differences.Files) == 0 {
 			x.Differences.NotCompared = "" // this text would advise running the current command
 		}
+	// The log has a decision to sign the user's file.
 	case target.File != "" && x.Release != nil && x.Release.State == "signed" && !x.Uncovered:
 		a.addUncountedNote(ctx, conn, &x, target.File)
 	}
 	return x, err
 }
 
-// addUncountedNote adds a note to x if an index would refuse the package in file even
-// though the package is signed.
+// addUncountedNote adds a note to x if the policy has indexes for the format of file that
+// do not accept releases of this release's suite.
 func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Explanation, file string) {
 	p, err := a.newestPolicy(ctx, conn)
 	if err != nil { // The rest of the explanation needs no trust file.
@@ -127,8 +133,8 @@ func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Exp
 	}
 }
 
-// warnOfMissingRebuilders warns about stopped or missing rebuilder processes that the release d
-// is waiting for.
+// warnOfMissingRebuilders warns about stopped or missing rebuilder processes that the
+// release d is waiting for.
 func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, d *query.Release) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release})
 	if err == nil && reply.Release != nil { // The explanation is complete without the warning.
@@ -136,8 +142,9 @@ func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, d *qu
 	}
 }
 
-// compareWithRebuilt returns lines that describe how the claimed file at path differs from
-// the rebuilders' file, or why the two could not be compared.
+// compareWithRebuilt returns lines that describe how the publisher's claimed file at path
+// differs from the rebuilders' file, or why the two could not be compared. It returns nil
+// if the comparison has no result for the file.
 func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, d *query.Release, path string) []string {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return archivediff.Describe(nil, errors.New("only the release's publisher can download the rebuilders' file"))
@@ -164,6 +171,7 @@ func (a *app) compareWithSigned(ctx context.Context, conn *bus.Conn, x query.Exp
 	return c.CompareWithSigned(ctx, x.Release.Release, *x.DiffersFrom, path)
 }
 
+// exemptHint is for a package that the admins have permitted in indexes without a decision.
 const exemptHint = "it needs no release while the exemption applies; reprosign index check tells whether an index may list it"
 
 func (a *app) printExplanation(x query.Explanation) {
@@ -233,6 +241,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	} {
 		a.printVoters(group.what, d.Votes, group.views)
 	}
+	// Otherwise printExplanation has already printed the comparison.
 	if x.DiffersFrom == nil {
 		a.printIndented(x.Comparison)
 	}
@@ -364,8 +373,9 @@ func (a *app) printComparison(c bus.ComparisonOf) {
 	}
 }
 
-// formatEnvironmentRow lists the distinct values in r, each followed by the rebuilders that
-// reported it.
+// formatEnvironmentRow lists the distinct non-empty values of one property of the build
+// environment, each followed by the rebuilders that reported it. r.Values[i] belongs to
+// builds[i].
 func formatEnvironmentRow(r bus.EnvironmentRow, builds []bus.BuildOf) string {
 	var values []string
 	by := map[string][]string{}

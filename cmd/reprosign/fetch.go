@@ -47,6 +47,7 @@ The files come from a rebuilder that built them, through the coordinators. The f
 			if err != nil {
 				return err
 			}
+			// The last argument is false because fetching does not need the newest policy.
 			if err := a.connectClient(ctx, c, false); err != nil {
 				return err
 			}
@@ -66,8 +67,9 @@ The files come from a rebuilder that built them, through the coordinators. The f
 	return cmd
 }
 
-// checkOut returns a usage error if the files could not be downloaded to --out. Checking
-// this early avoids a failure after a long wait.
+// checkOut returns a usage error if --out conflicts with other flags or with the user's
+// role, or names something other than a directory. Checking this early avoids a failure
+// after a long wait.
 func (a *app) checkOut(w *waitFlags) error {
 	switch info, err := os.Stat(w.OutDir); {
 	case w.OutDir == "" && w.BinarySignatures:

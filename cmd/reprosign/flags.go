@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
-// durationFlag defines a duration flag that also accepts days, such as 7d.
+// durationFlag defines a duration flag that also accepts whole weeks and days, such as 7d.
 func durationFlag(cmd *cobra.Command, value *time.Duration, name string, defaultValue time.Duration, help string) {
 	*value = defaultValue
 	cmd.Flags().Var((*durationValue)(value), name, help)
@@ -51,9 +51,9 @@ func markSecretFile(cmd *cobra.Command, name string) {
 	cmd.Flags().Lookup(name).Annotations = map[string][]string{secretFileAnnotation: nil}
 }
 
-// checkSecretFiles returns a usage error if a flag marked with secretFileAnnotation does
-// not name a file. The flag's own parser cannot check this, because pflag would print the
-// value in its error, and the value may be the secret itself.
+// checkSecretFiles returns a usage error if a flag marked with secretFileAnnotation names a
+// file that cannot be found. The flag's own parser cannot check this, because pflag would
+// print the value in its error, and the value may be the secret itself.
 func checkSecretFiles(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if _, secret := f.Annotations[secretFileAnnotation]; !secret || err != nil {

@@ -16,7 +16,9 @@ changes, signs with the keys of --key, and submits the policy when enough admins
 If the signer is on another machine, the command prints what to run there. Copy the certificate back, and run the
 command again with --certificate. After an interruption, run it again: it continues.`
 
-// additionFlags are the flags of the commands that add a key to the signer and to the policy.
+// additionFlags are the flags of the commands that add a signing key to the signer, and its
+// certificate to the policy, such as index add. The addition describes the key, and the
+// proposal controls how the next policy is signed and submitted.
 type additionFlags struct {
 	key      newKeyFlags
 	addition setup.Addition
@@ -39,6 +41,7 @@ func (f *additionFlags) definePublisherFlag(cmd *cobra.Command) {
 // explain.
 func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.Installer, setup.Addition) (setup.Added, error), explain func(setup.Added)) error {
 	addition := f.addition
+	// The signer counts as local if the user named its settings file.
 	addition.NewKey, addition.SignerIsHere = a.newKey(f.key), f.key.signer.settings != ""
 	addition.PublishersAreNamed = addition.Publishers != nil
 	if addition.Publishers == nil && a.settings.Name != "" {

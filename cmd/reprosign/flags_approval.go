@@ -38,8 +38,8 @@ func (a *app) confirmFunc(yes bool) func(ctx context.Context, question string) (
 	return func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
 }
 
-// approvalFlags are the flags of commands that create an approval, which several admins
-// sign.
+// approvalFlags are the flags of commands that create an approval: a statement that several
+// admins sign, for example to let an index list a package that was not rebuilt.
 type approvalFlags struct {
 	reason string
 	keys   []string
@@ -69,8 +69,9 @@ type approvalDocument struct {
 	Packages []string            `json:"packages,omitzero"` // only for an exemption by name
 }
 
-// printApproval prints the digest of an approval that the coordinator has accepted, and calls
-// explain. If signatures are missing, it writes the approval for the next admin instead.
+// printApproval calls explain, and prints the digest of an approval that the coordinator
+// has accepted. If signatures are missing, it writes the approval for the next admin
+// instead.
 func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain func()) error {
 	if approval.Tally.Missing > 0 {
 		data, err := approval.Envelope.Encode()

@@ -14,7 +14,8 @@ import (
 const rolesAnnotation = "roles"
 
 // defineRoleFlags calls define, and restricts the flags that it adds to cmd to the given
-// roles. [checkRoleFlags] enforces the restriction.
+// roles, which are values of --role such as "rebuilder". [checkRoleFlags] enforces the
+// restriction.
 func defineRoleFlags(cmd *cobra.Command, define func(*cobra.Command), roles ...string) {
 	before := map[string]bool{}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { before[f.Name] = true })

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// overview is what reprosign --help prints: the commands that a small vendor needs, on one screen.
+// overview is what reprosign --help prints: the everyday commands, on one screen.
 const overview = `Submit, follow and verify releases that are signed by quorum
 
 Usage:

@@ -82,10 +82,13 @@ If the database is refused, clients keep the old one. If the command is interrup
 }
 
 // withHook adds the flags of index sign to cmd, makes cmd run call with a configured hook,
-// and returns cmd.
+// and returns cmd. A hook lets a repository tool, such as reprepro, get its index signed by
+// reprosign.
 func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
 	var signFlags indexSignFlags
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
+		// The hook connects only when it needs the server. From then on, warnings about the
+		// installation's health are printed.
 		stopWatching := func() {}
 		connect := func(connectCtx context.Context) (*publisher.Client, error) {
 			c, err := a.hookClient(connectCtx, signFlags)

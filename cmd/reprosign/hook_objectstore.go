@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/remote"
 )
 
-// hookObjectStoreCommand returns the commands that the script object-store runs. They are hidden, because
-// the script is their interface.
+// hookObjectStoreCommand returns the commands that copy a package repository from and to
+// remote storage, such as a bucket. They are hidden, because users run them through the
+// script object-store.
 func (a *app) hookObjectStoreCommand() *cobra.Command {
 	download := &cobra.Command{
 		Use:     "download REMOTE DIRECTORY",

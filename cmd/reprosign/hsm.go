@@ -116,6 +116,8 @@ If it is interrupted, run it again, and it continues. If nothing differs, it cha
 	return cmd
 }
 
+// printHSMPlan prints the changes that hsm setup would make. It returns an error for
+// differences that setup cannot fix.
 func (a *app) printHSMPlan(ctx context.Context, d *hsm.Device, o hsm.SetupOptions, newPassphrase bool) error {
 	list, err := d.Plan(ctx, o)
 	if err != nil {
@@ -186,6 +188,7 @@ After an interruption, run it again with the same shares. It remembers the new h
 	return cmd
 }
 
+// hsmCheckDocument is the JSON output of reprosign hsm check.
 type hsmCheckDocument struct {
 	Schema string `json:"schema"`
 	OK     bool   `json:"ok"`

@@ -73,6 +73,7 @@ current device.`,
 					return a.rehearseHSMRestore(ctx, d, o)
 				}
 				r, err := d.Restore(ctx, o)
+				// Report the restore even if a later step failed.
 				if r.File != "" {
 					a.explainHSMRestore(r, d, o.DryRun)
 				}
