@@ -241,12 +241,12 @@ func (a *app) printUnlisted(files ...string) {
 
 // printPackages prints lines, each labeled with word. If all, the total number of packages,
 // is larger, it also prints how many were omitted.
-func (a *app) printPackages(word string, lines []string, all int) {
+func (a *app) printPackages(label string, lines []string, total int) {
 	for _, line := range lines {
-		a.PrintStep(word, line)
+		a.PrintStep(label, line)
 	}
-	if more := all - len(lines); more > 0 {
-		a.PrintStep(word, fmt.Sprintf("%d more", more))
+	if more := total - len(lines); more > 0 {
+		a.PrintStep(label, fmt.Sprintf("%d more", more))
 	}
 }
 

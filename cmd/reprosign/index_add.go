@@ -25,7 +25,7 @@ With --out and without --key, it only writes the unsigned policy.`
 func (a *app) indexAddCommand() *cobra.Command {
 	var f additionFlags
 	var suite string
-	var x policy.Index
+	var newIndex policy.Index
 	cmd := &cobra.Command{
 		Use:   "add [NAME] --repository apt|pacman|rpm",
 		Short: "Add an index to a suite, with a signing key of its own",
@@ -41,30 +41,30 @@ all parties and your customers' verifiers first. The command asks whether you ha
   reprosign index add core --repository pacman --architecture x86_64 --import-key old.key --key admin-1.pem`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			if x.Format == "" {
+			if newIndex.Format == "" {
 				return failure.Usagef("--repository is required; pass %s", indexformat.Names())
 			}
-			if _, err := indexformat.Lookup(x.Format); err != nil {
+			if _, err := indexformat.Lookup(newIndex.Format); err != nil {
 				return failure.Usagef("--repository: %w", err)
 			}
-			x.Name = string(x.Format)
+			newIndex.Name = string(newIndex.Format)
 			if len(args) > 0 {
-				x.Name = args[0]
+				newIndex.Name = args[0]
 			}
 			f.addition.AcceptsUpgrade = f.proposal.yes
 			f.addition.ConfirmUpgrade = a.confirmFunc(false)
 			f.proposal.ownKey = f.proposal.out == ""
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
-				return i.AddIndex(ctx, addition, suite, x)
+				return i.AddIndex(ctx, addition, suite, newIndex)
 			}, func(added setup.Added) { a.explainClients(added.Repository) })
 		}),
 	}
 	flags := cmd.Flags()
-	flags.StringVar((*string)(&x.Format), "repository", "", "format of the repository: "+indexformat.Names())
+	flags.StringVar((*string)(&newIndex.Format), "repository", "", "format of the repository: "+indexformat.Names())
 	flags.StringVar(&suite, "suite", "", "suite that it belongs to (default the only one)")
-	flags.StringVar((*string)(&x.Rule), "rule", "", ruleHelp)
-	flags.StringVar(&x.PublishedAs, "published-as", "", publishedAsHelp)
-	flags.StringVar(&x.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default the architecture of the first database)")
+	flags.StringVar((*string)(&newIndex.Rule), "rule", "", ruleHelp)
+	flags.StringVar(&newIndex.PublishedAs, "published-as", "", publishedAsHelp)
+	flags.StringVar(&newIndex.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default the architecture of the first database)")
 	a.defineAdditionFlags(cmd, &f)
 	cmd.Flags().Lookup("yes").Usage = "sign without asking, and confirm that all programs are upgraded if the index requires that"
 	f.definePublisherFlag(cmd)
