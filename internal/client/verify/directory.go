@@ -297,6 +297,7 @@ func (d *directory) checkBeside(signed *GateFile, ending string, compare func(f 
 	case errors.Is(err, fs.ErrPermission):
 		f.err = err
 	case err != nil:
+		// The file is too long or otherwise unreadable, so it matches no signature.
 		f.err = compare(f, nil)
 	default:
 		f.err = compare(f, data)
@@ -317,8 +318,8 @@ func isSignature(data []byte, ending string, signature []byte) bool {
 	return bytes.Equal(signature, data)
 }
 
-// isSignatureOver reports whether data is exactly one of the signatures over artifact, or all of
-// them concatenated. ending selects the armored or the binary form.
+// isSignatureOver reports whether data is exactly one of the signatures over artifact, or
+// all of them concatenated. ending selects the armored or the binary form.
 func isSignatureOver(signatures []evidence.Signature, artifact, ending string, data []byte) bool {
 	var each [][]byte
 	for _, s := range signatures {
@@ -359,7 +360,10 @@ func (d *directory) explainUnknown(f *GateFile) error {
 }
 
 // findMissing records in r.Missing the artifacts of r that are not in the directory. If all
-// are missing, it marks r's evidence file as failed.
+// are missing, r's evidence file fails.
+//
+// It compares short names, the names that the build gave the files. A decision may prefix
+// them with source, version and architecture.
 func (d *directory) findMissing(r *GateRelease) {
 	present := map[string]bool{}
 	for _, f := range d.gate.Files {

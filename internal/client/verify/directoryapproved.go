@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// GateApproval is an approved file whose evidence is in a directory, and is valid.
+// GateApproval is the part of a [Gate], the verdict on a directory, that describes one
+// approved file with valid evidence. An approved file was not rebuilt; instead, several
+// people signed a statement that permits signing it.
 type GateApproval struct {
 	*Approval
 
@@ -21,7 +23,8 @@ type GateApproval struct {
 	file      *GateFile // the approved file
 }
 
-// Unwitnessed is as [Result.Unwitnessed].
+// Unwitnessed reports whether too few independent witnesses vouch for the log that contains
+// the approval.
 func (a *GateApproval) Unwitnessed() bool { return a.report.Unwitnessed }
 
 // readApproved verifies the approval evidence in f, whose content is data, and adds the
@@ -69,6 +72,8 @@ func (d *directory) checkApproved(a *GateApproval, want Expected, approvals Appr
 		return err
 	}
 	var result Result
+	// The empty name makes checkApproved compare the file's own name with the approved
+	// name.
 	if err := result.checkApproved(a.report, d.pathOf(f), "", approvals); err != nil {
 		return err
 	}

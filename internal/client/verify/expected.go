@@ -15,11 +15,12 @@ import (
 // requires nothing.
 type Expected struct {
 	Suite, Source string
-	Version       string // or the Git tag that the release was built from
-	// Operators is the minimum number of operators in [evidence.Report].Operators. Indexes
-	// and approvals cannot meet it, because their evidence has no votes.
+	Version       string // the release's version, or the Git tag that it was built from
+	// Operators is the minimum number of operators who must have built the release (see
+	// [evidence.Report].Operators). Indexes and approvals cannot meet it, because their
+	// evidence has no votes.
 	Operators int
-	Witnessed bool // refuses the verdict "unwitnessed"
+	Witnessed bool // requires that independent witnesses vouch for the log
 }
 
 // CheckRelease returns an error if the release in r does not meet the requirements in e.
@@ -58,9 +59,11 @@ func (e Expected) CheckIndex(r *evidence.IndexReport) error {
 	return e.checkWitnessed(r.Unwitnessed)
 }
 
-// checkApproval returns an error if the approval in r does not meet the requirements in e.
-// An approved file has no source or version, so it fails if either is required; otherwise
-// an old file could pass as the expected version.
+// checkApproval returns an error if the approval in r, by which people permitted signing a
+// file or tag that nobody rebuilt, does not meet the requirements in e. An approved file
+// has no source or version, so it fails if either is required; otherwise an old file could
+// pass as the expected version. For a tag, e.Version is ignored, because the caller checks
+// the tag's name.
 func (e Expected) checkApproval(r *evidence.ApprovedReport) error {
 	switch a := r.Approval; {
 	case e.Suite != "" && a.Suite != e.Suite:

@@ -9,9 +9,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Explain adds advice to an error that arises when evidence does not match the trust file.
-// It returns other errors, and nil, unchanged. It adds no advice for
-// [evidence.ErrNeedsProof], because that remedy depends on the caller.
+// Explain adds advice to an error that arises when evidence does not match the trust file,
+// which holds the policy that the user trusts. It returns other errors, and nil, unchanged.
+//
+// It adds no advice for [evidence.ErrNeedsProof], which asks for a proof that a decision
+// was logged before its policy ended. How to get that proof depends on the caller.
 func Explain(err error) error {
 	if advice := adviceOn(err); advice != "" {
 		return failure.Advise(err, "%s", advice)
@@ -19,6 +21,7 @@ func Explain(err error) error {
 	return err
 }
 
+// adviceOn returns the advice that [Explain] adds to err, or "".
 func adviceOn(err error) string {
 	switch {
 	case errors.Is(err, evidence.ErrOtherInstallation):
@@ -44,8 +47,9 @@ func adviceOn(err error) string {
 // ended.
 const AdviceOnLateDecision = "do not use the file; tell the admins, because keys of that policy may have been stolen"
 
-// adviseOnEvidence adds advice to an error from verifying evidence. The advice points out
-// that the subject itself, which what names ("file" or "tag"), was not checked.
+// adviseOnEvidence is like [Explain], but falls back to advising a new download of evidence
+// that does not verify. The advice points out that the subject itself, which what names
+// ("file" or "tag"), was not checked.
 func adviseOnEvidence(err error, what string) error {
 	unchecked := "the " + what + " itself was not checked"
 	switch advice := adviceOn(err); {
@@ -57,8 +61,8 @@ func adviseOnEvidence(err error, what string) error {
 	return err
 }
 
-// adviseOnFile adds advice to an error from checking a file against valid evidence, unless
-// the error already has advice.
+// adviseOnFile adds advice to the error for a file that does not verify against valid
+// evidence. It leaves other failures, and errors that already have advice, unchanged.
 func adviseOnFile(err error) error {
 	switch {
 	case len(failure.Advice(err)) > 0:

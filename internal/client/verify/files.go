@@ -17,8 +17,8 @@ const maxSignatureFile = 1 << 20
 // Options are the optional inputs of [Files]. Name and Signature make sense only for a
 // single file.
 type Options struct {
-	// Name is the name under which the artifact was decided. If it is empty, the file's own
-	// name is used.
+	// Name is the name that the evidence has for the file, in case the file was renamed. If
+	// it is empty, the file's own name is used.
 	Name string
 	// Signature is the path of a detached signature, which must equal the signature in the
 	// evidence.
@@ -56,12 +56,13 @@ func unverified(err error) Result {
 
 // Evidence is verified evidence of a release, a repository index or an approval.
 type Evidence struct {
-	Policies     []*attest.Envelope   // oldest first; policies older than the trusted policy are not verified
+	Policies     []*attest.Envelope   // oldest first; those older than the trusted policy may be unverified
 	Certificates [][]byte             // OpenPGP certificates, binary
-	Signatures   []evidence.Signature // of a release
+	Signatures   []evidence.Signature // set only for a release
 
 	result Result // the part of the result that all files share
-	check  func(r *Result, file string, o Options) error
+	// check verifies one file against the evidence, and records the steps in r.
+	check func(r *Result, file string, o Options) error
 }
 
 // Open reads and verifies evidence of any kind.

@@ -15,8 +15,8 @@ type Gate struct {
 	Verified  bool            `json:"verified"` // there is at least one file, and all files passed
 	Error     string          `json:"error,omitzero"`
 	Releases  []*GateRelease  `json:"releases"`           // one per valid evidence file of a release
-	Approvals []*GateApproval `json:"approvals,omitzero"` // one per valid evidence file of an approved file
-	Files     []*GateFile     `json:"files"`              // sorted by path
+	Approvals []*GateApproval `json:"approvals,omitzero"` // one per valid evidence file that is beside its approved file
+	Files     []*GateFile     `json:"files"`              // in the order of [filepath.WalkDir]
 
 	err error
 }
@@ -75,12 +75,12 @@ type GateFile struct {
 	Release    attest.Digest     `json:"release,omitzero"`
 	Approval   attest.Digest     `json:"approval,omitzero"`
 	Artifact   *attest.Artifact  `json:"artifact,omitzero"`
-	Comparison Comparison        `json:"comparison,omitzero"` // of Artifact
-	Attached   attest.Derivation `json:"attached,omitzero"`   // as in [Result]
+	Comparison Comparison        `json:"comparison,omitzero"` // whether two builds agree on Artifact
+	Attached   attest.Derivation `json:"attached,omitzero"`   // if the file embeds its signatures, the part of it that they sign
 	Signatures []Signature       `json:"signatures,omitzero"`
 	Caveats    []string          `json:"caveats,omitzero"` // in addition to the caveats of its release
 
-	name string // the raw form of Path, with any control characters
+	name string // Path before its control characters were removed
 	err  error
 }
 
@@ -125,5 +125,6 @@ func (r *GateRelease) Title() string {
 // Present returns the number of the release's artifacts that are in the directory.
 func (r *GateRelease) Present() int { return len(r.report.Decision.Files()) - len(r.Missing) }
 
-// Unwitnessed is as [Result.Unwitnessed].
+// Unwitnessed reports whether too few independent witnesses vouch for the log that contains
+// the release's decision.
 func (r *GateRelease) Unwitnessed() bool { return r.report.Unwitnessed }

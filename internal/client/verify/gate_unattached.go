@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
-// Unattached yields the path of each verified file that does not contain its signature yet,
-// together with the path of the file's evidence. dir is the directory that was verified.
+// Unattached yields the verified rpm packages and EFI programs whose release provides for
+// an embedded signature, but that do not contain one yet. It yields the path of each file
+// together with the path of its evidence. dir is the directory that was verified.
 func (g *Gate) Unattached(dir string) iter.Seq2[string, string] {
 	return func(yield func(file, evidencePath string) bool) {
 		for _, f := range g.Files {
@@ -27,8 +28,10 @@ func (g *Gate) Unattached(dir string) iter.Seq2[string, string] {
 	}
 }
 
-// UnsignableRPMs yields the path of each verified rpm package whose release has no signature for its
-// header, together with the report on that release. dir is the directory that was verified.
+// UnsignableRPMs yields the verified rpm packages that cannot get an embedded signature,
+// because the decision of their release does not list their header. It yields the path of
+// each package together with the report on its release. dir is the directory that was
+// verified.
 func (g *Gate) UnsignableRPMs(dir string) iter.Seq2[string, *evidence.Report] {
 	return func(yield func(string, *evidence.Report) bool) {
 		for _, f := range g.Files {
@@ -46,7 +49,7 @@ func (g *Gate) UnsignableRPMs(dir string) iter.Seq2[string, *evidence.Report] {
 	}
 }
 
-// releaseWithID returns the release of a verified file.
+// releaseWithID returns the release in g with this id, which must exist.
 func (g *Gate) releaseWithID(id attest.Digest) *GateRelease {
 	return g.Releases[slices.IndexFunc(g.Releases, func(r *GateRelease) bool { return r.Release == id })]
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
+// openIndex parses and verifies the evidence of a repository index. data is the content of
+// the evidence file at path. The check function of the result compares an index file with
+// this evidence.
 func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
 	bundle, err := evidence.ParseIndex(data)
 	if err != nil {
@@ -27,6 +30,9 @@ func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error
 			Index: &Index{
 				Name: d.Index, Summary: report.Summary(), PolicySerial: d.PolicySerial, Rule: d.Rule,
 				SHA256: d.File.SHA256, Date: d.Date, ValidUntil: d.ValidUntil, Shared: report.Shared,
+				// The field Reproduced counts all covered packages, that is, packages that
+				// the log has a decision to sign. Only Compared tells whether two builds
+				// agree on each of them.
 				Packages: d.Counts.Packages, Reproduced: d.Counts.Covered, Exempt: d.Counts.Exempt, Kept: d.Counts.Kept,
 				Relations: report.Relations, Uncompared: d.Counts.Uncompared, Compared: report.Reproduced(),
 			},
@@ -43,6 +49,8 @@ func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error
 	}, nil
 }
 
+// checkIndex checks that the file at path contains the signed index that report is about,
+// and records the steps and signatures in r.
 func (r *Result) checkIndex(report *evidence.IndexReport, path string) error {
 	f, err := userfile.Open(path)
 	if err != nil {

@@ -11,15 +11,20 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// DecidedName returns the name that the release's decision uses for the file distributed as
-// published, or "" if the release has no such file.
+// DecidedName returns the name that the release's decision uses for the file that users get
+// under the name published, or "" if the release has no such file.
+//
+// The two names can differ. A decision may qualify the short name that the build gave a
+// file, as in hello@1.2@amd64@SHA256SUMS, and GitHub changes some characters in the names
+// of release assets.
 func DecidedName(report *evidence.Report, published string) string {
 	return findName(report.Decision.Artifacts, func(a attest.Agreed) string { return a.Name }, published)
 }
 
-// findName returns the decided name of the element of set that is distributed as published,
-// or "". It compares the short names first, and then the names that GitHub gives to release
-// assets. An asset name counts only if exactly one file has it.
+// findName returns the name of the element of set that users get under the name published,
+// or "". It compares the short names first, and then the [AssetName] of each file, which
+// counts only if exactly one file has it. It skips derived values, such as rpm headers,
+// because they are not files.
 func findName[T any](set []T, nameOf func(T) string, published string) string {
 	for _, a := range set {
 		if name := nameOf(a); !attest.IsDerived(name) && outputname.Short(name) == published {
@@ -42,7 +47,8 @@ func findName[T any](set []T, nameOf func(T) string, published string) string {
 // a release asset, such as the tilde in hello-1.2~rc1-1.noarch.rpm.
 var notInAssets = regexp.MustCompile(`[^\w+@-]+`)
 
-// AssetName returns the short name of a file, with a dot for the characters that a release on GitHub replaces.
+// AssetName returns the name that a file gets as an asset of a GitHub release: its short
+// name, with a dot for each run of characters that GitHub replaces.
 func AssetName(name string) string { return notInAssets.ReplaceAllString(outputname.Short(name), ".") }
 
 // ArchiveName converts the name under which apt saves a package to the package's name in
@@ -59,7 +65,8 @@ func ArchiveName(base string) string {
 var epochInName = regexp.MustCompile(`_[0-9]+:`)
 
 // nameOfFile returns the name under which to verify the file at path: its base name, or its
-// [ArchiveName] if the release has only that name. For a pipe it returns "".
+// [ArchiveName] if the release has only that name. For a pipe it returns "", which matches
+// any name.
 func nameOfFile(report *evidence.Report, path string) string {
 	if userfile.IsPiped(path) {
 		return ""

@@ -13,11 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// certificateEndings are the endings of the files that users get along with a trust file.
+// certificateEndings are the file name extensions of OpenPGP certificates, which users may
+// mistake for a trust file.
 var certificateEndings = []string{".asc", ".gpg", ".pgp"}
 
-// ReadTrust reads a trust file: a signed policy, or the output of reprosign trust export or
-// reprosign trust new.
+// ReadTrust reads a trust file, which holds the policy that the user trusts. The file is a
+// signed policy, or the output of reprosign trust export or reprosign trust new.
 func ReadTrust(path string) (evidence.Trust, error) {
 	data, err := userfile.ReadJSON(path, evidence.MaxTrust)
 	if errors.Is(err, attest.ErrMalformed) && slices.Contains(certificateEndings, filepath.Ext(path)) {
@@ -41,9 +42,12 @@ func ReadTrust(path string) (evidence.Trust, error) {
 // ErrNotBundle means that a file that was given as evidence has other content.
 var ErrNotBundle = errors.New("not an evidence bundle")
 
-// ReadBundle reads the evidence of a release without verifying it. Other content yields a
-// [failure.Unverified] error. Reduced evidence is completed from RELEASE.rpm-evidence.json
-// in the same directory, if that exists.
+// ReadBundle reads the evidence of a release without verifying it. Content that does not
+// parse as such evidence yields a [failure.Unverified] error.
+//
+// A reduced bundle omits signatures over rpm headers for the sake of older verifiers.
+// ReadBundle restores them if the matching RELEASE.rpm-evidence.json is in the same
+// directory.
 func ReadBundle(path string) (*evidence.Bundle, error) {
 	data, err := ReadEvidence(path)
 	if err != nil {
@@ -52,8 +56,8 @@ func ReadBundle(path string) (*evidence.Bundle, error) {
 	return parseBundle(path, data)
 }
 
-// ReadEither is like [ReadBundle], but also accepts the evidence of an approval. On
-// success, exactly one of the two bundles is non-nil.
+// ReadEither is like [ReadBundle], but also accepts the evidence of a file or tag that was
+// approved instead of rebuilt. On success, exactly one of the two bundles is non-nil.
 func ReadEither(path string) (*evidence.Bundle, *evidence.ApprovedBundle, error) {
 	data, err := ReadEvidence(path)
 	if err != nil {
@@ -102,16 +106,19 @@ func invalid(what string, err error) error {
 	return failure.Newf(failure.Unverified, "%s: %w", what, err)
 }
 
-// Follow extends trust with policies, which are untrusted and ordered oldest first, and
-// returns a trust that pins the newest policy. A later policy is accepted if the admins of
-// its predecessor signed it, and an earlier policy if its successor names its digest. A
-// later policy that does not continue the chain yields a [failure.Unverified] error.
+// Follow returns a copy of trust that trusts the newest of policies instead, if that is
+// newer than its own. policies are untrusted and ordered oldest first.
+//
+// A later policy is accepted only if its own admins and the admins of its predecessor
+// signed it; otherwise the error is [failure.Unverified]. An earlier policy enters the
+// history only if its successor names its digest.
 func Follow(trust evidence.Trust, policies []*attest.Envelope) (evidence.Trust, error) {
 	chain, err := trust.Chain()
 	if err != nil {
 		return trust, err
 	}
 	for _, e := range policies {
+		// WithHistory links the earlier policies below.
 		if head, err := policy.ReadHead(e.Payload); err == nil && head.Serial < chain.Newest().Serial {
 			continue
 		}

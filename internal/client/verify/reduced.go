@@ -14,8 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// RPMEvidenceEnding follows a release's id in the name of its whole bundle, if RELEASE.evidence.json is
-// reduced. Scripts expect the pattern *.evidence.json to match one file, so it does not match this name.
+// RPMEvidenceEnding is the file name suffix of a release's whole evidence bundle.
+//
+// Old versions of rpm need a short form of signature over a package's header, but older
+// verifiers reject any bundle with such a signature. A release with short signatures
+// therefore has two files: RELEASE.evidence.json is reduced, which means that it omits
+// them, and RELEASE.rpm-evidence.json is whole. Scripts expect the pattern *.evidence.json
+// to match one file, so this suffix does not match that pattern.
 const RPMEvidenceEnding = ".rpm-evidence.json"
 
 // ReleaseOfEvidence returns the release in a file name of the form RELEASE.evidence.json or
@@ -34,9 +39,10 @@ func isEvidenceName(name string) bool {
 }
 
 // completeBundle returns b, which was read from path, merged with the other evidence file
-// of its release in the same directory. A reduced bundle gets its short signatures back. A
-// whole bundle without a proof gets the reduced bundle's proof, because scripts pass only
-// *.evidence.json to reprosign evidence update.
+// of its release in the same directory. A reduced bundle gets its short signatures back
+// from the matching whole bundle. A whole bundle that lacks a proof (that its decision was
+// logged before its policy ended) gets the reduced bundle's proof, because scripts pass
+// only *.evidence.json to reprosign evidence update.
 //
 // The result contains all of b, so verifying it also verifies the file at path.
 func completeBundle(b *evidence.Bundle, path string) *evidence.Bundle {
@@ -55,7 +61,7 @@ func completeBundle(b *evidence.Bundle, path string) *evidence.Bundle {
 	return b
 }
 
-// readBeside returns the bundle in the regular file at path, or nil if there is none.
+// readBeside returns the bundle in the regular file at path, or nil if it cannot read one.
 func readBeside(path string) *evidence.Bundle {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -71,7 +77,7 @@ func readBeside(path string) *evidence.Bundle {
 	return b
 }
 
-// reducesTo reports whether whole differs from reduced only by its short signatures and its proof.
+// reducesTo reports whether reducing whole gives reduced, apart from the proof.
 func reducesTo(whole, reduced *evidence.Bundle) bool {
 	candidate := *evidencefile.Reduce(whole)
 	candidate.Proof = reduced.Proof
@@ -84,8 +90,8 @@ func reducesTo(whole, reduced *evidence.Bundle) bool {
 }
 
 // AdviseWholeEvidence adds advice on getting the whole bundle if err, an error of
-// [evidence.Report.CheckDerived] for d, shows that the evidence lacks the signature of an
-// rpm header. It returns other errors unchanged.
+// [evidence.Report.CheckDerived] for d, shows that the evidence has signatures, but none
+// over an rpm header. It returns other errors unchanged.
 func AdviseWholeEvidence(err error, d attest.Derivation, report *evidence.Report) error {
 	if d != attest.DeriveRPMHeader || !errors.Is(err, evidence.ErrUnsigned) || report.Unsigned() {
 		return err

@@ -12,8 +12,11 @@ type Comparison string
 
 // The comparisons; see [evidence.Report.Reproduced].
 const (
+	// Reproduced means that two operators, or one operator and the publisher, built the
+	// same file.
 	Reproduced Comparison = "reproduced"
-	BuiltOnce  Comparison = "built-once"
+	// BuiltOnce means that one operator built the file, and nothing was compared with it.
+	BuiltOnce Comparison = "built-once"
 )
 
 // addComparison records whether two builds agree on the verified file. It adds no caveat if

@@ -10,32 +10,38 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Unwitnessed is the caveat for a log that no independent witness is known to have cosigned.
+// Unwitnessed is the caveat for a log that too few independent witnesses are known to vouch
+// for.
 const Unwitnessed = "unwitnessed: only the log's own key confirms the log"
 
-// Result is the verdict on one file. After an error, it holds the checks that passed before
-// the error.
+// Result is the verdict on one file: an artifact of a release, a repository index, or a
+// file or tag that people approved instead of rebuilding it. If the evidence is valid but
+// the file fails, Result holds the checks that passed before the error.
 type Result struct {
-	Verified      bool              `json:"verified"`
-	Error         string            `json:"error,omitzero"`
-	Steps         []Step            `json:"steps"`
-	Caveats       []string          `json:"caveats"`
-	Release       attest.Digest     `json:"release,omitzero"`
-	Suite         string            `json:"suite,omitzero"`
-	Source        string            `json:"source,omitzero"`
-	Version       string            `json:"version,omitzero"`
-	Architecture  string            `json:"architecture,omitzero"`
-	Git           *evidence.Git     `json:"git,omitzero"`
-	Policy        *Policy           `json:"policy,omitzero"`
-	TrustedSerial uint64            `json:"trusted_policy_serial,omitzero"` // of the trust file
-	Ground        string            `json:"ground,omitzero"`
-	Log           *Entry            `json:"log,omitzero"`
-	Witnesses     []Witness         `json:"witnesses,omitzero"`
-	Artifact      *attest.Artifact  `json:"artifact,omitzero"`   // nil for an index or an approval
-	Comparison    Comparison        `json:"comparison,omitzero"` // of Artifact
-	Attached      attest.Derivation `json:"attached,omitzero"`   // set if the file contains attached signatures over this derived value
+	Verified      bool          `json:"verified"`
+	Error         string        `json:"error,omitzero"`
+	Steps         []Step        `json:"steps"`
+	Caveats       []string      `json:"caveats"`
+	Release       attest.Digest `json:"release,omitzero"`
+	Suite         string        `json:"suite,omitzero"`
+	Source        string        `json:"source,omitzero"`
+	Version       string        `json:"version,omitzero"`
+	Architecture  string        `json:"architecture,omitzero"`
+	Git           *evidence.Git `json:"git,omitzero"`
+	Policy        *Policy       `json:"policy,omitzero"`
+	TrustedSerial uint64        `json:"trusted_policy_serial,omitzero"` // serial of the policy in the user's trust file
+	// Ground is the decision's reason for signing: "quorum" for a release, "coverage" for
+	// an index, or "approval".
+	Ground     string           `json:"ground,omitzero"`
+	Log        *Entry           `json:"log,omitzero"`
+	Witnesses  []Witness        `json:"witnesses,omitzero"`
+	Artifact   *attest.Artifact `json:"artifact,omitzero"`   // nil for an index or an approval
+	Comparison Comparison       `json:"comparison,omitzero"` // whether two builds agree on Artifact
+	// Attached is set if the file embeds its signatures. It names the value that they sign:
+	// an rpm header or an Authenticode digest.
+	Attached      attest.Derivation `json:"attached,omitzero"`
 	Signatures    []Signature       `json:"signatures,omitzero"`
-	Index         *Index            `json:"index,omitzero"`    // nil for an artifact
+	Index         *Index            `json:"index,omitzero"`    // set only for an index
 	Approval      *Approval         `json:"approval,omitzero"` // nil unless it was approved, not rebuilt
 	Contradiction *Contradiction    `json:"contradiction,omitzero"`
 
@@ -48,10 +54,13 @@ type Result struct {
 // and advice.
 func (r *Result) Err() error { return r.err }
 
-// Unwitnessed reports whether fewer than two independent witnesses cosigned the log.
+// Unwitnessed reports whether the evidence is valid, but too few independent witnesses are
+// required to cosign its log. Witnesses are independent if their quorum must include two
+// operators other than the log's.
 func (r *Result) Unwitnessed() bool { return r.unwitnessed }
 
-// DecidedUnder returns the serial of the policy under which the file was decided.
+// DecidedUnder returns the serial of the policy under which the signer decided to sign the
+// file. It panics if the evidence did not verify.
 func (r *Result) DecidedUnder() uint64 {
 	switch {
 	case r.Index != nil:
@@ -139,7 +148,8 @@ type Signature struct {
 	Created     time.Time `json:"created"`
 }
 
-// Index is the decision about a repository index.
+// Index describes the decision to sign a repository index. A package in the index is
+// covered if the log has a decision to sign its file.
 type Index struct {
 	Name         string           `json:"name"`
 	Summary      string           `json:"summary"`
@@ -149,13 +159,16 @@ type Index struct {
 	Date         attest.Time      `json:"date,omitzero"`
 	ValidUntil   attest.Time      `json:"valid_until,omitzero"`
 	Packages     int              `json:"packages"`
-	Reproduced   int              `json:"reproduced"`          // covered by a decision, even if built once
-	Compared     bool             `json:"builds_compared"`     // two builds agree on each covered package
-	Relations    bool             `json:"relations,omitzero"`  // the policy requires comparing relations
-	Uncompared   int              `json:"uncompared,omitzero"` // covered, but their relations were not compared
-	Exempt       int              `json:"exempt"`
-	Kept         int              `json:"kept"`
-	Shared       bool             `json:"shared_certificate"`
+	Reproduced   int              `json:"reproduced"`          // number of covered packages, even if built only once
+	Compared     bool             `json:"builds_compared"`     // the evidence shows that two builds agree on each covered package
+	Relations    bool             `json:"relations,omitzero"`  // dependencies and similar fields must match the packages
+	Uncompared   int              `json:"uncompared,omitzero"` // covered packages for which those fields were not compared
+	// Exempt counts the uncovered packages that the admins have permitted.
+	Exempt int `json:"exempt"`
+	// Kept counts the other uncovered packages that stay from the last signed index.
+	Kept int `json:"kept"`
+	// Shared is true if a signing certificate also signs other indexes or files.
+	Shared bool `json:"shared_certificate"`
 }
 
 // Contradiction is a field in which a package's metadata differs from the request.

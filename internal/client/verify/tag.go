@@ -9,7 +9,9 @@ import (
 )
 
 // Tag verifies the evidence at the path bundle, and then checks the Git tag called name
-// against it. read must return the raw tag object.
+// against it. Nobody rebuilds a tag, so its evidence is an approval that several people
+// signed, and the tag passes only if approvals.Accept is set. read must return the raw tag
+// object.
 func Tag(name string, read func() ([]byte, error), bundle string, trust evidence.Trust, want Expected, approvals Approvals) Result {
 	object, err := read()
 	if err != nil {

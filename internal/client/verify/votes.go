@@ -14,7 +14,7 @@ type Vote struct {
 	Rebuilder string           `json:"rebuilder"`
 	Operator  string           `json:"operator"`
 	Outcome   attest.Outcome   `json:"outcome"`
-	Set       attest.Digest    `json:"set,omitzero"` // of the artifacts
+	Set       attest.Digest    `json:"set,omitzero"` // digest of the set of built artifacts
 	Artifacts attest.Artifacts `json:"artifacts,omitzero"`
 }
 
