@@ -141,12 +141,12 @@ func groupRows(rows []row) (groups []*group) {
 		groups = nil
 		known := map[groupKey]*group{}
 		for _, r := range rows {
-			l := keyOf(r)
-			if known[l] == nil {
-				known[l] = &group{groupKey: l}
-				groups = append(groups, known[l])
+			key := keyOf(r)
+			if known[key] == nil {
+				known[key] = &group{groupKey: key}
+				groups = append(groups, known[key])
 			}
-			known[l].rows = append(known[l].rows, r)
+			known[key].rows = append(known[key].rows, r)
 		}
 		if len(groups) <= maxShown {
 			break

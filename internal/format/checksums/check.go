@@ -89,15 +89,15 @@ func (c *checker) checkList(list string) error {
 		return err
 	}
 	defer f.Close()
-	beside, _ := c.files.Find(digestName.ReplaceAllString(list, ""))
+	subject, _ := c.files.Find(digestName.ReplaceAllString(list, ""))
 	isList := c.scope == AllText || listName.MatchString(list)
 	for e, err := range Entries(list, f) {
 		isList = isList || e.Line == 1
 		if err != nil || !isList {
 			return err
 		}
-		if e.Name == "" && beside.Name != list {
-			e.Name = beside.Name
+		if e.Name == "" && subject.Name != list {
+			e.Name = subject.Name
 		}
 		if err := c.checkEntry(list, e); err != nil {
 			return err
