@@ -42,7 +42,8 @@ func Written(dir string, release attest.Digest, files []string, trust evidence.T
 			own.err = f.err
 		}
 	}
-	// Report the evidence file last, because it also fails if none of its files is present.
+	// The evidence file is the first entry. Go backward to report it last, because it also
+	// fails if none of its files is present.
 	for _, f := range slices.Backward(d.gate.Files) {
 		if f.err != nil {
 			return f.err

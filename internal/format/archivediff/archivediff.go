@@ -27,13 +27,13 @@ const (
 	buildFileRemark = "reprosign's build file, which a release from before you added it lacks"
 )
 
-// Difference describes how a file differs from a reference file. The member names in it are
-// untrusted bytes.
+// Difference describes how a file differs from a reference, the file that it is expected to
+// equal. The member names in it are untrusted bytes.
 type Difference struct {
 	// Added are the members that the reference lacks, and Missing the members that only the reference has.
 	Added, Missing, Changed []Member
-	// Metadata lists the kinds of metadata, such as "times", that differ among the members
-	// of both archives.
+	// Metadata lists the kinds of metadata, such as "times", that differ in the members
+	// that both archives have.
 	Metadata []string
 	// NoArchives is true if neither file is an archive, so that there are no members.
 	NoArchives bool
@@ -45,8 +45,8 @@ type Difference struct {
 	patches []patch
 	// addedMembers has the modes and digests of Added, by name.
 	addedMembers map[string]member
-	// sourceTop is the reference's top directory as it is named in the compared file, or
-	// "".
+	// sourceTop is the reference's top directory, after it was renamed to match the file's.
+	// It is "" if the reference has none.
 	sourceTop string
 }
 
@@ -55,12 +55,13 @@ type Member struct {
 	Name string
 	// Remark names the change, such as "content". For an added or missing member it names
 	// an unusual property, such as "executable", and is usually empty.
+	// [Difference.LookUpAdded] may replace it with the changes from the commit.
 	Remark string
 
 	// unmatchedDir is the member's outermost parent directory that the other archive lacks,
 	// or "".
 	unmatchedDir string
-	origin       origin // of an added member
+	origin       origin // how an added member relates to the commit
 }
 
 // Compare returns the difference between file and reference, whose bytes must differ. If
@@ -145,6 +146,8 @@ func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 			d.Changed = append(d.Changed, Member{Name: name, Remark: words.And(what)})
 		}
 		if m.content != other.content {
+			// The sampler reads the reference again, so it needs the name from before the
+			// renaming.
 			rewritten = append(rewritten, pair{name, referenceTop + name[len(top):]})
 		}
 		metadata["times"] = metadata["times"] || m.time != other.time

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// origin describes how an added member relates to the commit. Its values are printed in the
-// report.
+// origin describes how an added member, which the reference archive lacks, relates to the
+// [Commit]. Its values are printed in the report.
 type origin string
 
 const (
@@ -21,7 +21,9 @@ const (
 	sameAsCommit      origin = "same as in the commit"
 )
 
-// Commit has the modes and digests of the files from which a reference was built.
+// Commit has the modes and digests of the files in the Git commit from which the reference
+// archive was built. It helps to tell a member that was planted in an archive from one that
+// the build merely left out of the reference.
 type Commit struct{ files listing }
 
 // ReadCommit hashes the files in tree, subject to the same limits as an archive. It does

@@ -15,8 +15,9 @@ import (
 // Limits on the content that is read from changed members, in bytes.
 const (
 	maxSampled = 256 << 20 // prefix of a member that is searched for tool versions
-	maxText    = 256 << 10
-	maxTexts   = 8 << 20 // all texts of one archive together
+	// maxText is the size of the largest member that is compared as text.
+	maxText  = 256 << 10
+	maxTexts = 8 << 20 // all texts of one archive together
 )
 
 // sample holds the human-readable information that is extracted from a member's content.
@@ -27,6 +28,8 @@ type sample struct {
 	versions   map[string]string // keyed by tool name
 }
 
+// sampleOf extracts the tool versions from content, and its text: the build information of
+// a Go program, or content itself if it is short UTF-8 text.
 func sampleOf(content []byte) sample {
 	s := sample{versions: toolVersions(content)}
 	if info := goBuildInfo(content); info != nil {
@@ -117,14 +120,16 @@ type patch struct {
 	lines int    // of hunks
 }
 
-// compareSamples records the tool versions and the text that differ between got and want.
-// subject is the printable name of their member.
+// compareSamples records the tool versions that differ between got and want, and a patch if
+// both have text of the same kind that differs. subject is the printable name of their
+// member.
 func (d *Difference) compareSamples(subject string, got, want sample) {
 	d.addTools(subject, got.versions, want.versions)
 	if got.kind != want.kind || got.text == want.text {
 		return
 	}
 	unified := string(diff.Diff("", []byte(want.text), "", []byte(got.text)))
+	// Drop the diff's header, whose last line names the new file, here "".
 	_, hunks, _ := strings.Cut(unified, "\n+++ \n")
 	d.patches = append(d.patches, patch{got.kind + " of " + subject + ":", shortenContext(hunks), strings.Count(hunks, "\n")})
 }

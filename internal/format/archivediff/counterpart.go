@@ -13,7 +13,8 @@ var (
 	separators    = strings.NewReplacer("_", "-", ".", "-")
 )
 
-// WithoutVersion returns the name of a file with 0 in place of its version.
+// WithoutVersion returns the name of a file with 0 in place of each dotted number, such as
+// 1.2.3.
 func WithoutVersion(name string) string { return versionInName.ReplaceAllString(name, "0") }
 
 // normalizedName removes the differences in version, case and separators from name.
@@ -28,9 +29,13 @@ func formatOf(name string) string {
 }
 
 // Counterpart returns the index of the file in built with which the file called name should
-// be compared, or -1. It prefers the same name, then the only similar name, and then the
-// only file of the same format. The looser rules skip built files whose names are in given.
-// All names are base names.
+// be compared, or -1. It tries ever looser rules until exactly one file matches: the same
+// name, the same name apart from the version, a similar name, the same extension, and the
+// same format.
+//
+// given lists all files that the caller wants to compare. The last three rules skip a built
+// file whose name is in given, because that file has its own counterpart. All names are
+// base names.
 func Counterpart(name string, given, built []string) int {
 	for _, rule := range []struct {
 		key    func(string) string

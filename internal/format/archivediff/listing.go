@@ -18,7 +18,7 @@ const (
 	maxMembers  = 1 << 18
 	maxNames    = 64 << 20 // bytes of all names together
 	maxUnpacked = 4 << 30  // bytes
-	maxTop      = 256      // bytes of a top directory's name, which renaming adds to every member
+	maxTop      = 256      // bytes of a top directory's name; bounds the growth of names in renameTop
 )
 
 var (
@@ -27,22 +27,22 @@ var (
 	errTooLarge       = fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
 )
 
-// significantModeBits are the mode bits whose change counts as more than metadata. They
-// include the bits that make a file executable or world-writable. The other bits depend on
-// the packer's umask.
+// significantModeBits are the mode bits whose change counts as more than metadata. 0o102
+// makes a file executable for its owner or writable for everyone. The other permission bits
+// depend on the packer's umask.
 const significantModeBits = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o102
 
 // member describes an archive entry. It stores digests instead of strings, because an
 // archive could make the strings arbitrarily long.
 type member struct {
 	mode       fs.FileMode
-	content    attest.Digest // also a link's target, or a device's numbers
+	content    attest.Digest // digest of the content, a link's target, or a device's numbers
 	attributes attest.Digest // extended attributes and access lists
 	// earlier is a digest of the preceding entries with the same name. Unpackers disagree
 	// on which duplicate wins, so a change in any of them must be detected.
 	earlier attest.Digest
 	owner   attest.Digest
-	time    int64 // nanoseconds
+	time    int64 // modification time, in Unix nanoseconds
 }
 
 func digestOf(values ...any) attest.Digest { return attest.SHA256(fmt.Appendf(nil, "%#v", values)) }
@@ -89,7 +89,8 @@ func (m member) peculiarity(name string) string {
 
 // listing has the members of an archive. The name of a directory ends in a slash.
 type listing struct {
-	members   map[string]member
+	members map[string]member
+	// order has the names in the order of the archive, including duplicates.
 	order     []string
 	nameBytes int // total length of all names
 	unpacked  int64
@@ -146,7 +147,7 @@ func (r contextReader) Read(p []byte) (int, error) {
 }
 
 // topDirectory returns the top-level directory that contains all members, with a trailing
-// slash, or "".
+// slash. It returns "" if there is none, or if its name is longer than maxTop.
 func (l *listing) topDirectory() string {
 	if len(l.order) == 0 {
 		return ""

@@ -55,6 +55,8 @@ func readListing(ctx context.Context, file *io.SectionReader, s *sampler) (*list
 		return l, l.readAr(ctx, file)
 	}
 	err := l.readTar(ctx, "", file)
+	// tar has no reliable magic number. A file is no archive if it does not begin with a
+	// valid member.
 	noHeader := err == nil || errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF)
 	if len(l.order) == 0 && noHeader {
 		return nil, errNoArchive
@@ -107,7 +109,9 @@ func (l *listing) addTarMember(ctx context.Context, prefix string, h *tar.Header
 			return nil
 		}
 		return l.add(prefix+"pax_global_header", member{content: digestOf(h.PAXRecords)})
-	case tar.TypeLink: // the order decides which of the names has the content
+	// A hard link counts as a copy of its target. Which of the two names carries the
+	// content depends only on the order of packing.
+	case tar.TypeLink:
 		target, found := l.members[prefix+withoutDot(h.Linkname)]
 		m.content = target.content
 		m.mode |= target.mode.Type()
@@ -209,6 +213,8 @@ func (l *listing) readAr(ctx context.Context, file *io.SectionReader) error {
 		if n, _ := file.ReadAt(header, offset); n < headerSize {
 			return errDamagedAr
 		}
+		// An ar header has the member's name in bytes 0 to 16, and its decimal size in
+		// bytes 48 to 58.
 		field := func(from, to int) string { return strings.TrimSpace(string(header[from:to])) }
 		offset += headerSize
 		size, err := strconv.ParseInt(field(48, 58), 10, 64)
@@ -216,6 +222,7 @@ func (l *listing) readAr(ctx context.Context, file *io.SectionReader) error {
 			return errDamagedAr
 		}
 		content := io.NewSectionReader(file, offset, size)
+		// Members are padded to an even length.
 		offset += size + size%2
 		name := strings.TrimSuffix(field(0, 16), "/")
 		part, _, isTar := strings.Cut(name, ".tar")

@@ -32,8 +32,9 @@ func Describe(d *Difference, err error) []string {
 	return d.Report("")
 }
 
-// Report describes the difference for the screen, without control characters. If these lines leave
-// anything out, it writes the full list to a new file below dir, and the last line names that file.
+// Report describes the difference for the screen, without control characters. If these
+// lines leave anything out, it writes the full list to a new file below dir, and the last
+// line names that file. If it cannot write the file, the lines name every member instead.
 // An empty dir is the directory for temporary files.
 func (d *Difference) Report(dir string) []string {
 	summary := d.text(summarize, patchesThatFit(d.patches))
@@ -55,6 +56,7 @@ func writeList(parent, text string) (string, error) {
 		return "", err
 	}
 	path := filepath.Join(dir, "list.txt")
+	// The argument false forbids replacing an existing file.
 	if err := userfile.Write(path, []byte(text+"\n"), false); err != nil {
 		return "", errors.Join(err, os.Remove(dir))
 	}
@@ -103,8 +105,10 @@ type section struct {
 	members        []Member
 }
 
-// sections returns the lists in the order of the report. Each list is summarized by itself, so that
-// no line counts a planted file together with committed files.
+// sections returns the lists of members in the order of the report. Added members are split
+// by how they relate to the Git commit that the reference was built from. Each list is
+// summarized by itself, so that no line counts a planted file together with committed
+// files.
 func (d *Difference) sections() []section {
 	added := func(o origin) section {
 		return section{prefix: "added: ", suffix: "; " + string(o), members: d.addedWith(o)}
@@ -131,6 +135,7 @@ func (d *Difference) headline() string {
 	return "all members have the same content; only the compression or the headers differ"
 }
 
+// nameAll returns one line for each member, without shortening anything.
 func nameAll(members []Member) (lines []string) {
 	for _, m := range members {
 		lines = append(lines, withRemark(quoteWhole(m.Name), m.Remark))

@@ -14,7 +14,7 @@ import (
 // truncates a list: every member is either named or included in a count. The largest groups
 // of similar members are the first to be replaced by a count.
 const (
-	maxShown     = 200 // lines for the members of each kind
+	maxShown     = 200 // lines for one list, such as the missing members
 	maxDirectory = 20  // files of a wholly added or missing directory that are named one by one
 	maxRare      = 3   // files with one extension that are still named in a larger directory
 )
@@ -22,6 +22,8 @@ const (
 // directoryOutside returns the outermost parent directory of name that contains none of the
 // names in others, or "". others must be sorted.
 func directoryOutside(name string, others []string) string {
+	// In sorted order, the names beside name share the longest prefix with it. The result
+	// is the first directory that ends after that prefix.
 	at, _ := slices.BinarySearch(others, name)
 	shared := 0
 	for _, neighbour := range others[max(at-1, 0):min(at+1, len(others))] {
@@ -45,7 +47,7 @@ func commonPrefix(a, b string) string {
 // directoryOf returns a name up to its last slash, and with that slash.
 func directoryOf(name string) string { return name[:strings.LastIndexByte(name, '/')+1] }
 
-// row is one member, or a whole directory.
+// row is a candidate for a line of the summary: one member, or a whole directory.
 type row struct {
 	Member
 
@@ -67,8 +69,9 @@ func withRemark(text, remark string) string {
 	return text + " (" + remark + ")"
 }
 
-// foldDirectories makes one row of each large directory that only one archive has. A member that
-// stands out in such a directory keeps its own row.
+// foldDirectories returns the rows for members. It makes one row of each large directory
+// that only one archive has. A member with a remark or a rare extension keeps its own row,
+// even in such a directory.
 func foldDirectories(members []Member) []row {
 	type fileClass struct{ directory, extension string }
 	files := map[string]int{}
@@ -159,6 +162,8 @@ func groupRows(rows []row) (groups []*group) {
 // summarize describes members in at most maxShown lines.
 func summarize(members []Member) (lines []string) {
 	groups := groupRows(foldDirectories(members))
+	// Each group needs one line for its count. Use the remaining lines to name the rows of
+	// the smallest groups instead.
 	room := maxShown - len(groups)
 	var named []row
 	for len(groups) > 0 && len(groups[0].rows)-1 <= room {

@@ -17,7 +17,8 @@ const Go = "Go"
 // prove them harmless.
 type Tool struct {
 	Name string
-	// Version is in the file, and ReferenceVersion in the reference. Both are safe to print.
+	// Version is recorded in the compared file, and ReferenceVersion in the file that it is
+	// expected to equal. Both are safe to print.
 	Version, ReferenceVersion string
 
 	subject string // the first member that shows the difference, ready to be printed
@@ -45,12 +46,14 @@ var (
 		"setuptools": versionAfter(`Generator: setuptools \(`),
 		"hatchling":  versionAfter(`Generator: hatchling `),
 	}
-	// compilerPatterns match anywhere in an ELF program, unless it has been stripped.
+	// compilerPatterns match the version strings that compilers leave anywhere in an ELF
+	// file.
 	compilerPatterns = map[string]*regexp.Regexp{
 		"GCC":   versionAfter(`GCC: \([ -(*-~]{1,60}\) `),
 		"Clang": versionAfter(`clang version `),
 		"Rust":  versionAfter(`rustc version `),
 	}
+	// goRelease matches a version such as go1.26.4, without any suffix that follows it.
 	goRelease = regexp.MustCompile(`\Ago1\.\d{1,4}(\.\d{1,4}|rc\d{1,2})?`)
 )
 
@@ -70,8 +73,9 @@ func toolVersions(content []byte) map[string]string {
 	return versions
 }
 
-// addTools adds to d.Tools the tools whose versions differ between got and want. Each tool
-// is added once, however many members name it.
+// addTools adds to d.Tools the tools for which got and want both have a version, but not
+// the same one. Each tool is added once, however many members name it. subject is the
+// member's printable name.
 func (d *Difference) addTools(subject string, got, want map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(got)) {
 		if got[name] == "" || want[name] == "" || got[name] == want[name] {

@@ -49,14 +49,17 @@ const (
 	// AllText selects every file that has an [Entry].
 	AllText Scope = iota
 	// PlainLists selects files that are named like a list, or whose first line is an entry.
-	// This excludes release notes and scripts, so that recipes from before this check keep
-	// working.
+	// It is meant to exclude release notes and scripts that merely quote a checksum, so
+	// that older recipes keep working.
 	PlainLists
 )
 
 // Check verifies the checksum lists among files, the outputs of a build, which must be
-// sorted by name. It returns an *[Error] for the first entry that does not match these
-// files. Each file is hashed at most once with each algorithm.
+// sorted by name. A signature over a list vouches for every file in it, so a list may name
+// only these files.
+//
+// Check returns an *[Error] for the first entry that does not match them. Each file is
+// hashed at most once with each algorithm.
 func Check(files attest.Artifacts, scope Scope, open Opener) error {
 	c := checker{files: files, scope: scope, open: open, hashed: map[crypto.Hash]bool{crypto.SHA256: true, crypto.SHA512: true}, names: map[string][]string{}}
 	for _, f := range files {
@@ -72,9 +75,10 @@ func Check(files attest.Artifacts, scope Scope, open Opener) error {
 }
 
 type checker struct {
-	files  attest.Artifacts
-	scope  Scope
-	open   Opener
+	files attest.Artifacts
+	scope Scope
+	open  Opener
+	// hashed has the algorithms whose digests of all files are in names.
 	hashed map[crypto.Hash]bool
 	names  map[string][]string // file names, keyed by raw digest
 }
@@ -89,6 +93,8 @@ func (c *checker) checkList(list string) error {
 		return err
 	}
 	defer f.Close()
+	// A list called FILE.sha256 may hold a bare digest, which is then about FILE. If list
+	// has no such ending, subject is the list itself; if FILE was not built, it is zero.
 	subject, _ := c.files.Find(digestName.ReplaceAllString(list, ""))
 	isList := c.scope == AllText || listName.MatchString(list)
 	for e, err := range Entries(list, f) {
@@ -114,6 +120,7 @@ func (c *checker) checkEntry(list string, e Entry) error {
 		if err := c.hashAll(algorithm); err != nil {
 			return err
 		}
+		// An entry without a name may match any built file.
 		if names := c.names[string(e.Digest)]; e.Name == "" && names != nil || slices.Contains(names, e.Name) {
 			return nil
 		}
