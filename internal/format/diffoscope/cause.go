@@ -74,14 +74,14 @@ func CauseOf(text []byte, o Options) Cause {
 	if len(found) == 0 || found[0] == BuildID && len(others) > 0 {
 		return Cause{Sentence: attest.CleanReason(r.neutralSentence(others) + r.caveat())}
 	}
-	sentence := subject(found, only && len(others) == 0) + r.describeLocation(found, o)
+	sentence := sentenceStart(found, only && len(others) == 0) + r.describeLocation(found, o)
 	if len(others) > 0 {
 		sentence += " There are other differences in " + listNames(others) + "."
 	}
 	return Cause{Sentence: attest.CleanReason(sentence + r.caveat()), Kind: found[0]}
 }
 
-func subject(found []Kind, only bool) string {
+func sentenceStart(found []Kind, only bool) string {
 	var nouns []string
 	for _, k := range found {
 		nouns = append(nouns, string(k))

@@ -107,20 +107,20 @@ func (r *report) examine(s section, f *file) bool {
 		f.examples[order] = example{}
 		return true
 	}
-	explained := len(added) > 0 && len(first) == len(second)
+	allPaired := len(added) > 0 && len(first) == len(second)
 	for _, b := range added {
 		alike := removed[b.rest]
 		if len(alike) == 0 {
-			explained = false
+			allPaired = false
 			continue
 		}
 		removed[b.rest] = alike[1:]
 		r.compare(alike[0], b, f)
 	}
-	if explained && !slices.Equal(first, second) {
+	if allPaired && !slices.Equal(first, second) {
 		f.examples[order] = example{}
 	}
-	return explained
+	return allPaired
 }
 
 // compare records in f an example for each kind of masked part in which a and b differ. The
