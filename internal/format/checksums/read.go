@@ -2,8 +2,9 @@
 // builds write (docs/spec/git-backend.md, "Lists of checksums"). A signature over a list
 // vouches for every file in it.
 //
-// Rebuilders of all versions must agree on which files are lists, so changing that requires
-// a new version of the built-in rules.
+// Rebuilders of all versions must agree on which files are lists. Changing that requires a
+// new version of the Git back-end's built-in rules, which a recipe selects with its
+// parameter "rules".
 package checksums
 
 import (
@@ -33,7 +34,7 @@ const (
 type Entry struct {
 	Line   int    // counted from 1
 	Name   string // without directories; empty if the line names no file
-	Digest []byte // nil if the line is too long
+	Digest []byte // nil for a tagged line that is too long to parse
 }
 
 const (
@@ -43,9 +44,13 @@ const (
 )
 
 var (
+	// listName matches names such as SHA256SUMS and checksums.txt, and digestName matches
+	// the ending of hello.tar.gz.sha256.
 	listName   = regexp.MustCompile(`(?i)(sums|checksum|` + algorithmName + `)(.*\.txt)?\z`)
 	digestName = regexp.MustCompile(`(?i)\.` + algorithmName + `(\.txt)?\z`)
 
+	// A tagged line has the form "SHA256 (NAME) = DIGEST". An untagged line has the form
+	// "DIGEST NAME", or is a bare digest.
 	taggedStart = regexp.MustCompile(tagStart)
 	tagged      = regexp.MustCompile(tagStart + `(.*)\) *= *` + digestText + `(?:\x00[^)]*)?\z`)
 	untagged    = regexp.MustCompile(`\A\\?` + digestText + `( [ *]?|\z)`)
@@ -55,8 +60,8 @@ var (
 func IsListName(name string) bool { return listName.MatchString(name) }
 
 // Entries yields the entries in r, the content of the file called name, in constant memory.
-// Like sha256sum -c, it skips all other lines. A file that is not a list has no entries.
-// All errors come from reading r.
+// Like sha256sum -c, it skips all other lines. A binary file has no entries, unless it is
+// named like a list. All errors come from reading r.
 func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		p := parser{hasListName: IsListName(name), allowBareDigest: digestName.MatchString(name)}
@@ -108,10 +113,14 @@ type parser struct {
 	allowBareDigest bool // the name is like FILE.sha256, which may hold only a digest
 }
 
+// parse reports whether line is an entry, and returns it without its line number. An
+// untagged line must look more clearly like an entry if the file is not named like a list.
 func (p parser) parse(line string) (Entry, bool) {
 	tooLong := len(line) == MaxLine
 	line = strings.Trim(line, " \r\ufeff")
 	if tooLong && taggedStart.MatchString(line) {
+		// The digest was cut off. Return an entry that matches no file, so that the list
+		// fails.
 		return Entry{}, true
 	}
 	if m := tagged.FindStringSubmatch(line); m != nil {
@@ -128,6 +137,8 @@ func (p parser) parse(line string) (Entry, bool) {
 		return e, ok && p.allowBareDigest
 	case p.hasListName:
 		return e, ok
+	// m[2] is the separator. sha256sum writes two characters there, so one space suggests
+	// other text.
 	case m[2] == " " && (len(e.Digest) <= commitSize || strings.Contains(e.Name, " ")):
 		return e, false // a line of git log, or of a .changes file
 	default:
@@ -140,6 +151,7 @@ func (p parser) parse(line string) (Entry, bool) {
 func entryOf(file, digest string) (Entry, bool) {
 	var e Entry
 	file, _, _ = strings.Cut(file, "\x00")
+	// "-" and "stdin" stand for standard input, and name no file.
 	if file != "" && file != "-" && file != "stdin" {
 		e.Name = path.Base(file)
 	}

@@ -62,6 +62,7 @@ func (p Package) DSC() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// dpkg-source requires the MD5 digest in the field Files.
 	return fmt.Appendf(nil, `Format: 3.0 (native)
 Source: %[1]s
 Binary: %[1]s

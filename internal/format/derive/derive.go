@@ -1,7 +1,11 @@
-// Package derive computes the values that rebuilders vote on in addition to a built file
-// (docs/spec/derived-values.md), and determines which of them a request should include.
-// [SignedFile] embeds the signatures over these values in a file, and checks embedded
-// signatures.
+// Package derive computes derived values, which rebuilders vote on in addition to a built
+// file (docs/spec/derived-values.md): the Authenticode digest of an EFI program, the header
+// of an rpm package, and the relations (dependencies and similar fields) of a Debian or
+// pacman package. The package also determines which of these values a request should
+// include.
+//
+// [SignedFile] embeds the signatures over a digest or header in the file, and checks
+// embedded signatures.
 package derive
 
 import (

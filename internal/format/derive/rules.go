@@ -10,13 +10,15 @@ import (
 )
 
 // EFIParameter is the recipe parameter that sets [Rules].AllEFI. Its only value is "all".
-// Rebuilders that do not know the parameter would vote for a different artifact set, and
-// refuse the recipe instead.
+// It is a separate parameter so that older rebuilders refuse the recipe, instead of voting
+// for a different set of artifacts.
 const EFIParameter = "derive_efi"
 
 const allEFI = "all"
 
-// Rules select the files that get a derived value. The zero value derives nothing.
+// Rules select the built files that get a derived value: a value, such as an rpm header or
+// the Authenticode digest of an EFI program, that rebuilders compute from the file and also
+// vote on. The zero value derives nothing.
 type Rules struct {
 	Derivations []attest.Derivation
 	// AllEFI also derives the Authenticode digest for artifacts of the kind
@@ -71,9 +73,9 @@ func (r Rules) For(kind string) (d attest.Derivation, ok bool) {
 	return d, slices.Contains(r.Derivations, d)
 }
 
-// Wanted returns the derivations that p can use for the request r, except those for files
-// that r's back-end never builds. The exception keeps a request unchanged unless it can
-// gain a derived value.
+// Wanted returns the rules that the request r should ask for: the derivations that p allows
+// for r's suite, except those for files that r's back-end never builds. Without that
+// exception, a request would change although it gains no derived value.
 func Wanted(p *policy.Policy, r attest.Request) Rules {
 	suite, err := p.Suite(r.Suite)
 	if err != nil { // the coordinator reports the unknown suite

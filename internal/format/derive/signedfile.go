@@ -19,20 +19,24 @@ import (
 // ErrOtherFormat means that a file's format does not support attached signatures.
 var ErrOtherFormat = errors.New("it is neither an EFI program nor an rpm package")
 
-// SignedFile is an EFI program or an rpm package, signed or not.
+// SignedFile is an EFI program or an rpm package, signed or not. These formats embed their
+// signatures. A signature is not over the whole file, but over a value that is derived from
+// it: the Authenticode digest, or the rpm header.
 type SignedFile struct {
+	// Derivation is the kind of the derived value.
 	Derivation attest.Derivation
 	Signatures [][]byte // not verified
 
 	value *io.SectionReader
-	// One of these is nil.
+	// Exactly one of these is set.
 	program *efi.Program
 	rpm     *rpmfile.Package
 }
 
 // ReadSigned parses f without moving its offset. f must stay open while the result is in
-// use. It returns [ErrOtherFormat] if f is neither an EFI program nor an rpm package, and
-// another error if f is damaged or unreadable.
+// use. It returns [ErrOtherFormat] if f begins neither like an rpm package nor with
+// [efi.Magic], and another error if f is unreadable or is not a valid package or EFI
+// program.
 func ReadSigned(f *os.File) (*SignedFile, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -41,7 +45,8 @@ func ReadSigned(f *os.File) (*SignedFile, error) {
 	if rpmfile.Is(f, info.Size()) {
 		return readPackage(f, info.Size())
 	}
-	// Not efi.Is, so that a program that ends within its first headers is reported as truncated.
+	// Test only the magic number instead of calling efi.Is, so that a program that ends
+	// within its first headers is reported as truncated.
 	magic := make([]byte, len(efi.Magic))
 	if _, err := f.ReadAt(magic, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
@@ -79,7 +84,7 @@ func readProgram(r io.ReaderAt, size int64) (*SignedFile, error) {
 // Value returns the derived value.
 func (f *SignedFile) Value() io.Reader { return io.NewSectionReader(f.value, 0, f.value.Size()) }
 
-// Room returns the maximum number of signatures that the file's format can hold.
+// Room returns the maximum number of signatures that [SignedFile.Signed] can attach.
 func (f *SignedFile) Room() int {
 	if f.rpm != nil {
 		return 1
@@ -113,9 +118,10 @@ func (f *SignedFile) LooksAttached() bool {
 	})
 }
 
-// Check verifies that f is the decided artifact called name, plus at least one signature
-// from the evidence and nothing else. An empty name matches any artifact. The result lists
-// the signatures that f contains. A mismatch wraps [evidence.ErrNotVerified].
+// Check verifies that f is the artifact called name in the release's decision, with at
+// least one signature from the evidence attached and with no other change, except to the
+// checksum of an EFI program. An empty name matches any artifact. The result lists the
+// signatures that f contains. A mismatch wraps [evidence.ErrNotVerified].
 func (f *SignedFile) Check(report *evidence.Report, name string) (*evidence.Embedded, error) {
 	decided, err := report.CheckDerived(name, f.Derivation, f.Value())
 	if err != nil {

@@ -34,9 +34,9 @@ var kinds = []Kind{Tool, Path, Date, FileOrder, LineOrder, Compression, BuildID}
 // Cause summarizes a comparison.
 type Cause struct {
 	// Sentence is one line without control characters. It begins with "Only" if the text is
-	// complete and shows nothing else.
+	// complete, and recognized kinds explain all its differences.
 	Sentence string
-	// Kind is the likely cause.
+	// Kind is the likely cause, or "" if none was recognized.
 	Kind Kind
 }
 
@@ -64,11 +64,14 @@ func CauseOf(text []byte, o Options) Cause {
 		for kind := range f.examples {
 			found = append(found, kind)
 		}
+		// Changed code, data or addresses count as another difference only if no recognized
+		// kind in the same file can explain them.
 		if f.other || len(f.examples) == 0 && (f.unclear || f.moved) {
 			others = append(others, f.name)
 		}
 		only = only && !f.unclear
 	}
+	// Order the kinds by priority, and remove duplicates.
 	found = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return !slices.Contains(found, k) })
 	// If there are other differences, the build id is their effect and not the cause.
 	if len(found) == 0 || found[0] == BuildID && len(others) > 0 {
@@ -81,6 +84,8 @@ func CauseOf(text []byte, o Options) Cause {
 	return Cause{Sentence: attest.CleanReason(sentence + r.caveat()), Kind: found[0]}
 }
 
+// sentenceStart returns the beginning of a sentence, such as "Only a date and a path
+// differ".
 func sentenceStart(found []Kind, only bool) string {
 	var nouns []string
 	for _, k := range found {

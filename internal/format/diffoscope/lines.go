@@ -8,8 +8,10 @@ import (
 	"strings"
 )
 
-// mask matches a part of a line that may differ for a known reason. That part is the first
-// capture group of the pattern in part.
+// A mask matches a part of a line in diffoscope's output that may differ for a known
+// reason, such as a date. That part is the first capture group of the pattern in part. If a
+// removed and an added line are equal outside such parts, the masks explain their
+// difference.
 type mask struct {
 	kind Kind           // empty for a part that only changes as a result of other differences
 	line *regexp.Regexp // if not nil, the mask applies only to lines that match
@@ -66,7 +68,7 @@ func maskLine(text string) masked {
 		for _, at := range mask.part.FindAllStringSubmatchIndex(m.rest, -1) {
 			m.parts[i] = append(m.parts[i], m.rest[at[2]:at[3]])
 			rest.WriteString(m.rest[from:at[2]])
-			rest.WriteByte(byte(i)) // the text has no control characters
+			rest.WriteByte(byte(i)) // the index of the mask serves as the placeholder
 			from = at[3]
 		}
 		m.rest = rest.String() + m.rest[from:]
@@ -75,10 +77,12 @@ func maskLine(text string) masked {
 }
 
 // examine pairs the removed and the added lines of s, and records in f the kinds of their
-// differences. It reports whether known kinds explain all changed lines.
+// differences. It reports whether masks or a changed order explain all changed lines. It
+// returns false once r.budget is used up.
 func (r *report) examine(s section, f *file) bool {
 	var first, second []string // all lines of each side, masked
 	var added []masked
+	// The key is the masked text.
 	removed := map[string][]masked{}
 	for _, line := range s.lines {
 		if line[0] == ' ' {
@@ -117,14 +121,15 @@ func (r *report) examine(s section, f *file) bool {
 		removed[b.rest] = alike[1:]
 		r.compare(alike[0], b, f)
 	}
+	// All lines have a partner, so any remaining difference is in their order.
 	if allPaired && !slices.Equal(first, second) {
 		f.examples[order] = example{}
 	}
 	return allPaired
 }
 
-// compare records in f an example for each kind of masked part in which a and b differ. The
-// lines must be equal apart from those parts.
+// compare records in f each kind of masked part in which a and b differ, with an example,
+// unless f already has that kind. The lines must be equal apart from those parts.
 func (r *report) compare(a, b masked, f *file) {
 	for i, mask := range masks {
 		if _, known := f.examples[mask.kind]; known || mask.kind == "" || slices.Equal(a.parts[i], b.parts[i]) {
@@ -136,7 +141,7 @@ func (r *report) compare(a, b masked, f *file) {
 			// files with different names.
 			r.incomplete = r.incomplete || strings.Contains(a.text, "/.build-id/")
 			f.examples[BuildID] = example{}
-		case Tool: // the tool's name stands before its version
+		case Tool: // include two preceding words, which name the tool
 			f.examples[Tool] = firstDifferent(strings.Fields(a.text), strings.Fields(b.text), 2)
 		default:
 			f.examples[mask.kind] = firstDifferent(a.parts[i], b.parts[i], 0)

@@ -11,7 +11,8 @@ import (
 // files are still listed.
 const maxExamined = 256 << 10
 
-// maxTitle bounds the title of a section, in bytes. It is read again for each section below it.
+// maxTitle bounds the title of a section, in bytes, because fileOf scans a title again for
+// each section below it.
 const maxTitle = 1 << 10
 
 // report holds the differences that were parsed from diffoscope's output, per file.
@@ -28,7 +29,8 @@ type report struct {
 
 // file is a file of a package, or the compared file itself.
 type file struct {
-	name     string
+	name string
+	// examples has an entry for each recognized kind of difference.
 	examples map[Kind]example
 	other    bool // something differs that is of no known kind
 	unclear  bool // code or data differ, possibly as a result of a known kind
@@ -43,6 +45,7 @@ type section struct {
 	titles   []string // path in the tree, from the compared file's name to this section's title
 	comments []string
 	lines    []string // of the unified diff, each with its sign
+	// leaf is true if the section has no subsections.
 	leaf     bool
 	headings []string // the raw lines of titles; the first also includes all text before it
 	start    int      // offset in the text after the last heading
@@ -85,6 +88,8 @@ func (r *report) read(text string) {
 				s.start = end
 			}
 		} else if title, ok := strings.CutPrefix(rest, "├── "); ok {
+			// This heading ends s. The new section is a child of s only if it is nested
+			// deeper.
 			s.leaf = depth+1 < len(s.titles)
 			r.addSection(s)
 			above := min(depth+1, len(s.titles))
@@ -130,11 +135,14 @@ func (r *report) addSection(s section) {
 			f.examples[FileOrder] = example{}
 		}
 	case f.name == "md5sums", f.name == ".MTREE", strings.Contains(title, "-dump=.gnu_debug"): // digests of other files
+	// Compressed sizes only follow from other differences.
 	case title == xzBlocks:
 	case layout.MatchString(title):
 		f.moved = true
 	case readable.MatchString(title):
 		f.unclear = !r.examine(s, f) || f.unclear
+	// The title is a command, such as objdump, with {} in place of the file's name. Its
+	// output is code or data.
 	case strings.Contains(title, "{}"):
 		f.unclear = true
 		if e, found := yearInCode(s.lines); found && f.examples[Date] == (example{}) {
@@ -170,6 +178,8 @@ func (r *report) fileOf(s section) *file {
 		if strings.Contains(title, "{}") || title == "filetype from file(1)" || title == xzBlocks {
 			break
 		}
+		// Skip a package's own archives, such as data.tar.xz and data.tar, on the first two
+		// levels.
 		if i > 1 || !strings.HasSuffix(title, ".tar") && !debMember.MatchString(title) {
 			name = strings.TrimPrefix(title, "./")
 			break
@@ -211,7 +221,7 @@ func sameLines(lines []string) bool {
 }
 
 // maxSkipped limits the changed lines that [Excerpt] examines, in bytes. It is small
-// because Excerpt runs for every page that is rendered.
+// because Excerpt runs while a web page is rendered.
 const maxSkipped = 2 << 10
 
 // skippedNote replaces the lines that [Excerpt] omits.
@@ -219,8 +229,8 @@ const skippedNote = "[Lines before the first difference in content are left out.
 
 // Excerpt returns the part of diffoscope's output that starts at the first difference in
 // content, preceded by the titles of the enclosing sections. It omits the earlier sizes,
-// digests and build ids, which only result from that difference. If text has no difference
-// in content, it is returned unchanged.
+// digests and build ids, which only result from that difference. If it finds no difference
+// in content, it returns text unchanged. Changed lines beyond maxSkipped count as content.
 func Excerpt(text []byte) []byte {
 	r := &report{budget: maxSkipped}
 	r.read(string(text))

@@ -28,7 +28,7 @@ const (
 	MaxSections   = 4096
 	MaxTable      = 1 << 20 // the certificate table, which holds the signatures
 	MaxSignatures = 16
-	MaxSize       = 1<<32 - 2*MaxTable // without the table, whose end must have an offset of 32 bits
+	MaxSize       = 1<<32 - 2*MaxTable // excluding the table; leaves room for it within 32-bit offsets
 )
 
 // ErrMalformed is wrapped by the errors about the content of a file.
@@ -87,6 +87,7 @@ func (p *Program) Signatures() [][]byte { return p.signatures }
 func (p *Program) Digest() (attest.Digest, error) {
 	h := sha256.New()
 	n, err := io.Copy(h, p.withFields(nil, nil, nil))
+	// A short read means that the file has shrunk since Read.
 	if err == nil && n != aligned(p.end)-checksumSize-entrySize {
 		err = io.ErrUnexpectedEOF
 	}

@@ -25,6 +25,7 @@ const maxEntries = 16
 // entries.
 var directoryOffsets = map[uint16]int64{0x10b: 96, 0x20b: 112}
 
+// dosHeader begins a PE image. PEHeader is the file offset of the PE header.
 type dosHeader struct {
 	Magic    [2]byte
 	_        [58]byte
@@ -118,8 +119,9 @@ func readHeaders(file *io.SectionReader) (*headers, error) {
 	return h, readAt(file, sectionsAt, "the section table", h.sections)
 }
 
-// readDirectory locates the fields that the digest omits, and reads the position of the
-// certificate table.
+// readDirectory locates the fields that the Authenticode digest omits: the checksum, and
+// the data directory's entry for the certificate table, which holds the signatures. It then
+// reads that entry.
 func (h *headers) readDirectory(file *io.SectionReader) error {
 	offset := directoryOffsets[h.Magic]
 	var entries uint32
@@ -141,9 +143,11 @@ func (h *headers) readDirectory(file *io.SectionReader) error {
 	return readAt(file, h.entryAt, "the data directory", &h.table)
 }
 
-// checkSections requires that each section begins where the headers or another section end, and
-// returns the end of the last one. Firmware hashes section by section, and osslsigncode from the first
-// byte to the last. Only with this layout do they agree, and hash every byte once.
+// checkSections requires that each nonempty section begins where the headers or the
+// previous section end, and returns the end of the last one. size is the size of the file.
+//
+// Firmware hashes section by section, and the signing tool osslsigncode hashes from the
+// first byte to the last. Only with this layout do they agree, and hash every byte once.
 func (h *headers) checkSections(size int64) (end int64, err error) {
 	slices.SortStableFunc(h.sections, func(a, b pe.SectionHeader32) int { return cmp.Compare(a.PointerToRawData, b.PointerToRawData) })
 	end = int64(h.SizeOfHeaders)

@@ -27,7 +27,8 @@ const (
 	Program = "loader.efi"
 )
 
-// Release is a release of a suite with two certificates for Secure Boot.
+// Release is a signed release with its evidence. Unless it has no derivations, its suite
+// has two certificates for Secure Boot.
 type Release struct {
 	Bundle       *evidence.Bundle
 	Trust        evidence.Trust
@@ -42,7 +43,9 @@ func New(tb testing.TB) *Release {
 	return With(tb, attest.DeriveAuthenticode, attest.DeriveRPMHeader)
 }
 
-// With returns a release whose recipe asks for these derivations. Without any, its policy allows none.
+// With returns a release whose recipe asks for these derivations, the kinds of values that
+// are computed from a file so that a signature can be embedded in it. Without any, its
+// policy allows none.
 func With(tb testing.TB, derivations ...attest.Derivation) *Release {
 	tb.Helper()
 	rpm, _ := rpmtest.Build(tb, evidencetest.Source, evidencetest.Version)
@@ -73,6 +76,8 @@ func With(tb testing.TB, derivations ...attest.Derivation) *Release {
 	return r
 }
 
+// allow enables signatures over rpm headers and for Secure Boot in s, and records the
+// certificates.
 func (r *Release) allow(tb testing.TB, s *policy.Suite) {
 	s.RPMHeaders = true
 	for n := range 2 {
@@ -102,6 +107,8 @@ func (r *Release) add(tb testing.TB, to *evidencetest.Release, name, kind string
 // sign returns the parts of the evidence with the signatures for Secure Boot.
 func (r *Release) sign(tb testing.TB, made *evidencetest.Release) evidence.Parts {
 	parts, last := made.Parts(), len(made.Artifacts)-1
+	// With adds the program last, so its Authenticode digest, if there is one, is the last
+	// artifact.
 	if made.Artifacts[last].Derivation() != attest.DeriveAuthenticode {
 		return parts
 	}
