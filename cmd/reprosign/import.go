@@ -23,9 +23,11 @@ type importDocument struct {
 	Schema     string          `json:"schema"`
 	Requested  int             `json:"requested"`  // number of sources requested
 	Failed     int             `json:"failed"`     // sources that failed; the next run retries them
-	Remembered int             `json:"remembered"` // sources that existed before the first run
+	Remembered int             `json:"remembered"` // sources that the first run with --changed recorded without requesting them
 	Releases   []attest.Digest `json:"releases"`
-	Tries      int             `json:"tries"` // how many of Releases are further tries
+	// Tries is how many of Releases are further tries, which build a package again with
+	// other settings after a conflict.
+	Tries int `json:"tries"`
 	// Requests describes what each release in Releases builds.
 	Requests []importer.Requested `json:"requests"`
 	// PassedOver are the sources that rebuilders cannot build, with the reasons.
@@ -101,6 +103,7 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 		return err
 	}
 	c.Urgent = urgent
+	// The last argument makes the client fetch the newest policy.
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return err
 	}

@@ -85,7 +85,10 @@ func (a *app) withIndex(ctx context.Context, file string, s indexSignFlags, outp
 	return errors.Join(a.printIndex(result, output), err)
 }
 
-// indexDocument is the JSON output for the verdict on an index.
+// indexDocument is the JSON output for the verdict on an index. A package is covered if the
+// log has a decision to sign its file. Of the uncovered packages, Exempt counts those that
+// the admins have permitted, and Kept the others that may stay because the last signed
+// index listed them. Refused counts the packages that must not be listed.
 type indexDocument struct {
 	Schema          string           `json:"schema"`
 	Suite           string           `json:"suite"`
@@ -95,7 +98,7 @@ type indexDocument struct {
 	Rule            attest.IndexRule `json:"rule,omitzero"`
 	Packages        int              `json:"packages"`
 	Covered         int              `json:"covered"`
-	Uncompared      int              `json:"uncompared,omitzero"` // covered packages whose relations were not compared
+	Uncompared      int              `json:"uncompared,omitzero"` // covered packages whose dependencies were not compared with the index
 	Exempt          int              `json:"exempt"`
 	Kept            int              `json:"kept"`
 	Refused         int              `json:"refused"`
@@ -160,8 +163,9 @@ func indexDocumentOf(r *publisher.IndexResult) indexDocument {
 	return d
 }
 
-// printIndex prints the verdict on an index: the counts, then the refused packages, then
-// the other uncovered packages. It prints nothing if r is nil.
+// printIndex prints the verdict on an index in the format output. The text has the counts,
+// the refused and the other uncovered packages, the changes, and the written files.
+// printIndex prints nothing if r is nil.
 func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	p := indexPrinter{app: a, output: output}
 	defer p.flush()
@@ -203,6 +207,7 @@ func (p *indexPrinter) flush() {
 
 func (a *app) printVerdict(r *publisher.IndexResult) {
 	d := indexDocumentOf(r)
+	// The signer did not judge the packages, so there are no counts.
 	if r.Verdict == nil {
 		a.printChanges(d.Changes)
 		return
@@ -223,6 +228,8 @@ func (a *app) printVerdict(r *publisher.IndexResult) {
 }
 
 func (a *app) printChanges(changes []offer.Update) {
+	// A nil slice means that the changes are unknown, and an empty slice that there are
+	// none.
 	if changes != nil && len(changes) == 0 {
 		a.Printf("clients choose the same versions as before")
 	}
@@ -239,8 +246,8 @@ func (a *app) printUnlisted(files ...string) {
 	a.PrintStep("unlisted", strings.Join(names, ", "))
 }
 
-// printPackages prints lines, each labeled with word. If all, the total number of packages,
-// is larger, it also prints how many were omitted.
+// printPackages prints each of lines with label. If total, the number of such packages,
+// exceeds the number of lines, it also prints how many were omitted.
 func (a *app) printPackages(label string, lines []string, total int) {
 	for _, line := range lines {
 		a.PrintStep(label, line)
@@ -348,7 +355,8 @@ reprosign countersign, or with this command. With the last required signature, i
 	return cmd
 }
 
-// explainExemption prints the effect of an accepted exemption. listable names the exempted
+// explainExemption prints the effect of an accepted exemption, the admins' temporary
+// permission for indexes to list packages without a decision. listable names the exempted
 // files that are not withdrawn.
 func (a *app) explainExemption(approval *admin.Approval, listable []string) {
 	until := approval.Until

@@ -51,8 +51,12 @@ all parties and your customers' verifiers first. The command asks whether you ha
 			if len(args) > 0 {
 				newIndex.Name = args[0]
 			}
+			// An rpm index may need a newer policy format, which all programs must support.
+			// The user confirms that with --yes, or else at the terminal.
 			f.addition.AcceptsUpgrade = f.proposal.yes
 			f.addition.ConfirmUpgrade = a.confirmFunc(false)
+			// Without --key, sign with the stored admin key, unless --out asks for the
+			// unsigned policy.
 			f.proposal.ownKey = f.proposal.out == ""
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
 				return i.AddIndex(ctx, addition, suite, newIndex)
@@ -72,7 +76,7 @@ all parties and your customers' verifiers first. The command asks whether you ha
 }
 
 // explainClients prints the configuration that clients of the repository r need. It warns
-// if the index's rule allows packages that were not rebuilt.
+// if the index has the rule report, under which no package needs to be rebuilt.
 func (a *app) explainClients(r setup.Repository) {
 	if r.SharesKey {
 		a.Printf("Index %s shares its key. The certificate's file is named after the key's first use, and is right for this index too.", r.Index.Name)
@@ -115,6 +119,8 @@ and submits the policy when enough admins have signed.` + ownKeyHelp,
 		Args:      cobra.ExactArgs(1),
 		ValidArgs: indexRules,
 		RunE: a.runE(func(ctx context.Context, args []string) error {
+			// Without --key, sign with the stored admin key, unless --out asks for the
+			// unsigned policy.
 			f.ownKey = f.out == ""
 			return a.withProposal(ctx, f, func(p policyedit.Proposal) (policyedit.Result, error) {
 				return p.SetRule(ctx, suite, index, attest.IndexRule(args[0]))

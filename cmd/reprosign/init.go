@@ -96,6 +96,8 @@ fingerprint, or the key's user id and type.`,
 				} else {
 					err = a.explainInstallation(in, outcome, o.Database)
 				}
+				// outcome.Missing has the files that did not exist before this run. It is
+				// empty if the installation was already complete.
 				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
 					a.Notef("to rebuild published Debian packages, publishers and rebuilders download from %s; to turn this off, run reprosign policy edit --snapshots none", strings.Join(urls, " and "))
 				}
@@ -171,8 +173,8 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 	return i
 }
 
-// postponeAdvice buffers all hints, and the advice about an imported key, until show is
-// called.
+// postponeAdvice buffers the console's hints, and the advice about an imported key, until
+// show is called.
 func (a *app) postponeAdvice(i *setup.Installer) (show func()) {
 	releaseHints := a.HoldHints()
 	advise := i.KeyImported

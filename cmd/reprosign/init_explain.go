@@ -8,7 +8,8 @@ import (
 )
 
 // explainInstallation prints the result of init, the next commands to run, and the
-// installation's weaknesses. adminFile is the file that the user passed with --database.
+// installation's weaknesses. o.Missing has the files that this run created. adminFile is
+// the file that the user passed with --database.
 func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminFile string) error {
 	if len(o.Missing) == 0 {
 		a.Printf("Nothing to do: everything is installed in %s.", in.Public(""))
@@ -34,7 +35,7 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		}
 		a.Printf("")
 		a.warnOfOneMachine(in, command)
-	case !in.HasRebuilder(): // otherwise its signer has moved
+	case !in.HasRebuilder(): // init ran with --hsm none; if there is a rebuilder, the signer has moved to another machine instead
 		a.explainJoining(in, command)
 	}
 	if adminFile != "" && adminFile != "/dev/stdin" {
@@ -109,8 +110,9 @@ func (a *app) warnOfSoftHSM(in setup.Installation) {
 // init created it.
 const adminKeyPage = "docs/operate/keys-and-policy.md#move-the-admin-key-off-the-server"
 
-// warnOfOneMachine names all weaknesses of a new installation in one warning. The command doctor
-// repeats them for as long as they last.
+// warnOfOneMachine warns that whoever controls this machine can sign anything, and gives
+// the reasons. If the pinned policy is no longer the first, the reasons may be out of date,
+// so it only refers to reprosign doctor.
 func (a *app) warnOfOneMachine(in setup.Installation, command string) {
 	if !in.IsAsCreated() {
 		a.Hintf("`%s doctor` lists what is still weak", command)

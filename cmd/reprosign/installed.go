@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
+// installedDocument is the JSON output of reprosign installed.
 type installedDocument struct {
 	Schema string `json:"schema"`
 	installed.Report
