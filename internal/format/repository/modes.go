@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// aptFile matches the names of the files in the directory of an index for apt.
+// aptFile matches the names of an apt index's Release file, signatures, evidence and lists.
+// The hexadecimal names are the lists under by-hash.
 var aptFile = regexp.MustCompile(`^(Release|Release\.gpg|InRelease|InRelease\.evidence\.json|Packages|Packages\.gz|[0-9a-f]{64})$`)
 
 // RepairModes fixes the permissions of files that an earlier version or a copy has left
@@ -34,15 +35,17 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{r.unlistedRecord()}), warn)
 }
 
-// servedPackages returns the packages that clients may request, and their signatures. For
-// apt and rpm, this includes replaced packages. For pacman it does not, because its
+// servedPackages returns the packages that clients may request, and the signature files of
+// the listed ones. For apt and rpm, this includes packages that have left the index but are
+// still in the pool, the directory of package files. For pacman it does not, because its
 // packages are in the top directory, where an unlisted file may belong to the operator.
 func (r *Repository) servedPackages() []string {
 	var files []string
 	listed := make(map[string]bool, len(r.packages))
-	// Skip the directories of listed rpms, since each rpm has its own and reading them all
-	// would take a sixth of a run. Their only other content can be a copy of the rpm with
-	// an earlier signature, which was repaired while it was listed.
+	// An rpm's path is POOL/BUILT/HEADER-KEY/NAME.rpm. Skip the directories BUILT of listed
+	// rpms, because reading them all would take a sixth of a run. Their only other content
+	// can be a copy of the rpm with an earlier signature, which was repaired while it was
+	// listed.
 	listedDirs := make(map[string]bool, len(r.packages))
 	for _, p := range r.packages {
 		files = append(files, p.file)

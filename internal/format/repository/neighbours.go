@@ -15,8 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 )
 
-// ListedByAll returns the files that the published and pending indexes in the repository's directory list,
-// whichever tool wrote them. Each of these indexes may list files of this pool.
+// ListedByAll returns the package files that the indexes of r's format in the repository's
+// directory list. It reads the published indexes, whichever tool wrote them, and the
+// pending ones, which wait for their signature. Several indexes can share package files, so
+// only a file that none of them lists may be deleted.
 func (r *Repository) ListedByAll() (map[string]bool, error) {
 	// The pending indexes come first, because another process may publish one of them meanwhile.
 	indexes := r.pendingIndexes()
@@ -34,7 +36,8 @@ func (r *Repository) ListedByAll() (map[string]bool, error) {
 	return listed, nil
 }
 
-// pendingIndexes returns the paths of the indexes in the directory that wait for their signature.
+// pendingIndexes returns the paths of the indexes of r's format in the directory that wait
+// for their signature.
 func (r *Repository) pendingIndexes() []string {
 	var indexes []string
 	for _, found := range Find(r.dir, r.format.Name) {

@@ -28,17 +28,20 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~-]{0,239}$`)
 
 // isPlainName reports whether a package can have this name. Only the version of an rpm can contain a caret.
 func (r *Repository) isPlainName(name string) bool {
+	// Only rpm has this property.
 	if r.format.SignerReadsPackages {
 		return rpmname.IsFileName(name)
 	}
 	return plainName.MatchString(name)
 }
 
-// Add copies the package at the path from into the repository, with its signature if there
-// is one next to it, and lists it in the next index. It replaces the other versions of the
-// package, unless the index keeps several, or machines of another architecture still need
-// them. A file is renamed if its name does not state the package's name, version and
-// architecture.
+// Add lists the package at the path from in the next index. It copies the package, and a
+// signature file next to it, into the draft: the directory that collects changes until they
+// are published. A file is renamed if its name does not state the package's name, version
+// and architecture in a known form.
+//
+// The package replaces the listed version for its architecture, unless the index keeps
+// several versions. [Repository.replacedBy] has the exact rules.
 func (r *Repository) Add(from string) error {
 	p, err := r.describe(from)
 	if err == nil {
@@ -87,11 +90,14 @@ func (r *Repository) readFile(from string) (indexEntry, packaging.Description, e
 	return p, d, err
 }
 
-// nameInPool returns the name that a package file gets in the repository.
+// nameInPool returns the name that a package file gets in the pool, the repository's
+// directory of packages. A file keeps its name if the name is plain, and has either the
+// format's standard form or a form that is allowed for releases from a Git tag. Otherwise
+// it gets the standard name.
 func (r *Repository) nameInPool(file PackageFile) (string, error) {
 	name := filepath.Base(file.Path)
 	stem := r.writer.stem(file.Description)
-	_, fromTag := tagpackage.Package(file.Description).FitsName(name) // a decision covers it only under this name
+	_, fromTag := tagpackage.Package(file.Description).FitsName(name) // the signer's decision names the file, so it must keep this name
 	if !fromTag && !strings.HasPrefix(name, stem+".") || !r.isPlainName(name) {
 		name = stem + file.Ending
 	}
@@ -101,7 +107,9 @@ func (r *Repository) nameInPool(file PackageFile) (string, error) {
 	return name, nil
 }
 
-// add copies a package into the draft, and lists it in place of the old entries.
+// add copies the package at the path from into the draft, and lists its entry p in place of
+// the entries in old. If old already has the same entry, add only restores the file and
+// updates its signature.
 func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	isListed := slices.ContainsFunc(old, p.hasSameText)
 	if !isListed {
@@ -255,9 +263,9 @@ func sameContent(a, b io.Reader) bool {
 // epochInName matches the epoch that apt-get download puts into a file name.
 var epochInName = regexp.MustCompile(`_[0-9]+(%3[aA]|:)`)
 
-// Remove removes a package from the index. [Repository.Publish] then deletes its file, unless
-// another index lists it. Give the file's name in the repository, with any directory,
-// or the file as it was given to Add.
+// Remove removes a package from the next index. [Repository.Publish] then deletes its file,
+// unless another index may still list it. file is the package's name in the repository,
+// with any directory, or the path that was passed to Add.
 func (r *Repository) Remove(file string) error {
 	name := filepath.Base(file)
 	names := []string{name, epochInName.ReplaceAllString(name, "_")}

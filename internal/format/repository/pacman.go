@@ -27,7 +27,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// pacman writes a database. The packages lie beside it, where clients look for them.
+// pacman writes pacman's index, the database NAME.db, and the files database NAME.files,
+// which also lists the contents of each package. The packages lie beside them, where
+// clients look for them.
 type pacman struct{ name string }
 
 func (p pacman) pool() string { return "." }
@@ -66,7 +68,7 @@ func (p pacman) describe(f io.ReaderAt, size int64, ending string) (packaging.De
 	return packaging.ReadFields(bytes.NewReader(packed), int64(len(packed)), packaging.Pacman)
 }
 
-// maxMetadata bounds the files .PKGINFO of a package together, in bytes.
+// maxMetadata bounds the metadata that is read from a package, such as .PKGINFO, in bytes.
 const maxMetadata = 16 << 20
 
 // metadataAsZstd returns a zstd-compressed package that contains only the .PKGINFO of pkg,
@@ -116,7 +118,8 @@ func (p pacman) repair(string) error { return nil }
 
 func (p pacman) servedDir() string { return "." }
 
-// isOwnIndex recognizes a database of repo-add by its second name, such as NAME.db.tar.gz.
+// isOwnIndex reports whether dir is readable and has no file such as NAME.db.tar.gz. Only
+// pacman's own tool, repo-add, stores a database under such a name.
 func (p pacman) isOwnIndex(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), p.indexName()+".tar") })
@@ -183,6 +186,7 @@ func (p pacman) newEntry(content io.Reader, file string, d packaging.Description
 			if f.pkginfoKey == "" || given.Name != f.pkginfoKey || given.Value == "" {
 				continue
 			}
+			// Quote the value, so that it cannot be read as the start of another field.
 			if looksLikeFieldName(given.Value) {
 				given.Value = `"` + given.Value + `"`
 			}
@@ -242,8 +246,8 @@ func (p pacman) read(dir string) (packages []indexEntry, date, until time.Time, 
 	return packages, date, until, nil
 }
 
-// readSigned reads a database or a files database, whichever was signed last. It leaves the lists of
-// files to [pacman.write], which takes them from the packages.
+// readSigned parses content, which may be a database or a files database. It ignores the
+// lists of files; [pacman.write] reads them from the packages again.
 func (p pacman) readSigned(content []byte, _ OpenList) (indexContent, error) {
 	unpacked, err := repoindex.UnpackDatabase(bytes.NewReader(content))
 	if err != nil {
@@ -253,7 +257,8 @@ func (p pacman) readSigned(content []byte, _ OpenList) (indexContent, error) {
 	return indexContent{packages: packages, date: date}, err
 }
 
-// readDatabase returns the packages of an unpacked database without their files, and its date.
+// readDatabase returns the packages of an unpacked database without their lists of files.
+// The date of a database is the modification time of its last member.
 func readDatabase(database io.Reader) (packages []indexEntry, date time.Time, err error) {
 	err = eachMember(database, func(h *tar.Header, member io.Reader) error {
 		date = h.ModTime.UTC()
@@ -312,8 +317,11 @@ func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, dat
 }
 
 // encodeDatabase returns an uncompressed pacman database, or a files database if withFiles
-// is set. Its members carry date so that each database is unique: the same bytes are not
-// signed twice, and a repository may return to the packages that it had before.
+// is set.
+//
+// The members get date as their modification time, which makes each database unique. The
+// signer does not sign the same bytes twice, so a repository could otherwise never return
+// to an earlier set of packages.
 func encodeDatabase(packages []indexEntry, date time.Time, withFiles bool) ([]byte, error) {
 	const directoryMode, fileMode = 0o755, 0o644
 	var database bytes.Buffer
@@ -348,7 +356,8 @@ func encodeDatabase(packages []indexEntry, date time.Time, withFiles bool) ([]by
 const contentsHeader = "%FILES%\n"
 
 // contentsOf returns the files database entry for the package at the path file, as repo-add
-// writes it. It omits names that have control characters or look like a field name.
+// writes it. It omits metadata such as .PKGINFO, and names that have control characters or
+// look like a field name.
 //
 // If the package's file was deleted, the entry lists no files, so that other packages can
 // still be published.

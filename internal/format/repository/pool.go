@@ -57,9 +57,13 @@ func (r *Repository) Missing() []string {
 
 const unlistedEnding = ".unlisted.json"
 
-// unlistedRecord returns the path, relative to the repository, of the file that records since when each
-// package in the pool has been unlisted. It is a hidden file beside the served index, because an upload
-// loses hidden directories and modification times, but keeps hidden files.
+// unlistedRecord returns the path, relative to the repository, of the record of unlisted
+// packages. A replaced package stays in the pool, the directory of package files, for
+// clients with an older index. The record stores when [Repository.Prune] first found it
+// unlisted.
+//
+// The record is a hidden file beside the served index, because an upload loses hidden
+// directories and modification times, but keeps hidden files.
 func (r *Repository) unlistedRecord() string {
 	name := strings.TrimPrefix(filepath.Base(r.indexes), ".")
 	return filepath.Join(filepath.Dir(r.writer.servedDir()), "."+name+unlistedEnding)
@@ -68,8 +72,9 @@ func (r *Repository) unlistedRecord() string {
 // oldUnlistedRecord is where earlier versions store the record of an rpm index.
 const oldUnlistedRecord = ".rpm/" + Repodata + unlistedEnding
 
-// readUnlisted returns the content of [Repository.unlistedRecord]. A record at the old place takes
-// precedence: [Repository.writeUnlisted] deletes it, so it was written later.
+// readUnlisted returns the content of [Repository.unlistedRecord]. A record at
+// oldUnlistedRecord takes precedence. [Repository.writeUnlisted] deletes that file, so if
+// it exists, an earlier version of the program has run since.
 func (r *Repository) readUnlisted() map[string]time.Time {
 	if old := filepath.Join(r.dir, oldUnlistedRecord); r.format.Name == policy.IndexRPM && osfile.Exists(old) {
 		return readTimes(old)
@@ -126,9 +131,10 @@ func (r *Repository) resetRelisted() error {
 }
 
 // Prune deletes the packages in the pool, with their signatures, that have been unlisted
-// for at least age, measured from the first call that found them unlisted. It returns the
-// deleted files, and the number of unlisted packages that are not due yet. listed must come
-// from [Repository.ListedByAll].
+// for at least age, measured from the first call that found them unlisted. A package is
+// unlisted if it is neither in listed, which must come from [Repository.ListedByAll], nor
+// in the next index. Prune returns the deleted files, and the number of unlisted packages
+// that are not due yet.
 func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Duration) (deleted []string, waiting int, err error) {
 	due, stay, err := r.findUnlisted(listed, now, age)
 	if err != nil {

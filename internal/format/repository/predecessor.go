@@ -17,7 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// Predecessor is another tool's index for apt, in the place where this repository's first index belongs.
+// Predecessor is another tool's index for apt, in the place where this repository's first
+// index belongs. When a project migrates from a tool such as reprepro, clients get that
+// index until the first new index is published.
 type Predecessor struct {
 	*repoindex.Release
 
@@ -35,6 +37,8 @@ func (r *Repository) hasPredecessor() bool {
 	if r.format.Name != policy.IndexApt {
 		return false
 	}
+	// Once an index is published, a predecessor can remain only while its replacement is
+	// pending. Without a readable pending change, c is zero.
 	if c, _ := r.readChange(); r.publishedNumber() > 0 && len(c.Replaces) == 0 {
 		return false
 	}
@@ -67,7 +71,8 @@ func (r *Repository) readPredecessor(p *Predecessor) (err error) {
 	p.SignedBy = all.Get("Signed-By")
 	p.Fields = withField(publisherFields(all), deb822.Field{Name: ComponentsField, Value: firstComponent(p.Components)})
 	if p.Suite != r.name() && p.Codename != r.name() {
-		// The signer requires the name in one of the two fields, and apt accepts a new Suite.
+		// The signer requires the index's name as the Suite or the Codename. Change the
+		// Suite, because apt accepts a new Suite but not a new Codename.
 		p.Fields = withField(p.Fields, deb822.Field{Name: SuiteField, Value: r.name()})
 		p.Fields = withField(p.Fields, deb822.Field{Name: CodenameField, Value: p.Codename})
 	}
@@ -99,7 +104,8 @@ func (p *Predecessor) HasOneComponent() bool {
 	return len(p.Components) <= 1 && isComponent(component) && !slices.ContainsFunc(p.Lists, isElsewhere)
 }
 
-// Succeed makes the next index replace p, under each of p's names.
+// Succeed makes the next index replace p: under the index's own name, and under p's Suite
+// and Codename where these lead to the same distribution.
 func (r *Repository) Succeed(p *Predecessor, now time.Time) {
 	r.change.Replaces = []string{r.name()}
 	for _, name := range []string{p.Suite, p.Codename} {
@@ -113,7 +119,7 @@ func (r *Repository) Succeed(p *Predecessor, now time.Time) {
 }
 
 // replacePredecessor moves the other tool's directories into replacedDir, and puts symlinks
-// in their place.
+// to the new index in their place.
 func (r *Repository) replacePredecessor() error {
 	for _, name := range r.change.Replaces {
 		path := r.distribution(name)
