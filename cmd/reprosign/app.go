@@ -27,8 +27,9 @@ type app struct {
 	environ     []string
 	commandLine []string // the arguments, with the flags
 
-	config       string // --config
-	settings     settings.CLI
+	config   string // --config
+	settings settings.CLI
+	// settingFlags has the flags for the settings. Each command adds those that it takes.
 	settingFlags *pflag.FlagSet
 	argsParsed   bool // the arguments are valid, so later errors are not syntax errors
 	newConfig    bool // the command creates the configuration file that was named
