@@ -79,14 +79,14 @@ func ChooseVariants(paths []string) (kept []string, choices []Choice) {
 func chooseAmong(files []PackageFile) []Choice {
 	var choices []Choice
 	for _, file := range files {
-		best := file
+		mostPortable := file
 		for _, other := range files {
-			if other.Description == file.Description && variantOf(other.Path).runsOnMoreThan(variantOf(best.Path)) {
-				best = other
+			if other.Description == file.Description && variantOf(other.Path).runsOnMoreThan(variantOf(mostPortable.Path)) {
+				mostPortable = other
 			}
 		}
-		if best != file {
-			choices = append(choices, Choice{Chosen: best.Path, PassedOver: file.Path})
+		if mostPortable != file {
+			choices = append(choices, Choice{Chosen: mostPortable.Path, PassedOver: file.Path})
 		}
 	}
 	return choices

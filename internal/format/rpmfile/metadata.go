@@ -164,20 +164,20 @@ func (v *tagReader) relations(kind string) []rpmindex.Relation {
 func (v *tagReader) files() []rpmindex.File {
 	names := v.texts(tagBaseNames, maxFiles)
 	directories := v.texts(tagDirNames, maxFiles)
-	places := v.numbers(tagDirIndexes, typeInt32, maxFiles)
+	dirIndexes := v.numbers(tagDirIndexes, typeInt32, maxFiles)
 	modes := v.numbers(tagFileModes, typeInt16, maxFiles)
 	flags := v.numbers(tagFileFlags, typeInt32, maxFiles)
-	if len(places) != len(names) || len(modes) != len(names) || len(flags) != len(names) {
+	if len(dirIndexes) != len(names) || len(modes) != len(names) || len(flags) != len(names) {
 		v.fail(errors.New("its lists of files have different lengths"))
 		return nil
 	}
 	files := make([]rpmindex.File, len(names))
 	for i, name := range names {
-		if places[i] >= uint64(len(directories)) {
+		if dirIndexes[i] >= uint64(len(directories)) {
 			v.fail(fmt.Errorf("the file %.200q has no directory", name))
 			return nil
 		}
-		files[i] = rpmindex.File{Directory: directories[places[i]], Name: name, Type: fileType(modes[i], flags[i])}
+		files[i] = rpmindex.File{Directory: directories[dirIndexes[i]], Name: name, Type: fileType(modes[i], flags[i])}
 	}
 	return files
 }
@@ -198,10 +198,10 @@ func (v *tagReader) fail(err error) {
 	}
 }
 
-// find returns the entry for tag, and the header's data from its value onward. It returns
+// locateValue returns the entry for tag, and the header's data from its value onward. It returns
 // false if the tag is absent or v has an error, and records an error if the entry has more
 // than maxCount values or is out of range.
-func (v *tagReader) find(tag, maxCount uint32) (e entry, data string, ok bool) {
+func (v *tagReader) locateValue(tag, maxCount uint32) (e entry, data string, ok bool) {
 	e, ok = v.entries[tag]
 	switch {
 	case !ok || v.err != nil:
@@ -229,7 +229,7 @@ func (v *tagReader) text(tag uint32) string {
 }
 
 func (v *tagReader) texts(tag, maxCount uint32) []string {
-	e, data, ok := v.find(tag, maxCount)
+	e, data, ok := v.locateValue(tag, maxCount)
 	if !ok {
 		return nil
 	}
@@ -260,7 +260,7 @@ func (v *tagReader) number(tag, kind uint32) uint64 {
 var numberWidths = map[uint32]int{typeInt16: 2, typeInt32: 4, typeInt64: 8}
 
 func (v *tagReader) numbers(tag, kind, maxCount uint32) []uint64 {
-	e, data, ok := v.find(tag, maxCount)
+	e, data, ok := v.locateValue(tag, maxCount)
 	if !ok {
 		return nil
 	}
