@@ -16,10 +16,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Preview predicts the outcome of publishing the packages of a release together, in a new
-// repository with the rule all. Their author can then fix them before the version is used
-// up.
+// Preview predicts the outcome of publishing the packages of a release together. Their
+// author can then fix them before the version number is used up.
+//
+// It assumes a new repository with the rule "all", under which each listed package must be
+// covered: the log must have the signer's decision to sign that file under that name.
 type Preview struct {
+	// Choices are the files that publish would omit in favor of a variant that runs on more
+	// machines.
 	Choices []Choice
 	// Warnings describe packages that publish or the signer would reject, or that would not
 	// reach clients as intended, and how to avoid that.
@@ -55,10 +59,12 @@ func PreviewPackages(files []PackageFile, isFromTag bool) Preview {
 		if r == nil || isPassedOver(p.Choices, file.Path) {
 			continue
 		}
+		// Only rpm has this property.
 		if r.format.SignerReadsPackages {
 			rpms = append(rpms, file)
 			continue
 		}
+		// Simulate one index for apt, and one for each architecture for pacman.
 		key := file.Kind
 		if !r.format.ManyArchitectures {
 			key += " " + file.Architecture
@@ -93,8 +99,10 @@ func (p *Preview) compareRPMs(files []PackageFile) {
 	p.Warnings = append(p.Warnings, WarnOfDistributions(descriptions, nil)...)
 }
 
-// clashesWith reports whether some machine would be offered both of two rpms. Builds for two distributions do
-// not clash, because they belong into two indexes.
+// clashesWith reports whether two rpms of one release cannot be published together. That is
+// so if they have the same name and architecture, or the same name and version and one is
+// noarch and the other for a processor. Builds for two distributions do not clash, because
+// they belong in two indexes.
 func (p PackageFile) clashesWith(other PackageFile) bool {
 	if p.Name != other.Name {
 		return false
@@ -132,6 +140,7 @@ func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
 	}
 	r.insertEntry(entry, old)
 	r.given = append(r.given, entry.file)
+	// Mark only this file as new, so that Overlaps reports only its overlaps.
 	r.entered = []string{entry.file}
 	for _, o := range r.Overlaps() {
 		if o.IsSameVersion {
@@ -164,7 +173,9 @@ func (r *Repository) checkCoverable(p indexEntry, file PackageFile, isFromTag bo
 	return file.checkVersionInName()
 }
 
-// checkVersionInName refuses a file name without the version. publish renames such a file, and no decision has the new name.
+// checkVersionInName refuses a file name that has only the package's name and architecture,
+// such as hello_amd64.deb. publish renames such a file, and the signer's decision does not
+// have the new name.
 func (p PackageFile) checkVersionInName() error {
 	if fits, hasVersion := tagpackage.Package(p.Description).FitsName(filepath.Base(p.Path)); fits && !hasVersion {
 		return errors.New("its file name lacks the version; add the version in the build (in goreleaser's nfpms, with file_name_template)")

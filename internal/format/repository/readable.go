@@ -36,12 +36,13 @@ func CheckPackage(file string) error {
 	return err
 }
 
-// checkNew refuses a package that the signer or a client could not read.
+// checkNew refuses a package that the signer or a client could not read. p is its index
+// entry.
 func (r *Repository) checkNew(file string, p indexEntry) error {
 	unreadable := r.checkReadable(file, p)
 	if _, err := r.writer.parse(p); err != nil {
 		if unreadable != nil {
-			err = unreadable // This error also names the right spelling.
+			err = unreadable // prefer this error, which also suggests the right spelling
 		}
 		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
 	}
@@ -51,6 +52,8 @@ func (r *Repository) checkNew(file string, p indexEntry) error {
 	return nil
 }
 
+// checkReadable returns an error if clients would reject the metadata of the package in
+// file.
 func (r *Repository) checkReadable(file string, p indexEntry) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -82,6 +85,7 @@ func (a apt) findFaults(f *os.File) ([]readable.Fault, error) {
 			return nil, fmt.Errorf("looking for control.tar: %w", err)
 		}
 		at += int64(len(header))
+		// A header has the name in bytes 0 to 15, and the decimal size in bytes 48 to 57.
 		name := strings.TrimRight(string(header[:16]), " /")
 		size, err := strconv.ParseUint(strings.TrimSpace(string(header[48:58])), 10, 63)
 		if err != nil {
@@ -91,6 +95,7 @@ func (a apt) findFaults(f *os.File) ([]readable.Fault, error) {
 			text, err := readControl(io.NewSectionReader(f, at, int64(size)), ending)
 			return readable.InControl(text), err
 		}
+		// Members are padded to an even size.
 		at += int64(size + size%2)
 	}
 }
@@ -118,7 +123,8 @@ func (p pacman) findFaults(f *os.File) ([]readable.Fault, error) {
 // clients cannot read. See also [CheckDependencies].
 func (rpm) findFaults(*os.File) ([]readable.Fault, error) { return nil, nil }
 
-// readMetadata returns a file at the top of a tar archive, and reads no further.
+// readMetadata returns up to maxMetadata bytes of the file name at the top of a tar
+// archive.
 func readMetadata(archive io.Reader, name string) (string, error) {
 	for members := tar.NewReader(archive); ; {
 		h, err := members.Next()

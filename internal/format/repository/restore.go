@@ -33,9 +33,10 @@ type indexContent struct {
 	date     time.Time
 }
 
-// Adopt makes the next index continue content, a signed index that the directory lacks. The
-// next index gets the packages and the fields of that index, and a later date. The caller
-// must have verified content, and open must check each list against its digest.
+// Adopt makes the next index continue content, a signed index that the directory lacks, as
+// when a repository is restored. The next index gets the packages and the fields of that
+// index, and [Repository.NextDate] returns a later date. The caller must have verified
+// content, and open must check each list against its digest.
 func (r *Repository) Adopt(content []byte, open OpenList) error {
 	signed, err := r.writer.readSigned(content, open)
 	if err != nil {
@@ -54,10 +55,11 @@ func (r *Repository) Adopt(content []byte, open OpenList) error {
 	return nil
 }
 
-// isPoolFile reports whether file is a path that [Repository.Add] could have assigned to a
-// package. For apt, it accepts the pool of any suite, because an index keeps its files when
-// the policy renames it.
+// isPoolFile reports whether file has the form of a package's path in the pool, the
+// repository's directory of packages. For apt, it accepts the pool of any suite, because an
+// index keeps its files when the policy renames it.
 func (r *Repository) isPoolFile(file string) bool {
+	// Only rpm has this property.
 	if r.format.SignerReadsPackages {
 		_, err := rpmname.ParsePath(file)
 		return err == nil
@@ -89,11 +91,13 @@ func (r *Repository) Packages() ([]repoindex.Entry, error) {
 // Has reports whether the repository has the file of an entry, with the right content.
 func (r *Repository) Has(e repoindex.Entry) bool { return hasDigest(r.Path(e.File), ServedSHA256(e)) }
 
-// ServedSHA256 returns the digest of the file that clients download for an entry.
+// ServedSHA256 returns the digest of the file that clients download for an entry. For an
+// rpm, whose signature is embedded, it can differ from e.SHA256, the digest of the file as
+// it was built.
 func ServedSHA256(e repoindex.Entry) attest.Digest { return cmp.Or(e.Served, e.SHA256) }
 
 // PutBack copies the file at from into the pool as the file of e, with its signature if
-// there is one next to it. It bypasses the draft, so the file stays even if no index is
+// there is one next to it. Unlike with [Repository.Add], the file stays even if no index is
 // published afterwards.
 func (r *Repository) PutBack(e repoindex.Entry, from string) error {
 	if !r.isPoolFile(e.File) {

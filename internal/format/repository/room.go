@@ -16,8 +16,9 @@ import (
 // disk. Unlike [Open], opening it needs no free space.
 type Room struct{ repo *Repository }
 
-// OpenRoom locks an index that [Find] has found, and deletes any draft. It takes the same
-// arguments as [Open]. The error may wrap [ErrInUse].
+// OpenRoom locks an index that [Find] has found, and deletes its draft, the unfinished
+// changes of an earlier run. It takes the same arguments as [Open]. The error may wrap
+// [ErrInUse].
 func OpenRoom(dir string, kind policy.IndexFormat, name string) (*Room, error) {
 	r, err := lock(dir, kind, name)
 	if err != nil {
@@ -29,7 +30,8 @@ func OpenRoom(dir string, kind policy.IndexFormat, name string) (*Room, error) {
 	return &Room{r}, nil
 }
 
-// Due returns the files that [Repository.Prune] would delete now. No published or pending index lists them.
+// Due returns the package files that no published or pending index has listed for at least
+// age, as measured by [Repository.Prune].
 func (room *Room) Due(now time.Time, age time.Duration) ([]string, error) {
 	listed, err := room.repo.ListedByAll()
 	if err != nil {
@@ -39,9 +41,10 @@ func (room *Room) Due(now time.Time, age time.Duration) ([]string, error) {
 	return due, err
 }
 
-// Delete deletes the files in due, except those that the next index may list: the packages
-// in signed, which are the entries of the last signed index, and the files at the paths in
-// add, which may be in the pool themselves.
+// Delete deletes the files in due, except those that the next index may list. It spares a
+// file that has the base name of an entry in signed, the entries of the last signed index.
+// It also spares the packages at the paths in add, which the run is about to add and which
+// may already be in the repository.
 func (room *Room) Delete(due []string, signed []repoindex.Entry, add []string) (deleted []string, _ error) {
 	r := room.repo
 	needed := map[string]bool{}

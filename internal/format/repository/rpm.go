@@ -29,18 +29,22 @@ import (
 // index, and Repodata is its name for [Open].
 const Repodata = "repodata"
 
-// keepRPMLists is how long a list stays after it was replaced. dnf uses an index for two days by default,
-// and downloads the list of files only when it needs that list.
+// keepRPMLists is how long a list stays after it was replaced. dnf uses an index for two
+// days by default, and downloads the filelists only when it needs them.
 const keepRPMLists = 3 * 24 * time.Hour
 
 // rpmList matches the names of the lists beside repomd.xml.
 var rpmList = regexp.MustCompile(`^[0-9a-f]{64}-(primary|filelists|other)\.xml\.gz$`)
 
-// rpm writes an index for dnf and zypper. The text of an entry is its [rpmindex.Lines], one below the other.
+// rpm writes an index for dnf and zypper: repomd.xml, and the three lists primary,
+// filelists and other. A package has one line in each list. The text of its indexEntry is
+// these [rpmindex.Lines], joined by line feeds.
 type rpm struct{}
 
 func (rpm) pool() string { return rpmname.Pool }
 
+// poolDepth is 2, because a package's path is POOL/BUILT/HEADER-KEY/NAME.rpm; see
+// [rpmname.Path].
 func (rpm) poolDepth() int { return 2 }
 
 func (rpm) indexName() string { return "repomd.xml" }
@@ -111,6 +115,8 @@ func (w rpm) readRepomd(dir string) (*rpmindex.Repomd, error) {
 	return rpmindex.ParseRepomd(content)
 }
 
+// isOwnIndex relies on [rpmindex.ParseRepomd], which accepts only the exact form that this
+// program writes.
 func (w rpm) isOwnIndex(dir string) bool {
 	_, err := w.readRepomd(dir)
 	return err == nil
@@ -152,6 +158,8 @@ func (w rpm) readFields(dir string) (deb822.Paragraph, error) {
 	return fieldsOfRepomd(repomd), nil
 }
 
+// fieldsOfRepomd returns the only setting that an rpm index stores: how many versions of
+// each package it lists.
 func fieldsOfRepomd(repomd *rpmindex.Repomd) deb822.Paragraph {
 	return withField(nil, deb822.Field{Name: keepField, Value: repomd.Keep})
 }

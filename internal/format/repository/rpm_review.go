@@ -17,9 +17,11 @@ import (
 // ErrMisspelled is wrapped by the error for an rpm with a dependency that rpmbuild would reject.
 var ErrMisspelled = errors.New("dnf and zypper would misread a dependency")
 
-// CheckDependencies returns an error if rpmbuild would reject a dependency of p, and otherwise a warning for each
-// dependency that clients may misread. Clients can still read an index with such a dependency. So [Repository.Add]
-// does not check it, and callers refuse only a file that the index has not listed yet.
+// CheckDependencies returns an error if rpmbuild would reject a dependency of p, and
+// otherwise warnings about dependencies that clients may misread.
+//
+// Clients can still read an index with such a dependency, so [Repository.Add] does not
+// check it. That lets publish accept a file that the index already lists.
 func CheckDependencies(p *rpmindex.Package) (warnings []string, _ error) {
 	faults, doubts := readable.InRPM(p)
 	if len(faults) > 0 {

@@ -17,9 +17,9 @@ type Package struct {
 	packaging.Description
 
 	Path   string
-	SHA256 attest.Digest // of an rpm without the signature of reprosign
-	// Entry is what the signer reads once the file is added. A package for all architectures is in every
-	// list of an index for apt, and Entry.List names binary-all.
+	SHA256 attest.Digest // of the file; for an rpm, without reprosign's signature
+	// Entry is the package's index entry, as the signer would parse it. For apt, a package
+	// for all architectures is in every list, and Entry.List names the list in binary-all.
 	Entry repoindex.Entry
 }
 
@@ -41,9 +41,10 @@ func ReadPackage(kind policy.IndexFormat, index, path string) (Package, error) {
 	return Package{Description: d, Path: path, SHA256: entry.SHA256, Entry: entry}, nil
 }
 
-// Stored returns all versions of some packages that the pool of an index in dir contains, listed or not. index
-// is the name for [Open]. Stored takes no lock, and passes over damaged files. packages may also
-// contain the names of single files.
+// Stored returns the packages in the pool (the directory of package files) of an index in
+// dir, whether or not the index lists them. Each element of packages is a package name,
+// which selects all its versions, or a file name. index is the name for [Open]. Stored
+// takes no lock, and skips files that it cannot read.
 func Stored(dir string, kind policy.IndexFormat, index string, packages []string) ([]Package, error) {
 	r, err := locate(dir, kind, index)
 	if err != nil {

@@ -12,7 +12,11 @@ import (
 )
 
 var (
+	// floatInName matches the floating-point variant at the end of a file name without its
+	// extension.
 	floatInName = regexp.MustCompile(`[-_.](softfloat|hardfloat)\z`)
+	// levelInName matches an architecture and its optional level at the end of a name, such
+	// as _armv6 or _amd64v3.
 	levelInName = regexp.MustCompile(`([-_.](?:arm|amd64|x86_64))(?:_?v?([1-7]))?\z`)
 )
 
@@ -20,7 +24,7 @@ var (
 // metadata does not record it: builds for armv6 and armv7 both have the architecture armhf.
 type variant struct {
 	rest        string // the name without the variant
-	level       string // the digit of armv6 or amd64v3; "" if it is unknown
+	level       string // the digit of armv6 or amd64v3; 1 for plain amd64; "" if it is unknown
 	isSoftFloat bool
 }
 
@@ -36,7 +40,8 @@ func variantOf(path string) variant {
 	}
 	v.rest = strings.TrimSuffix(v.rest, m[0]) + m[1]
 	v.level = m[2]
-	if !strings.HasSuffix(v.rest, "arm") { // For arm, Go's default depends on the machine that builds.
+	// Plain amd64 means level 1. For arm, Go's default depends on the machine that builds.
+	if !strings.HasSuffix(v.rest, "arm") {
 		v.level = cmp.Or(v.level, "1")
 	}
 	return v
@@ -50,10 +55,12 @@ func (v variant) runsOnMoreThan(other variant) bool {
 	if other.isSoftFloat && !v.isSoftFloat {
 		return false
 	}
+	// A processor also runs the builds for lower levels.
 	return v.level == other.level || v.level != "" && v.level < other.level
 }
 
-// Choice has the paths of two variants of a package, which have the same version and architecture.
+// Choice records that the file PassedOver is omitted in favor of the file Chosen. Both are
+// variants of a package with the same version and architecture.
 type Choice struct{ Chosen, PassedOver string }
 
 // String explains the choice.
@@ -76,6 +83,8 @@ func ChooseVariants(paths []string) (kept []string, choices []Choice) {
 	return kept, choices
 }
 
+// chooseAmong returns a Choice for each file that has a variant among files that runs on
+// more machines.
 func chooseAmong(files []PackageFile) []Choice {
 	var choices []Choice
 	for _, file := range files {

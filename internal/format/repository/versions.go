@@ -14,6 +14,8 @@ import (
 )
 
 const (
+	// keepField is the index's keep setting: how many versions of each package it lists. If
+	// it is not set, a new version replaces the old one.
 	keepField = indexrecord.KeepField
 	keepAll   = "all"
 )
@@ -50,15 +52,16 @@ func (r *Repository) entriesNamed(name string) []indexEntry {
 	return r.packages[first:end]
 }
 
-// replacedBy returns the entries that adding p would remove from the next index.
+// replacedBy returns the entries of the next index that adding p would displace. If p is
+// already listed, they include its own entry.
 func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	keepsOne := r.VersionsKept() == 1
 	var old []indexEntry
 	for _, l := range r.entriesNamed(p.name) {
-		// If the number of kept versions was just lowered to one, drop older versions too,
-		// so that none of them becomes the newest once the replaced file is gone. Files
-		// added in this run are checked later, because the same run may remove the higher
-		// version.
+		// If the keep setting was just lowered to one, drop the older versions too, so that
+		// none of them becomes the newest once the replaced file is gone. DropOldVersions
+		// checks the files that were added in this run, because the same run may still
+		// remove the higher version.
 		isSurplus := keepsOne && r.isTooOld(l) && !r.isNew(l)
 		if r.replaces(p, l) || isSurplus {
 			old = append(old, l)
@@ -77,6 +80,8 @@ func (r *Repository) replaces(p, listed indexEntry) bool {
 	case p.architecture == listed.architecture: // The signer decides whether the version may go down.
 		return true
 	}
+	// A package for all architectures replaces one for a single architecture, unless that
+	// has a higher version.
 	return r.format.CompareVersions(p.version, listed.version) >= 0
 }
 
@@ -123,9 +128,11 @@ func (r *Repository) insertEntry(p indexEntry, old []indexEntry) {
 }
 
 // DropOldVersions removes the versions beyond [Repository.VersionsKept] from the next
-// index. Their files stay for clients with an older index. Call it after all other changes,
-// because a removal makes room. It returns the names of the files that were passed to
-// [Repository.Add] but are too old to be listed.
+// index. If the index has no keep setting, it removes only newly added packages. Files that
+// were published stay for clients with an older index.
+//
+// Call it after all other changes, because a removal makes room. It returns the names of
+// the files that were passed to [Repository.Add] but are too old to be listed.
 func (r *Repository) DropOldVersions() (passedOver []string) {
 	var kept []indexEntry
 	for _, p := range r.packages {

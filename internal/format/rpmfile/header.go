@@ -7,10 +7,11 @@ import (
 	"io"
 )
 
-// HeaderMagic begins a header, and so all data over which rpm verifies a signature.
+// HeaderMagic begins each header of an rpm. A signature covers the main header, so the
+// signed data begins with it too.
 const HeaderMagic = "\x8e\xad\xe8\x01\x00\x00\x00\x00"
 
-// These limits are the same as in rpm. Only the data of the signature header is held in memory.
+// These limits on the number of entries and the bytes of data are the same as in rpm.
 const (
 	maxHeaderEntries    = 1<<16 - 1
 	maxHeaderData       = 256<<20 - 1
@@ -47,13 +48,17 @@ func appendNumbers(b []byte, numbers ...uint32) []byte {
 	return b
 }
 
-// region returns the first entry and the 16-byte trailer of the data for a header that
-// consists of a single region. The arguments entries and dataSize include these two.
+// region returns the two entries that mark a whole header as one region, rpm's term for a
+// signed, immutable part of a header. first is the header's first entry, and points to
+// trailer, the last 16 bytes of the data. The offset in trailer is the negated size of all
+// entries. The arguments entries and dataSize include first and trailer.
 func region(tag, entries, dataSize uint32) (first, trailer entry) {
 	return entry{tag, typeBytes, dataSize - entrySize, entrySize}, entry{tag, typeBytes, -entries * entrySize, entrySize}
 }
 
 // header is the structure that the signature header and the main header of a package share.
+// In the file, it is an intro, a table of entries, and the data into which the entries
+// point.
 type header struct {
 	start, end int64   // in the file
 	entries    []entry // without the entry for the region
@@ -85,7 +90,8 @@ func readHeader(file *io.SectionReader, start int64, regionTag, maxEntries, maxD
 	if err := binary.Read(io.NewSectionReader(file, start+introSize, int64(count)*entrySize), binary.BigEndian, entries); err != nil {
 		return header{}, err
 	}
-	// For an installed package, rpm verifies the signature over the region only.
+	// For an installed package, rpm verifies the signature over the region only, so the
+	// region must span the whole header.
 	if first, trailer := region(regionTag, count, dataSize); dataSize < entrySize || entries[0] != first || string(last) != string(trailer.appendTo(nil)) {
 		return header{}, errors.New("it is not one region: the package is damaged, or of the obsolete format 3")
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// Tags of the header whose values are copied into an index.
+// Tags of an rpm's main header from which its index entry is made.
 const (
 	tagName         = 1000
 	tagVersion      = 1001
@@ -37,7 +37,8 @@ const (
 	tagLongSize     = 5009
 )
 
-// relationTags has the three lists of each of [rpmindex.RelationKinds].
+// relationTags has, for each kind of dependency in [rpmindex.RelationKinds], the tags of
+// three parallel lists: the names, the versions and the flags.
 var relationTags = map[string]struct{ names, versions, flags uint32 }{
 	"provides":    {1047, 1113, 1112},
 	"requires":    {1049, 1050, 1048},
@@ -54,7 +55,8 @@ const (
 	senseLess    = 1 << 1
 	senseGreater = 1 << 2
 	senseEqual   = 1 << 3
-	// sensePre stands for the scripts posttrans, pretrans, pre and post, and for the old PreReq.
+	// sensePre has the flags of a requirement that installation scripts need: those for
+	// posttrans, pretrans, pre and post, and for the old PreReq.
 	sensePre = 1<<5 | 1<<6 | 1<<7 | 1<<9 | 1<<10
 )
 
@@ -88,8 +90,8 @@ type tagReader struct {
 }
 
 // readMetadata returns the package metadata in h. The result lacks the fields that describe
-// the file, such as its digest. isBinary states whether the file's lead marks it as a
-// binary package.
+// the file, such as its digest. isBinary states whether the lead, the first 96 bytes of the
+// file, marks it as a binary package.
 func readMetadata(h header, isBinary bool) (rpmindex.Package, error) {
 	data, err := readAt(h.data, 0, h.data.Size())
 	if err != nil {
@@ -182,6 +184,8 @@ func (v *tagReader) files() []rpmindex.File {
 	return files
 }
 
+// fileType returns the type of a file in the index's lists, which is "" for an ordinary
+// file. A ghost belongs to the package, but is not in its payload.
 func fileType(mode, flags uint64) string {
 	switch {
 	case mode&modeType == modeDirectory:
@@ -271,6 +275,7 @@ func (v *tagReader) numbers(tag, kind, maxCount uint32) []uint64 {
 	}
 	numbers := make([]uint64, e.Count)
 	for i := range numbers {
+		// Widen the big-endian number to 64 bits.
 		var padded [8]byte
 		copy(padded[len(padded)-width:], data[i*width:])
 		numbers[i] = binary.BigEndian.Uint64(padded[:])
