@@ -117,14 +117,14 @@ func readSignatureHeader(file *io.SectionReader) (signatureHeader, int64, error)
 	}
 	data := raw[introSize+(1+len(h.entries))*entrySize:][:h.data.Size()]
 	s := signatureHeader{}
-	used := uint32(0)
+	previousEnd := uint32(0)
 	for _, e := range h.entries {
 		v, ok := cutValue(data, e)
-		if !ok || e.Offset < used {
+		if !ok || e.Offset < previousEnd {
 			return nil, 0, fmt.Errorf("the value of tag %d is malformed, or overlaps another", e.Tag)
 		}
 		s[e.Tag] = value{e.Type, e.Count, v}
-		used = e.Offset + uint32(len(v))
+		previousEnd = e.Offset + uint32(len(v))
 	}
 	if !bytes.Equal(pad(s.encode(), headerAlignment), raw) {
 		return nil, 0, errors.New("it is not as rpm writes it: tags are repeated or not sorted, or bytes belong to no tag")

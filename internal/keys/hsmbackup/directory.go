@@ -147,13 +147,13 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	}
 	defer lock.Close()
 	_ = durable.RemovePartial(string(d)) // a partial file that root left must not stop the timer's backups
-	before, err := d.list()
+	existing, err := d.list()
 	if err != nil {
 		return Stored{}, err
 	}
 	s := Stored{Time: b.Time.UTC().Truncate(time.Second), afterChange: afterChange, number: 1, isBackup: true}
-	if len(before) > 0 {
-		s.number += before[0].number
+	if len(existing) > 0 {
+		s.number += existing[0].number
 	}
 	name := fmt.Sprintf("%06d-%s", s.number, s.Time.Format(timeLayout))
 	if afterChange {
@@ -167,7 +167,7 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	if err != nil {
 		return Stored{}, err
 	}
-	if err := prune(before, afterChange, keep); err != nil {
+	if err := prune(existing, afterChange, keep); err != nil {
 		return s, fmt.Errorf("%s is written, but deleting old backups failed: %w", s.File, err)
 	}
 	return s, nil
@@ -178,12 +178,12 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 // descriptions.
 func prune(existing []Stored, afterChange bool, keep int) error {
 	var stay []string
-	others := 0
+	sameKind := 0
 	for _, s := range existing {
 		if s.isBackup && s.afterChange == afterChange {
-			others++
+			sameKind++
 		}
-		if s.isBackup && (s.afterChange != afterChange || keep == 0 || others < keep) {
+		if s.isBackup && (s.afterChange != afterChange || keep == 0 || sameKind < keep) {
 			stay = append(stay, s.Files()...)
 		}
 	}

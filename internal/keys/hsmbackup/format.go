@@ -18,8 +18,8 @@ const (
 
 // formats are the known versions. Firmware before 4.0 writes version 0, whose end is not marked.
 var formats = []struct {
-	firstFields int
-	end         string
+	metadataFields int
+	end            string
 }{
 	{3, ""},
 	{5, "\x00\x00\x00_NETHSM_BACKUP_END_"},
@@ -64,8 +64,8 @@ func countEntries(data []byte) (int, error) {
 		}
 		rest = rest[lengthSize+size:]
 	}
-	if fields <= format.firstFields {
+	if fields <= format.metadataFields {
 		return 0, fmt.Errorf("%w: it has no content", errDamaged)
 	}
-	return fields - format.firstFields, nil
+	return fields - format.metadataFields, nil
 }

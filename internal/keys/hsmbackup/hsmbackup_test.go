@@ -19,7 +19,7 @@ import (
 
 // framed returns a backup of a known version with some entries.
 func framed(version byte, entries int) []byte {
-	fields := strings.Repeat("\x00\x00\x05field", formats[version].firstFields+entries)
+	fields := strings.Repeat("\x00\x00\x05field", formats[version].metadataFields+entries)
 	return []byte(header + string(rune(version)) + fields + formats[version].end)
 }
 
