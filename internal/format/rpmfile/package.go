@@ -27,8 +27,9 @@ const (
 	leadSize  = 96
 )
 
-// Tags of the header.
+// Tags of the main header.
 const (
+	// tagImmutable marks the signed region, which must be the whole header.
 	tagImmutable     = 63
 	tagPayloadSHA256 = 5092
 )
@@ -86,6 +87,8 @@ func readHeaders(r io.ReaderAt, size int64) (*Package, error) {
 	return &Package{file: file, signatures: signatures, header: h}, nil
 }
 
+// payloadDigest returns the hexadecimal SHA-256 of the payload that the main header h
+// states.
 func payloadDigest(h header) (string, error) {
 	isDigest := func(e entry) bool { return e.Tag == tagPayloadSHA256 }
 	i := slices.IndexFunc(h.entries, isDigest)
@@ -96,6 +99,8 @@ func payloadDigest(h header) (string, error) {
 	if e.Type != typeStrings || e.Count != 1 || slices.ContainsFunc(h.entries[i+1:], isDigest) {
 		return "", errors.New("it must have exactly one SHA-256 of the payload")
 	}
+	// The value is 64 hexadecimal digits and a NUL. A truncated value fails the check of
+	// its form below.
 	text, err := readAt(h.data, int64(e.Offset), 2*sha256.Size+1)
 	if err != nil && !errors.Is(err, errTruncated) {
 		return "", err
@@ -129,8 +134,9 @@ func (p *Package) comparePayload(digest []byte) error {
 	return nil
 }
 
-// Signatures returns the OpenPGP signatures of all tags that can hold one, unparsed. A signature
-// that is stored under two tags, as in format 6, is returned once.
+// Signatures returns the OpenPGP signatures of all tags that can hold one, unparsed. rpm's
+// format 6 stores the same signature under two tags, so consecutive duplicates are returned
+// once.
 func (p *Package) Signatures() [][]byte { return p.signatures.openPGP() }
 
 // Signed returns the whole file with signature inserted, which must be a binary reprosign

@@ -34,7 +34,9 @@ var ErrUnsigned = errors.New("the rpm package has no signature")
 type Scanned struct {
 	rpmindex.Package
 
-	// Path is the package's place in a repository, without the name of its file.
+	// Path is the package's place in a repository, without the name of its file. It
+	// contains the digests of the main header and of the file as it was built, before
+	// reprosign signed it.
 	Path     rpmname.Path
 	IsSigned bool // by reprosign or by another program; no signature is verified
 
@@ -60,6 +62,8 @@ func Scan(r io.Reader) (*Scanned, error) {
 	if err != nil {
 		return nil, err
 	}
+	// served is the digest of the whole file, as clients download it. built is the digest
+	// of the file without reprosign's signature, on which the rebuilders voted.
 	header, served, built, payload := sha256.New(), sha256.New(), sha256.New(), sha256.New()
 	if _, err := io.Copy(header, s.head.Header()); err != nil {
 		return nil, err
@@ -92,6 +96,8 @@ func Scan(r io.Reader) (*Scanned, error) {
 
 var errTooLarge = fmt.Errorf("the rpm package has more than %d GiB, which is the limit for a repository", MaxListedSize>>30)
 
+// scanHead reads and parses everything before the payload: the lead, the signature header
+// and the main header.
 func scanHead(r io.Reader) (*Scanned, error) {
 	head, err := readHeadBytes(r)
 	if err != nil {
@@ -129,6 +135,7 @@ func readHeadBytes(r io.Reader) ([]byte, error) {
 			return err
 		}
 		intro := head.Bytes()[head.Len()-introSize:]
+		// The intro ends with the number of entries and the size of the data.
 		size := int64(binary.BigEndian.Uint32(intro[8:]))*entrySize + int64(binary.BigEndian.Uint32(intro[12:]))
 		if size > limit {
 			return fmt.Errorf("it is damaged or too large: %d bytes, at most %d allowed", size, limit)
@@ -185,8 +192,9 @@ func (s *Scanned) findSigner() (builtHead io.Reader, _ error) {
 // OpenPGP packet has.
 func isNotOpenPGP(signature []byte) bool { return len(signature) == 0 || signature[0] < 0x80 }
 
-// namesDecision reports whether signature contains reprosign's evidence notation. The
-// notation is signed, so re-encoding the signature cannot hide it.
+// namesDecision reports whether signature contains the name of reprosign's evidence
+// notation, which points to the signer's decision in the log. That marks it as a reprosign
+// signature. The notation is signed, so re-encoding the signature cannot hide it.
 func namesDecision(signature []byte) bool {
 	return bytes.Contains(signature, []byte(evidence.NotationEvidence))
 }
@@ -212,9 +220,10 @@ func (s *Scanned) VerifySignature(c *openpgp.Certificate) error {
 // ErrOtherEntry means that an index entry does not match its package.
 var ErrOtherEntry = errors.New("its entry in the index is not what reprosign publish writes for this file")
 
-// ScanListed scans r, the file of the entry e. It fails unless the package is signed and
-// yields exactly the index lines of e. The lines contain the size, the digest and the path
-// of the file, so they also tie it to the built file.
+// ScanListed scans r, the file of the index entry e. It fails unless the package has a
+// signature, which it does not verify, and yields exactly the index lines of e. The lines
+// contain the size, the digest and the path of the file. The path has the digest of the
+// built file, so the lines also tie the package to that file.
 func ScanListed(e repoindex.Entry, r io.Reader) (*Scanned, error) {
 	if e.Size > MaxListedSize {
 		return nil, errTooLarge
@@ -230,6 +239,7 @@ func ScanListed(e repoindex.Entry, r io.Reader) (*Scanned, error) {
 	if err != nil {
 		return nil, err
 	}
+	// e.Text is the hash of the entry's lines in the index.
 	if lines.ID() != e.Text {
 		return nil, ErrOtherEntry
 	}

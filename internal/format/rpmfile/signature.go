@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Tags of the signature header.
+// Tags of the signature header, which precedes the main header of an rpm and holds its
+// signatures and digests.
 const (
 	tagDSA       = 267 // a signature over the header; also by Ed25519
 	tagRSA       = 268
@@ -31,6 +32,8 @@ var signatureTags = []uint32{tagDSA, tagRSA, tagOpenPGP, tagPGP, tagGPG, tagPGP5
 // remainder counts as one signature.
 const maxListedSignatures = 64
 
+// openPGP returns the signatures in s in the order of signatureTags, without consecutive
+// duplicates.
 func (s signatureHeader) openPGP() [][]byte {
 	var all [][]byte
 	for _, tag := range signatureTags {
@@ -73,6 +76,7 @@ func (s signatureHeader) withSignature(signature []byte) (signatureHeader, error
 	if _, format6 := s[tagReserved6]; format6 {
 		signed[tagOpenPGP] = value{typeStrings, 1, append(base64.StdEncoding.AppendEncode(nil, signature), 0)}
 	}
+	// The encoded header has one more entry, for its region.
 	if len(signed)+1 > maxSignatureEntries || len(signed.encode()) > maxSignatureData {
 		return nil, errors.New("the rpm signature header has no room for a signature")
 	}
@@ -87,6 +91,8 @@ func (s signatureHeader) withoutSignatures() signatureHeader {
 	return unsigned
 }
 
+// tagSignatureRegion is the tag of the first entry, which marks the whole signature header
+// as one region.
 const tagSignatureRegion = 62
 
 // signatureHeader holds the values of the first header of a package, by tag. No signature covers it.
@@ -99,7 +105,8 @@ type value struct {
 
 func bytesValue(data []byte) value { return value{typeBytes, uint32(len(data)), data} }
 
-// widths are the sizes, and so the alignments, of the types other than strings.
+// widths are the sizes in bytes, and so the alignments, of the types other than strings
+// that a signature header may use.
 var widths = map[uint32]int{typeBytes: 1, typeInt32: 4, typeInt64: 8}
 
 // readSignatureHeader returns the signature header and the offset of the main header. It
@@ -115,6 +122,7 @@ func readSignatureHeader(file *io.SectionReader) (signatureHeader, int64, error)
 	if err != nil {
 		return nil, 0, err
 	}
+	// The data follows the intro and the entries. h.entries omits the entry for the region.
 	data := raw[introSize+(1+len(h.entries))*entrySize:][:h.data.Size()]
 	s := signatureHeader{}
 	previousEnd := uint32(0)
@@ -132,6 +140,8 @@ func readSignatureHeader(file *io.SectionReader) (signatureHeader, int64, error)
 	return s, end, nil
 }
 
+// cutValue returns the bytes of e's value in data. It returns false if the value is empty,
+// out of range or of an unsupported type.
 func cutValue(data []byte, e entry) (v []byte, ok bool) {
 	if e.Count == 0 || int64(e.Offset) > int64(len(data)) {
 		return nil, false

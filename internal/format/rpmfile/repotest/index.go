@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Indexes of the lists in [Index].Lists.
+// Positions of the three XML lists in [Index].Lists.
 const (
 	Primary = iota
 	Filelists
@@ -27,7 +27,7 @@ type Index struct {
 	Date     time.Time
 	Lists    [3]string         // unpacked
 	Packages map[string][]byte // by their paths below the root of the repository
-	// Pack packs a list. If it is nil, a list becomes one gzip member.
+	// Pack compresses a list. If it is nil, [Gzip] is used.
 	Pack func(list string) []byte
 }
 

@@ -34,7 +34,8 @@ func SignAsOther(t testing.TB, pkg []byte) []byte {
 	return sign(t, pkg, Certificate(), evidencetest.Ed25519(keyHolder), nil)
 }
 
-// SignAsReprosign gives a package a signature that names a decision, although no log has that decision.
+// SignAsReprosign signs a package as reprosign does, with notations that name the signer's
+// decision to sign it. That decision is made up, and is in no log.
 func SignAsReprosign(t testing.TB, pkg []byte) []byte {
 	t.Helper()
 	return SignAsReprosignWith(t, pkg, Certificate(), evidencetest.Ed25519(keyHolder))
