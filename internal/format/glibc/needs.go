@@ -71,7 +71,7 @@ func (c *collector) add(l linkage) error {
 func (c *collector) require(r requirement) {
 	number := glibcSymbolVersion.FindStringSubmatch(r.version)
 	switch {
-	case r.library == "libgcc_s.so.1" && !newer(strings.TrimPrefix(r.version, "GCC_"), oldestGCC):
+	case r.library == "libgcc_s.so.1" && !newer(strings.TrimPrefix(r.version, "GCC_"), baselineGCC):
 		// Every system has it, and every Rust program needs it.
 	case r.library == "libgcc_s.so.1" && number != nil:
 		// On some architectures, its oldest symbols have a version of glibc.

@@ -12,18 +12,18 @@ import (
 // Bookworm is the version of glibc in Debian 12.
 const Bookworm = "2.36"
 
-// oldestGCC is the newest symbol version of libgcc_s that every release in distributions
+// baselineGCC is the newest symbol version of libgcc_s that every release in distributions
 // provides.
-const oldestGCC = "7.0.0"
+const baselineGCC = "7.0.0"
 
 // maxNamed limits the libraries that a sentence names.
 const maxNamed = 6
 
-type release struct{ name, glibc string }
+type distroRelease struct{ name, glibc string }
 
 // A distribution lists its releases with long-term support, oldest first.
 type distribution struct {
-	releases []release
+	releases []distroRelease
 	// common is the version of glibc in the oldest release that many customers still run.
 	common   string
 	usesDebs bool
@@ -31,15 +31,15 @@ type distribution struct {
 
 var distributions = []distribution{
 	{
-		releases: []release{{"Debian 10", "2.28"}, {"Debian 11", "2.31"}, {"Debian 12", Bookworm}, {"Debian 13", "2.41"}},
+		releases: []distroRelease{{"Debian 10", "2.28"}, {"Debian 11", "2.31"}, {"Debian 12", Bookworm}, {"Debian 13", "2.41"}},
 		common:   Bookworm, usesDebs: true,
 	},
 	{
-		releases: []release{{"Ubuntu 18.04", "2.27"}, {"Ubuntu 20.04", "2.31"}, {"Ubuntu 22.04", "2.35"}, {"Ubuntu 24.04", "2.39"}, {"Ubuntu 26.04", "2.43"}},
+		releases: []distroRelease{{"Ubuntu 18.04", "2.27"}, {"Ubuntu 20.04", "2.31"}, {"Ubuntu 22.04", "2.35"}, {"Ubuntu 24.04", "2.39"}, {"Ubuntu 26.04", "2.43"}},
 		common:   "2.35", usesDebs: true,
 	},
 	{
-		releases: []release{{"RHEL 8", "2.28"}, {"RHEL 9", "2.34"}, {"RHEL 10", "2.39"}},
+		releases: []distroRelease{{"RHEL 8", "2.28"}, {"RHEL 9", "2.34"}, {"RHEL 10", "2.39"}},
 		common:   "2.34",
 	},
 }
@@ -85,7 +85,7 @@ func (n Needs) Sentence(name string) string {
 func (n Needs) systems() string {
 	var oldest, tooOld []string
 	for _, d := range distributions {
-		i := slices.IndexFunc(d.releases, func(r release) bool { return !newer(n.versionOn(d), r.glibc) })
+		i := slices.IndexFunc(d.releases, func(r distroRelease) bool { return !newer(n.versionOn(d), r.glibc) })
 		if i >= 0 {
 			oldest = append(oldest, d.releases[i].name)
 		} else {

@@ -107,8 +107,8 @@ func isLzma(head []byte) bool {
 	}
 	window := binary.LittleEndian.Uint32(head[1:])
 	size := binary.LittleEndian.Uint64(head[5:])
-	usual := (head[0] == 0x5d || head[0] == 0x5e) && size == unknownSize
-	if window < minWindow || window > decompress.MaxWindow || bits.OnesCount32(window) != 1 && !usual || size < uint64(len(fileNameField)) {
+	hasDefaults := (head[0] == 0x5d || head[0] == 0x5e) && size == unknownSize
+	if window < minWindow || window > decompress.MaxWindow || bits.OnesCount32(window) != 1 && !hasDefaults || size < uint64(len(fileNameField)) {
 		return false
 	}
 	if size <= maxUnpacked || size == unknownSize {

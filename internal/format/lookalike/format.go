@@ -17,8 +17,8 @@ func (s *search) formats(head []byte) (all []func(layer) error) {
 	once := func(check func(*bufio.Reader) error) func(layer) error {
 		return func(l layer) error { return l(check) }
 	}
-	plain := func(what string, signs ...string) func(layer) error {
-		return once(func(r *bufio.Reader) error { return checkRest(r, what, signs...) })
+	searchWhole := func(what string, markers ...string) func(layer) error {
+		return once(func(r *bufio.Reader) error { return checkRest(r, what, markers...) })
 	}
 	for _, f := range []struct {
 		fits  bool
@@ -28,9 +28,9 @@ func (s *search) formats(head []byte) (all []func(layer) error) {
 		{hasAt(head, 0, "PK"), s.checkZip},
 		{hasAt(head, 0, "0707") || hasAt(head, 0, "\x71\xc7") || hasAt(head, 0, "\xc7\x71"), once(checkCpio)},
 		// pacman rejects a Debian package, because debian-binary is not a package's path.
-		{hasAt(head, 0, "!<arch>\n") && !hasAt(head, 8, "debian-binary   ") && !hasAt(head, 8, "debian-binary/  "), plain("an ar archive")},
-		{hasAt(head, 0, "WARC/"), plain("a WARC archive")},
-		{hasAt(head, 32<<10+1, "CD001"), plain("an ISO image", zisofsMagic)},
+		{hasAt(head, 0, "!<arch>\n") && !hasAt(head, 8, "debian-binary   ") && !hasAt(head, 8, "debian-binary/  "), searchWhole("an ar archive")},
+		{hasAt(head, 0, "WARC/"), searchWhole("a WARC archive")},
+		{hasAt(head, 32<<10+1, "CD001"), searchWhole("an ISO image", zisofsMagic)},
 	} {
 		if f.fits {
 			all = append(all, f.check)
@@ -67,10 +67,10 @@ func unsupportedFormat(head []byte) string {
 	windows := hasAt(head, 0, "MZ")
 	program := hasAt(head, 0, "MZ") || hasAt(head, 0, "\x7fELF")
 	for _, f := range []struct {
-		name, magic string
-		offset      int // of the magic in the header
-		inside      bool
-		fits        func(h []byte) bool
+		name, magic  string
+		offset       int // of the magic in the header
+		searchInside bool
+		fits         func(h []byte) bool
 	}{
 		{"7z", "7z\xbc\xaf\x27\x1c", 0, program, func(h []byte) bool { return crc32.ChecksumIEEE(h[12:32]) == binary.LittleEndian.Uint32(h[8:]) }},
 		{"rar", "Rar!\x1a\x07\x00", 0, program, isRarBlock},
@@ -81,7 +81,7 @@ func unsupportedFormat(head []byte) string {
 		for i := 0; i+longestHeader <= len(head); i++ {
 			next := bytes.Index(head[i+f.offset:], []byte(f.magic))
 			i += next
-			if next < 0 || i > 0 && !f.inside || i+longestHeader > len(head) {
+			if next < 0 || i > 0 && !f.searchInside || i+longestHeader > len(head) {
 				break
 			}
 			if i == 0 && f.offset == 0 || f.fits(head[i:]) {

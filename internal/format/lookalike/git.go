@@ -22,13 +22,13 @@ func checkGit(r *bufio.Reader) error {
 	}
 	for !begins(r, "\n") {
 		tagger := begins(r, "tagger ")
-		for long := true; long; {
+		for continues := true; continues; {
 			part, err := r.ReadSlice('\n')
 			if tagger && bytes.IndexByte(part, '<') >= 0 {
 				return refuse(`a line of its first paragraph is like "tagger NAME <ADDRESS>"`)
 			}
-			long = errors.Is(err, bufio.ErrBufferFull)
-			if bytes.IndexByte(part, 0) >= 0 || !long && !bytes.HasSuffix(part, []byte("\n")) {
+			continues = errors.Is(err, bufio.ErrBufferFull)
+			if bytes.IndexByte(part, 0) >= 0 || !continues && !bytes.HasSuffix(part, []byte("\n")) {
 				return nil
 			}
 		}
