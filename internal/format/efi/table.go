@@ -8,7 +8,8 @@ import (
 	"io"
 )
 
-// An entry of the certificate table is a WIN_CERTIFICATE: its length, its revision and type, and a signature.
+// The certificate table holds the signatures of an EFI program. Each entry is a
+// WIN_CERTIFICATE: its length, its revision and type, and a signature.
 const (
 	certificateHeaderSize = 8
 	certificateType       = "\x00\x02\x02\x00" // revision 2.0, PKCS #7 SignedData
@@ -20,9 +21,9 @@ func aligned(n int64) int64 { return (n + alignment - 1) / alignment * alignment
 // padding returns the zeros that follow n bytes.
 func padding(n int64) []byte { return make([]byte, aligned(n)-n) }
 
-// readTable returns the signatures in the certificate table. The table must be at the end
-// of the file, because firmware excludes the table's size in bytes from the end of the file
-// when it hashes, wherever the table is.
+// readTable returns the signatures in the certificate table that entry locates. The table
+// must end the file: wherever the table is, firmware omits that many bytes from the end of
+// the file when it hashes, so any bytes after the table would make it hash the wrong range.
 func readTable(file *io.SectionReader, entry pe.DataDirectory, sectionsEnd int64) ([][]byte, error) {
 	at := int64(entry.VirtualAddress)
 	size := int64(entry.Size)

@@ -18,6 +18,7 @@ func (p *Program) Signed(signatures ...[]byte) (io.Reader, error) {
 		return nil, err
 	}
 	le := binary.LittleEndian
+	// The data directory's entry for the table holds its file offset and its size.
 	entry := le.AppendUint32(le.AppendUint32(nil, uint32(aligned(p.end))), uint32(len(table)))
 	var sum checksum
 	if _, err := io.Copy(&sum, p.withFields(make([]byte, checksumSize), entry, table)); err != nil {
@@ -32,6 +33,7 @@ type checksum struct{ sum, length uint64 }
 // Write implements [io.Writer].
 func (c *checksum) Write(data []byte) (int, error) {
 	for _, b := range data {
+		// Words are little-endian, so a byte at an odd offset is the high byte.
 		c.sum += uint64(b) << (c.length % 2 * 8)
 		c.length++
 	}
@@ -40,6 +42,7 @@ func (c *checksum) Write(data []byte) (int, error) {
 
 func (c *checksum) value() uint32 {
 	sum := c.sum
+	// Add the carries back in.
 	for sum > math.MaxUint16 {
 		sum = sum&math.MaxUint16 + sum>>16
 	}

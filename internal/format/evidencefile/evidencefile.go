@@ -18,8 +18,8 @@ type File struct {
 	Approved *evidence.ApprovedBundle
 
 	Decision attest.Digest
-	Policy   attest.Digest // of the decision
-	LogIndex int64         // of the decision
+	Policy   attest.Digest // digest of the policy under which the decision was made
+	LogIndex int64         // number of the decision's log entry
 	Leaf     []byte        // the decision's entry in the log
 }
 
@@ -70,8 +70,8 @@ func (f *File) locate(decision *evidence.Sigstore, policies []*attest.Envelope) 
 }
 
 // Verify verifies the evidence, without checking any file against it. For a release without
-// signatures, it accepts a decision that the witnesses saw too late. The error wraps
-// [evidence.ErrNeedsProof] if [File.SetProof] can help.
+// signatures, it accepts a decision even if the log's witnesses saw it too late for anyone
+// to rely on it. The error wraps [evidence.ErrNeedsProof] if [File.SetProof] can help.
 func (f *File) Verify(t evidence.Trust) error {
 	if f.Release == nil {
 		return f.VerifyInTime(t)
@@ -80,7 +80,8 @@ func (f *File) Verify(t evidence.Trust) error {
 	return err
 }
 
-// VerifyInTime is [File.Verify] for a decision that is known to be signed, and so must not be late.
+// VerifyInTime is like [File.Verify], but never accepts a decision that the witnesses saw
+// too late. Use it for a decision that is known to have led to a signature.
 func (f *File) VerifyInTime(t evidence.Trust) (err error) {
 	switch {
 	case f.Approved != nil:

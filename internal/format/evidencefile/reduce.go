@@ -8,11 +8,13 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Reduce returns b without its short signatures, and without the earlier decisions and certificates
-// that only those signatures use. It does not change b.
+// Reduce returns b without its short signatures, and without the earlier decisions and
+// certificates that only those signatures use. It does not change b.
 //
-// A verifier from before [evidence.ShortNotations] refuses a bundle with a short signature as a whole.
-// With the reduced bundle, it verifies all files of the release except the signed rpm packages.
+// A short signature is a signature over an rpm header that has fewer notations, so that old
+// versions of rpm accept it; see [evidence.ShortNotations]. Older verifiers refuse any
+// bundle that contains one. With the reduced bundle, they can verify all files of the
+// release except the rpm packages that embed such a signature.
 func Reduce(b *evidence.Bundle) *evidence.Bundle {
 	if !slices.ContainsFunc(b.Signatures, isShort) {
 		return b

@@ -52,6 +52,8 @@ func (f *File) Signatures() ([]Signature, error) {
 	return append(others, secureBoot...), err
 }
 
+// indexPackets returns the OpenPGP signatures over an index, including those by its second
+// certificate, if any.
 func indexPackets(b *evidence.IndexBundle) (packets [][]byte) {
 	for _, s := range b.Signatures {
 		packets = append(packets, s.Signature)
@@ -64,6 +66,8 @@ func indexPackets(b *evidence.IndexBundle) (packets [][]byte) {
 	return packets
 }
 
+// parseOpenPGP parses packets, and finds the issuer of each among certificates. It verifies
+// no signature.
 func parseOpenPGP(certificates, packets [][]byte) ([]Signature, error) {
 	known := map[string]*openpgp.Certificate{}
 	for _, raw := range certificates {

@@ -12,7 +12,7 @@ import (
 
 // Limits of one ELF file.
 const (
-	maxOffset   = 512 << 20 // bytes that are read; the dynamic section precedes the debugging information
+	maxOffset   = 512 << 20 // bytes that may be read; the dynamic section precedes the debugging information
 	maxDynamic  = 64 << 10  // bytes of the dynamic section
 	maxVersions = 4096      // required symbol versions
 	maxName     = 255       // bytes of the name of a library or of a version
@@ -30,11 +30,13 @@ type linkage struct {
 	musl     bool // the dynamic linker is musl's
 }
 
-// elfFile reads an ELF file from a stream, and buffers only as much as has been requested.
-// After an error, err is set and all methods return zero values.
+// elfFile reads an ELF file from a stream, and buffers it only up to the highest offset
+// that has been requested. After an error, err is set and further reads yield zero bytes,
+// so callers check err only at the end.
 //
-// [elf.NewFile] does not fit. It reads the section headers at the end of the file, so it would unpack all
-// of a large static program. It also has no limits, and finds no libraries in a file without sections.
+// [elf.NewFile] is not suitable. It reads the section headers at the end of the file, so it
+// would unpack all of a large static program. It also has no limits, and finds no libraries
+// in a file without sections.
 type elfFile struct {
 	source   io.Reader
 	buffer   bytes.Buffer
@@ -44,8 +46,7 @@ type elfFile struct {
 	err      error
 }
 
-// readLinkage parses the ELF file in r. If the file has no dynamic segment, it reads only
-// the headers.
+// readLinkage parses the ELF file in r. Of a static program, it reads only the headers.
 func readLinkage(r io.Reader) (linkage, error) {
 	f := &elfFile{source: r, order: binary.LittleEndian}
 	f.readSegments()
@@ -167,6 +168,7 @@ func (f *elfFile) readDynamic(segment elf.ProgHeader) linkage {
 		return linkage{}
 	}
 	values := map[elf.DynTag][]uint64{}
+	// Each entry has two words: a tag and a value.
 	for i := range segment.Filesz / (2 * f.wordSize) {
 		entry := segment.Off + i*2*f.wordSize
 		tag := elf.DynTag(f.word(entry))

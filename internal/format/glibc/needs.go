@@ -17,14 +17,17 @@ const maxLibraries = 1 << 14
 
 // Needs describes the system libraries that the programs of a release require. It is the zero value for static programs.
 type Needs struct {
-	// Glibc is the oldest version that can run all programs, such as 2.34. It is empty if none uses glibc.
+	// Glibc is the oldest version that can run all programs, such as 2.34. It is empty if
+	// none uses glibc.
 	Glibc string
-	// Depends is the version of glibc that a deb declares as a dependency, if that is newer
-	// than Glibc.
+	// Depends is the highest version of glibc that a deb declares as a dependency. It is
+	// empty unless Glibc is set and older.
 	Depends string
 	// Musl is set if a program is linked dynamically with musl.
 	Musl bool
-	// Libraries are the other shared libraries that glibc's programs need and the release lacks, sorted.
+	// Libraries are the shared libraries that the programs which use glibc need and the
+	// release lacks, sorted. A feature of glibc without a version number appears as
+	// "LIBRARY with FEATURE".
 	Libraries []string
 }
 
@@ -72,13 +75,16 @@ func (c *collector) require(r requirement) {
 	number := glibcSymbolVersion.FindStringSubmatch(r.version)
 	switch {
 	case r.library == "libgcc_s.so.1" && !newer(strings.TrimPrefix(r.version, "GCC_"), baselineGCC):
-		// Every system has it, and every Rust program needs it.
+		// All listed distributions provide these versions, and Rust programs routinely need
+		// them.
 	case r.library == "libgcc_s.so.1" && number != nil:
-		// On some architectures, its oldest symbols have a version of glibc.
+		// On some architectures, the oldest symbols of libgcc_s have versions that are
+		// named after glibc.
 	case !glibcLibrary.MatchString(r.library):
 		c.libraries[r.library] = true
 	case number != nil:
 		c.requireGlibc(number[1])
+	// glibc 2.36 introduced this feature, packed relative relocations.
 	case r.version == "GLIBC_ABI_DT_RELR":
 		c.requireGlibc("2.36")
 	case r.version != "":

@@ -8,7 +8,8 @@ import (
 	"slices"
 )
 
-// Image is an unsigned program for x86-64 that returns at once. Tests change its fields to damage it.
+// Image holds the headers of an unsigned program for x86-64 that returns at once. Tests
+// change its fields to damage the program.
 type Image struct {
 	File     pe.FileHeader
 	Optional pe.OptionalHeader64
@@ -60,6 +61,7 @@ func Changed(text string, change func(*Image)) []byte {
 		},
 	}
 	change(&image)
+	// The DOS header ends with 0x40, the offset of the PE signature that follows it.
 	headers := bytes.NewBufferString("MZ" + string(make([]byte, 58)) + "\x40\x00\x00\x00PE\x00\x00")
 	_ = binary.Write(headers, binary.LittleEndian, image) // it has a fixed size
 	file := make([]byte, Size)
