@@ -42,7 +42,7 @@ func (d *demo) tryReprosign(ctx context.Context, args ...string) (stdout, stderr
 }
 
 // adminsSign signs the policy in the file draft with each admin's key in turn, as if on
-// separate machines.
+// separate machines. The last admin writes the result to d.policyPath().
 func (d *demo) adminsSign(ctx context.Context, draft string) error {
 	for i, name := range adminNames {
 		signed := d.workspace.partyPath(name, "policy.json")

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// collect downloads the signed files, signatures and evidence of r into the results,
-// verifies them, and records them in entry.
+// collect downloads the signed files, signatures and evidence of r into the demo's results
+// directory, verifies them, and records them in entry.
 func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatus, entry *releaseSummary) error {
 	d.screen.live("fetching and verifying the signed files")
 	dist := d.workspace.resultPath(distDir)
@@ -35,6 +35,8 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 		kept := artifactSummary{
 			File: filepath.Join(artifactsDir, a.Name), SHA256: a.SHA256.String(), Signature: filepath.Join(signaturesDir, a.Name+".sig"),
 		}
+		// If the result was compared with Debian's published file (r.claim), keep that
+		// file, to show that the signature fits it too.
 		for from, to := range map[string]string{
 			cmp.Or(r.claim, filepath.Join(dist, a.Name)): kept.File,
 			filepath.Join(parts, a.Name+".sig"):          kept.Signature,

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// options are the flags.
+// options holds the command-line flags; see newCommand for their meanings.
 type options struct {
 	all   bool
 	once  bool

@@ -31,8 +31,8 @@ const (
 )
 
 // debianArchives returns the archives of this machine's Debian release, with the mirrors
-// that apt uses. On other distributions, such as Ubuntu, it uses the newest Debian release
-// whose keys are installed.
+// that apt uses. On another distribution, such as Ubuntu, or if that release's keys are
+// missing, it falls back to trixie and then bookworm.
 func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 	if !osfile.Exists(aptProgram) {
 		return nil, errors.New("this machine has no apt")
@@ -62,8 +62,10 @@ func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 	return nil, errors.New("its keys are missing; install or update the package debian-archive-keyring")
 }
 
-// debianRelease returns the release of the Debian package. Without a build environment, only the
-// Debian release that published the package has the tools to build the same file.
+// debianRelease returns the demo's release of the Debian package. If environment is true,
+// each rebuilder installs its own build environment from Debian's packages. Otherwise they
+// use this machine's tools, and the result is compared with Debian's published file only if
+// this machine runs the Debian release of the archives.
 func (d *demo) debianRelease(environment bool) *release {
 	own, _ := setup.DebianRelease() // empty on another distribution
 	r := &release{
@@ -103,8 +105,11 @@ func (d *demo) debianSource(ctx context.Context, r *release) ([]string, error) {
 	}
 	r.claim = published
 	if r.environment {
+		// For a package URL, reprosign submit finds the source and the published file
+		// itself.
 		return []string{"pkg:deb/debian/" + r.name + "@" + url.PathEscape(r.version), "--cache", d.workspace.partyPath(archiveDir)}, nil
 	}
+	// --claim makes the signature depend on the rebuilders reproducing the published file.
 	return append(args, "--claim", published, "--claim-public"), nil
 }
 
@@ -127,6 +132,8 @@ func (d *demo) downloadDebian(ctx context.Context, r *release) (dsc, published s
 	plan := plans[0]
 	r.version = plan.Version
 	for _, s := range plan.Recipe.Sources {
+		// This source is the list of the build environment's packages, not a file to
+		// download.
 		if s.Name == buildenv.SourceName {
 			continue
 		}
@@ -171,6 +178,7 @@ func deadlineClient(timeout time.Duration) *http.Client {
 	}}
 }
 
+// deadlineConn is a connection on which each Read fails after timeout without data.
 type deadlineConn struct {
 	net.Conn
 

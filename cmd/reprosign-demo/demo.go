@@ -30,7 +30,7 @@ type demo struct {
 	releases     []*release
 	signed       *release         // the first signed release, which the attacks use
 	archives     []policy.Archive // Debian's archives
-	mirrorErr    error            // why downloading from them failed
+	mirrorErr    error            // why a download from Debian's archives failed
 
 	installation setup.Installation // of coordinator, signer and dashboard
 	hsm          hsm

@@ -18,7 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// viewReported is the view of a rebuilder whose result is still hidden by the embargo.
+// viewReported is one of the views that the coordinator reports for each rebuilder, such as
+// "pending", "agrees" or "differs". It means that the rebuilder has voted, but that the
+// coordinator does not yet show whether the vote agrees with the others.
 const viewReported = "reported"
 
 const (
@@ -36,8 +38,8 @@ func (d *demo) releaseAll(ctx context.Context) error {
 		d.screen.section(fmt.Sprintf("Release %d of %d: %s", i+1, len(d.releases), r.title()))
 		d.screen.explain("%s", r.story)
 		err := d.release(ctx, r)
-		// A release that is unavailable is skipped, except for the conflicting release,
-		// whose votes the attacks need.
+		// A release that cannot be built here is skipped, except for the irreproducible
+		// release stampedName, whose votes the attacks need.
 		if _, ok := errors.AsType[unavailableError](err); ok && ctx.Err() == nil && r.name != stampedName {
 			what := r.title()
 			if r.name == debianName {
@@ -76,7 +78,8 @@ func (d *demo) release(ctx context.Context, r *release) error {
 		d.signed = cmp.Or(d.signed, r)
 	}
 	if r.compared && status.State == "conflict" && d.builtTheSame(r) {
-		// Debian does not build a package again when its tools are updated.
+		// The rebuilders agree with each other, but not with Debian's file. That is no
+		// fault: Debian does not build a package again when its tools are updated.
 		d.skip("apt install", errors.New("these build tools give another file than Debian published, so nothing is signed"))
 	} else {
 		d.expect(status.State == r.wantState, "%s ended as %s: %s", r.title(), status.State, status.Reason)
@@ -183,8 +186,8 @@ func progressLine(status *bus.ReleaseStatus, waiting []string) string {
 	return status.State
 }
 
-// printVotes prints each rebuilder's view if it differs from seen, and updates seen. It
-// returns the rebuilders whose results are still outstanding.
+// printVotes prints an event for each rebuilder that has a new result, and records the
+// views in seen. It returns the rebuilders whose results are still outstanding.
 func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
 	for _, v := range status.Votes {
 		// A vote that arrives after the release is final is compared with the others a
@@ -223,6 +226,7 @@ func (d *demo) printStates(r *release, before string, status *bus.ReleaseStatus)
 		d.screen.notable("verdict", "%s: %s", status.State, status.Reason)
 		return
 	}
+	// slices.Index returns -1 if before is empty, so the first call starts at "building".
 	for _, state := range signingStates[slices.Index(signingStates, before)+1 : reached+1] {
 		switch state {
 		case "building":

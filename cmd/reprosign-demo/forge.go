@@ -18,8 +18,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// sendAlteredVotes copies alpha's artifact set into the votes of beta and gamma without
-// signing them again, and sends all three votes to the signer.
+// sendAlteredVotes is one of the demo's attacks, each of which returns the reason for which
+// it was refused. It copies the digest of the files that the rebuilder alpha built into the
+// votes of beta and gamma, without signing them again, and sends all three votes to the
+// signer.
 func (d *demo) sendAlteredVotes(ctx context.Context) (string, error) {
 	stolen, err := d.steal(d.findRelease(stampedName))
 	if err != nil {
@@ -85,9 +87,9 @@ func (d *demo) requestDecision(ctx context.Context, t bus.Task, votes []*attest.
 	return reply.Results[0].Error.Message, nil
 }
 
-// sendForgedDecision signs a decision for the conflicting release with an unknown key, and
-// asks the signer to sign the files. It attaches the valid inclusion proof of a different
-// log entry.
+// sendForgedDecision forges a decision, the signer's permission to sign, for the release on
+// which the rebuilders disagree. It signs the decision with an unknown key, attaches the
+// valid inclusion proof of a different log entry, and asks the signer to sign the files.
 func (d *demo) sendForgedDecision(ctx context.Context) (string, error) {
 	r := d.findRelease(stampedName)
 	stolen, err := d.steal(r)
@@ -122,6 +124,8 @@ func (d *demo) sendForgedDecision(ctx context.Context) (string, error) {
 	return "", err
 }
 
+// forgeDecision returns a well-formed decision that r's quorum was reached, signed with a
+// new key that has the signer's name.
 func (d *demo) forgeDecision(r *release, stolen stolenVotes) (*attest.Envelope, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -167,8 +171,8 @@ func (d *demo) genuineProof() (bus.LogProof, error) {
 	return out, nil
 }
 
-// replayVote sends alpha's vote, byte for byte, with delta's credentials. It returns the
-// reason in the coordinator's signed rejection.
+// replayVote sends alpha's vote, byte for byte, with the credentials of another rebuilder.
+// It returns the reason in the coordinator's signed rejection.
 func (d *demo) replayVote(ctx context.Context) (string, error) {
 	loot, err := d.steal(d.signed)
 	if err != nil {
@@ -193,6 +197,8 @@ func (d *demo) replayVote(ctx context.Context) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		// The first envelope answers the vote. Anything but a signed rejection counts as
+		// acceptance.
 		for _, e := range reply.Envelopes {
 			if rejection, err := attest.OpenRejection(e, d.policy.CoordinatorKey); err == nil {
 				return fmt.Sprintf("%s (%s; the rejection is signed)", rejection.Reason, rejection.Code), nil

@@ -98,14 +98,16 @@ func (d *demo) installGoWrapper(name string) (string, error) {
 	return path, os.WriteFile(path, script, publicDir)
 }
 
-// goSource copies the module to where the rebuilders fetch it, and pins its zip file in a recipe.
+// goSource downloads the module, checks it against goSums, and copies it to the rebuilders'
+// module proxy. It returns the arguments that submit a recipe with the digest of the
+// module's zip file.
 func (d *demo) goSource(ctx context.Context, r *release) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
 	// goSums take the place of the checksum database, which would need the network.
 	download := []string{"GONOSUMDB=" + goModule, d.goCommand, "mod", "download"}
 	target := goModule + "@" + r.version
-	// Only without -json does go print why it fails.
+	// Download without -json first, because only then does go print why it fails.
 	if _, err := commandOutput(ctx, d.shared, "env", append(download, target)...); err != nil {
 		return nil, unavailableError("its source cannot be downloaded: " + lastLine(err.Error()))
 	}

@@ -47,13 +47,16 @@ const (
 // keyFile is the name of the private key of an admin, the publisher or a witness.
 const keyFile = "key.pem"
 
-// keyMaker creates private keys, and keeps the first error.
+// keyMaker creates private key files. It records the first error in err, so that callers
+// can build a whole policy before they check for one.
 type keyMaker struct {
 	count int
-	seeds map[string]string // files, by party
+	seeds map[string]string // path of each party's private key for the bus
 	err   error
 }
 
+// create writes a new private key to file, and returns the public key. A zero k means a key
+// for the bus.
 func (m *keyMaker) create(k setup.PartyKey, file string) string {
 	m.count++
 	m.keepFirst(os.MkdirAll(filepath.Dir(file), privateDir))
@@ -75,7 +78,8 @@ func (m *keyMaker) keepFirst(err error) {
 	}
 }
 
-// party creates the key of a party and its seed for the bus.
+// party creates a party's signing key in the file key, and its key for the bus in the file
+// seed.
 func (m *keyMaker) party(role, name, key, seed string) policy.Party {
 	m.seeds[name] = seed
 	return policy.Party{Key: m.key(role, name, key), NATS: m.create(setup.PartyKey{}, seed)}
@@ -116,7 +120,8 @@ func (d *demo) signPolicy(ctx context.Context) error {
 
 func (d *demo) policyPath() string { return d.workspace.resultPath(trustDir, policyFile) }
 
-// generateKeys creates each party's keys where its settings name them, and returns a policy that lists them.
+// generateKeys creates each party's keys in the files that its settings name. It returns a
+// policy without suites that lists the keys, and is issued at the time at.
 func (d *demo) generateKeys(at attest.Time) (policy.Policy, error) {
 	d.keys = keyMaker{seeds: map[string]string{}}
 	c := d.installation.CoordinatorSettings()

@@ -34,6 +34,7 @@ func (d *demo) plan(ctx context.Context) error {
 	d.screen.explain("Four rebuilders build the same source. A hardware security module (HSM, here in software) signs the result only\n" +
 		"if at least three of them get the same files. Every party runs on this machine, as a process with its own keys.\n" +
 		"The first column shows the seconds since the start.")
+	// IsolationUID is the fallback sandbox, which only runs each build as a separate user.
 	if box.Level() == attest.IsolationUID {
 		why := fmt.Errorf("builds run as separate users but can use the network, because the full sandbox does not work here (%s)", box.Report().Cause())
 		d.skip("network isolation", failure.Advise(why, "%s", box.Report().Advice()))
@@ -54,6 +55,7 @@ func (d *demo) planDebian(ctx context.Context, box *sandbox.Sandbox) error {
 		return ctx.Err()
 	}
 	if d.all {
+		// Build environments require a sandbox that can run with its own root file system.
 		if err := box.CheckRoots(ctx); err != nil {
 			d.skip("build environments and the Git tag", err)
 		} else {

@@ -82,6 +82,8 @@ func (p *party) exitError() error {
 	return fmt.Errorf("%s exited unexpectedly (%s); the end of %s:\n%s", p.name, p.Ended(), p.log, tail(p.log))
 }
 
+// tail returns the last tailLines lines of the file at path, indented, or else the reason
+// why it cannot be read.
 func tail(path string) string {
 	data, err := os.ReadFile(path)
 	if err != nil {
