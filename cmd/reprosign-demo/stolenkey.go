@@ -39,13 +39,13 @@ func (d *demo) useStolenKey(ctx context.Context) error {
 	}
 	d.screen.notable("plain apt", "checks only the key, and installs it")
 
-	out, failed := d.user.install(ctx, uncoveredName)
+	out, installErr := d.user.install(ctx, uncoveredName)
 	installed, err := d.user.installed(ctx)
 	if err != nil {
 		return err
 	}
-	_, why, named := strings.Cut(out, " does not verify: ")
-	refused := failed != nil && named && installed == d.summary.Repository.Installed
+	_, why, hasReason := strings.Cut(out, " does not verify: ")
+	refused := installErr != nil && hasReason && installed == d.summary.Repository.Installed
 	d.expect(refused, "%s did not stop a package that nobody rebuilt; apt has installed %q, and said: %s", verifierName, installed, out)
 	if refused {
 		d.summary.Refusals = append(d.summary.Refusals, refusal{Tried: "get a package installed with the stolen signing key", By: verifierName, Reason: firstLine(why)})

@@ -57,17 +57,17 @@ func (m *module) call(r cryptoki.Request) (a cryptoki.Answer, err error) {
 		info, err = m.api.GetSessionInfo(m.session)
 		a.State = info.State
 	case cryptoki.Find:
-		a.Objects, err = m.find(template(r.Template))
+		a.Objects, err = m.findObjects(toPKCS11Attributes(r.Template))
 	case cryptoki.Read:
-		a.Data, err = m.read(object, r.Attribute)
+		a.Data, err = m.readAttribute(object, r.Attribute)
 	case cryptoki.BeginSign:
 		err = m.api.SignInit(m.session, mechanism, object)
 	case cryptoki.Sign:
 		a.Data, err = m.api.Sign(m.session, r.Data)
 	case cryptoki.Generate:
-		_, _, err = m.api.GenerateKeyPair(m.session, mechanism, template(r.Public), template(r.Template))
+		_, _, err = m.api.GenerateKeyPair(m.session, mechanism, toPKCS11Attributes(r.Public), toPKCS11Attributes(r.Template))
 	case cryptoki.Create:
-		_, err = m.api.CreateObject(m.session, template(r.Template))
+		_, err = m.api.CreateObject(m.session, toPKCS11Attributes(r.Template))
 	default:
 		err = fmt.Errorf("unknown call %q", r.Call)
 	}
@@ -123,7 +123,7 @@ func (m *module) open(slot uint, writable bool) (err error) {
 	return err
 }
 
-func (m *module) find(like []*pkcs11.Attribute) ([]uint, error) {
+func (m *module) findObjects(like []*pkcs11.Attribute) ([]uint, error) {
 	if err := m.api.FindObjectsInit(m.session, like); err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (m *module) find(like []*pkcs11.Attribute) ([]uint, error) {
 	return objects, m.api.FindObjectsFinal(m.session)
 }
 
-func (m *module) read(object pkcs11.ObjectHandle, attribute uint) ([]byte, error) {
+func (m *module) readAttribute(object pkcs11.ObjectHandle, attribute uint) ([]byte, error) {
 	values, err := m.api.GetAttributeValue(m.session, object, []*pkcs11.Attribute{{Type: attribute}})
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func (m *module) close() {
 	}
 }
 
-func template(attributes []cryptoki.Attribute) []*pkcs11.Attribute {
+func toPKCS11Attributes(attributes []cryptoki.Attribute) []*pkcs11.Attribute {
 	converted := make([]*pkcs11.Attribute, len(attributes))
 	for i, a := range attributes {
 		converted[i] = &pkcs11.Attribute{Type: a.Type, Value: a.Value}
