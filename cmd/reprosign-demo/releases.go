@@ -20,8 +20,10 @@ type release struct {
 	story     string // introduction that is printed before the release
 	wantState string // expected final state
 
-	backend    string
-	kinds      []string // of its artifacts
+	backend string
+	kinds   []string // kinds of files that the suite signs, such as deb
+	// maxDissent is the number of operators who may build different files without stopping
+	// the signature.
 	maxDissent int
 	programs   []attest.Digest // digests of the commands that the suite's recipes may run
 	tagKeys    []policy.TagKey // keys that may sign its tag
@@ -32,7 +34,7 @@ type release struct {
 	// source prepares the source, and returns the arguments that identify it for reprosign
 	// submit.
 	source   func(context.Context, *release) ([]string, error)
-	checkout string // of its Git repository
+	checkout string // directory of the Git checkout, for a release from a tag
 	claim    string // path of the published file that the result should equal
 
 	id          attest.Digest
@@ -59,8 +61,8 @@ func (d *demo) firstReleasePerSuite() []*release {
 	return first
 }
 
-// policySuite returns the suite for r, which signs with the certificate that has the given
-// fingerprint. A certificate serves only one suite, so each suite has its own.
+// policySuite returns the policy's suite for r. The suite signs files with the certificate
+// that has the given fingerprint.
 func (r *release) policySuite(certificate string) policy.Suite {
 	suite := policy.Suite{
 		Name: r.suite, Mode: policy.ModeEnforce, Threshold: threshold, Rebuilders: rebuilderNames, MaxDissent: r.maxDissent,

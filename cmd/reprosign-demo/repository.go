@@ -21,8 +21,8 @@ const (
 	indexKey              = repositorySuite + "-index"
 )
 
-// addIndex adds an apt index to s. The index is signed only if a decision covers every
-// package in it.
+// addIndex adds an apt index to s. The signer signs the index only if the log has a
+// decision to sign each package in it.
 func (d *demo) addIndex(s *policy.Suite) {
 	s.Indexes = []policy.Index{{Name: indexName, Format: policy.IndexApt, Rule: attest.IndexAll, Relations: true, Publishers: []string{publisherName}}}
 	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: d.certificates[indexKey].Fingerprint(), Use: policy.UseIndex, Index: indexName})
@@ -106,8 +106,9 @@ func (d *demo) install(ctx context.Context, r *release) error {
 	return nil
 }
 
-// enableCheck runs reprosign-verify enable for c, so that apt verifies what it installs.
-// The step is skipped if that program is missing.
+// enableCheck runs reprosign-verify enable for c, so that apt verifies what it installs,
+// and sets d.user to c. If that program is missing, it only records that the step is
+// skipped.
 func (d *demo) enableCheck(ctx context.Context, c *aptClient) error {
 	verifier := filepath.Join(d.supervisor.bin, verifierName)
 	if _, err := os.Stat(verifier); err != nil {

@@ -24,6 +24,7 @@ const (
 )
 
 const (
+	// whoWidth is the width of the column that names the acting party.
 	whoWidth     = 12
 	defaultWidth = 80
 	// longestSilence is the time without output after which the current activity is

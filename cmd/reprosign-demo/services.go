@@ -18,8 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// layOut chooses the ports and creates the directories of an installation. The installation has the
-// configuration that reprosign init and join write, but the demo's own policy and signing keys.
+// layOut chooses the ports and creates the directories for the demo's parties. They get the
+// configuration that reprosign init and join would write, but the demo's own policy and
+// signing keys.
 func (d *demo) layOut(ctx context.Context) error {
 	d.installation = setup.Installation{Place: setup.Place{Dir: d.workspace.work}, Answers: setup.Answers{Name: logOrigin, Address: "127.0.0.1"}}
 	p := &d.installation.Ports
@@ -144,7 +145,7 @@ func (d *demo) rebuilderSettings(name string) settings.Rebuilder {
 // witnessNames are the two independent operators who each run a witness for the log.
 var witnessNames = []string{"lumen", "orchard"}
 
-// witnessKey returns the name of the key of the named witness.
+// witnessKey returns the key name of the witness that the named operator runs.
 func witnessKey(name string) string { return name + ".witness.example" }
 
 // startWitnesses starts the two witnesses, which know only the log's key.

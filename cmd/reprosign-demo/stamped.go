@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// The program that nobody can reproduce, and how it is built.
+// The program that nobody can reproduce, because stampedBuild, the script that builds it,
+// compiles the current time into it.
 const (
 	stampedName    = "timestamped"
 	stampedCommand = "compile-with-time"
@@ -35,7 +36,8 @@ func (d *demo) stampedRelease() *release {
 	}
 }
 
-// stampedSource writes the source to where the rebuilders fetch it.
+// stampedSource writes the source to the directory from which the rebuilders fetch it, and
+// returns the arguments that submit its recipe.
 func (d *demo) stampedSource(_ context.Context, r *release) ([]string, error) {
 	source := filepath.Join(d.shared, stampedName+".c")
 	if err := writePublic(source, []byte(stampedText)); err != nil {

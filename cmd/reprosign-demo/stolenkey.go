@@ -15,10 +15,12 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// useStolenKey signs an index directly with the HSM, bypassing the signer, and offers it to
-// apt first without and then with reprosign-verify. It must run after the audit of the
+// useStolenKey plays an attacker who has the signer's access to the HSM. It signs an index
+// that lists a package that nobody rebuilt, and shows that plain apt installs the package,
+// whereas apt with reprosign-verify refuses it. It must run after the audit of the
 // signature count, which would detect the extra signature.
 func (d *demo) useStolenKey(ctx context.Context) error {
+	// The demo has no apt client with reprosign-verify if an earlier part was skipped.
 	if d.user == nil {
 		return nil
 	}
@@ -54,7 +56,8 @@ func (d *demo) useStolenKey(ctx context.Context) error {
 	return nil
 }
 
-// forgeIndex adds the package that nobody rebuilt to the mirror.
+// forgeIndex adds the package that nobody rebuilt to the mirror, and publishes an index
+// that is signed directly with the HSM.
 func (d *demo) forgeIndex(ctx context.Context) (err error) {
 	r, err := repository.Open(d.mirrorDir(), policy.IndexApt, repositorySuite)
 	if err != nil {
@@ -64,6 +67,7 @@ func (d *demo) forgeIndex(ctx context.Context) (err error) {
 	if err := r.Add(d.uncoveredPath()); err != nil {
 		return err
 	}
+	// A validity of 0 means that the index never expires.
 	index, err := r.Write(r.NextDate(time.Now()), 0)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ type summary struct {
 	Releases   []releaseSummary `json:"releases"`
 	Refusals   []refusal        `json:"refusals"`
 	Signatures signatureCounts  `json:"signatures"`
-	// Repository is absent if there is no package to put into one.
+	// Repository is nil if the demo did not sign the Debian package.
 	Repository *repositorySummary `json:"repository,omitzero"`
 	Skipped    []string           `json:"skipped,omitzero"`
 	Failures   []string           `json:"failures,omitzero"`
@@ -31,8 +31,8 @@ type summary struct {
 
 const schemaSummary = "reprosign/demo/v1"
 
-// releaseSummary is the final state of a release. Votes maps each rebuilder to its view,
-// such as "agrees".
+// releaseSummary is the final state of a release. Votes maps each rebuilder to its result,
+// such as "agrees" or "differs".
 type releaseSummary struct {
 	Name      string            `json:"name"`
 	Suite     string            `json:"suite"`
@@ -57,7 +57,7 @@ type repositorySummary struct {
 	Suite       string `json:"suite"`
 	Directory   string `json:"directory"`
 	Certificate string `json:"certificate"` // of its index
-	Installed   string `json:"installed"`   // package and version, by dpkg
+	Installed   string `json:"installed"`   // package and version, as dpkg reports them
 }
 
 // refusal is one attack that failed.
@@ -72,7 +72,7 @@ type refusal struct {
 type signatureCounts struct {
 	HSM      uint64 `json:"hsm"`      // signatures, by the device's own counters
 	Log      uint64 `json:"log"`      // signatures that entries of the log explain
-	Ceremony uint64 `json:"ceremony"` // signatures of the key ceremony: certificates sign themselves
+	Ceremony uint64 `json:"ceremony"` // self-signatures on the certificates of the HSM's keys
 }
 
 // balanced reports whether every signature of the device is explained.
@@ -138,7 +138,8 @@ func (d *demo) conclude(context.Context) error {
 	return nil
 }
 
-// votesLine returns one line that lists the rebuilders, grouped by their views.
+// votesLine returns one line that lists the rebuilders by their results, such as "agrees:
+// alpha beta gamma; differs: delta".
 func votesLine(votes map[string]string) string {
 	by := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(votes)) {
@@ -154,7 +155,8 @@ func votesLine(votes map[string]string) string {
 // hintsTitle is the heading of the commands to try.
 const hintsTitle = "Five commands to try"
 
-// printHints prints commands that need only the results, so they also work after the demo has ended.
+// printHints prints commands that need no running process, so they also work after the demo
+// has ended.
 func (d *demo) printHints() {
 	r := d.signed
 	reprosign := filepath.Join(d.supervisor.bin, cliName)

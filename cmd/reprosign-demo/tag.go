@@ -44,8 +44,8 @@ func (d *demo) taggedRelease() *release {
 	}
 }
 
-// taggedSource returns the arguments that submit the tag. It fails if Debian's mirror,
-// which provides Python, has already failed.
+// taggedSource returns the arguments that submit the tag. It fails if an earlier download
+// from Debian's mirror has failed, because the rebuilders would install Python from there.
 func (d *demo) taggedSource(_ context.Context, r *release) ([]string, error) {
 	if d.mirrorErr != nil {
 		return nil, d.mirrorErr

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// voteOf reads what a rebuilder has signed about a release from its spool.
+// voteOf reads a rebuilder's signed statement about r from its spool, the directory in
+// which it keeps its work. The demo can do that because all parties run on one machine.
 func (d *demo) voteOf(rebuilder string, r *release) (bus.Vote, error) {
 	data, err := os.ReadFile(filepath.Join(d.rebuilderSettings(rebuilder).Spool, r.id.String(), "vote.json"))
 	if err != nil {
@@ -27,7 +28,8 @@ func (d *demo) statementOf(rebuilder string, r *release) (attest.Rebuild, error)
 	return attest.ParseRebuild(vote.Envelope.Payload)
 }
 
-// whyNotBuilt returns the cause and the remedy that a rebuilder has reported, and where its log is.
+// whyNotBuilt returns a message with the path of the rebuilder's log, preceded by the cause
+// and the remedy if its statement about r reports them.
 func (d *demo) whyNotBuilt(rebuilder string, r *release) string {
 	see := "see " + d.workspace.resultPath(logsDir, rebuilder+".log")
 	report, err := d.statementOf(rebuilder, r)
@@ -43,7 +45,8 @@ func (d *demo) whyNotBuilt(rebuilder string, r *release) string {
 	return strings.Join(append(parts, see), "; ")
 }
 
-// builtTheSame reports whether all rebuilders got the same files.
+// builtTheSame reports whether the spools of all rebuilders record a successful build of r
+// with the same files.
 func (d *demo) builtTheSame(r *release) bool {
 	sets := map[attest.Digest]bool{}
 	for _, name := range rebuilderNames {

@@ -99,6 +99,7 @@ func ensureOwnDirectory(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// The bits of commonUmask are the write permissions for the group and for others.
 	if stat, ok := info.Sys().(*syscall.Stat_t); !ok || !info.IsDir() || int(stat.Uid) != os.Geteuid() || info.Mode()&commonUmask != 0 {
 		return "", fmt.Errorf("%s is a link, or other users can write to it; name another directory", dir)
 	}
@@ -110,8 +111,8 @@ func (w *workspace) resultPath(name ...string) string {
 	return filepath.Join(append([]string{w.results}, name...)...)
 }
 
-// partyPath returns the path of a file in the named party's work directory. It creates
-// nothing; see makeDirectory.
+// partyPath returns the path of the entry name in the work directory, such as a party's
+// directory, or of a file below it. It creates nothing; see makeDirectory.
 func (w *workspace) partyPath(name string, file ...string) string {
 	return filepath.Join(append([]string{w.work, name}, file...)...)
 }
@@ -129,6 +130,7 @@ func (w *workspace) makeDirectory(mode os.FileMode, name string) (string, error)
 
 // remove deletes the work directory, including the keys.
 func (w *workspace) remove(ctx context.Context) error {
+	// The rebuilders' directories can be large, so delete them concurrently.
 	var large errgroup.Group
 	for _, name := range rebuilderNames {
 		large.Go(func() error { return os.RemoveAll(w.partyPath(name)) })
@@ -136,7 +138,8 @@ func (w *workspace) remove(ctx context.Context) error {
 	if errors.Join(large.Wait(), os.RemoveAll(w.work)) == nil {
 		return nil
 	}
-	// The build environments of an ordinary user belong to subordinate user ids.
+	// If the demo does not run as root, the files of build environments belong to
+	// subordinate user ids, so os.RemoveAll cannot delete them.
 	return sandbox.RemoveRoot(context.WithoutCancel(ctx), w.work)
 }
 

@@ -16,14 +16,16 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
-// module is a PKCS #11 module with at most one session.
+// module is a PKCS #11 module, the vendor's library for an HSM or a token, on which this
+// process makes the signer's calls. It tracks one session.
 type module struct {
 	api     *pkcs11.Ctx // nil until it is loaded
 	session pkcs11.SessionHandle
 	opened  bool
 }
 
-// handle executes r, and encodes an error in the returned answer.
+// handle executes the signer's request r. If the call fails, the returned answer describes
+// the error.
 func (m *module) handle(r cryptoki.Request) cryptoki.Answer {
 	a, err := m.call(r)
 	if err == nil {
@@ -39,6 +41,7 @@ func (m *module) handle(r cryptoki.Request) cryptoki.Answer {
 }
 
 func (m *module) call(r cryptoki.Request) (a cryptoki.Answer, err error) {
+	// Load must be called if no module is loaded yet, and must not be called afterward.
 	if (m.api == nil) != (r.Call == cryptoki.Load) {
 		return a, errors.New("the first call, and no other, must load a module")
 	}
@@ -123,6 +126,8 @@ func (m *module) open(slot uint, writable bool) (err error) {
 	return err
 }
 
+// findObjects returns the handles of up to [cryptoki.MaxObjects] objects that have the
+// attributes in like.
 func (m *module) findObjects(like []*pkcs11.Attribute) ([]uint, error) {
 	if err := m.api.FindObjectsInit(m.session, like); err != nil {
 		return nil, err
@@ -153,8 +158,9 @@ func (m *module) readAttribute(object pkcs11.ObjectHandle, attribute uint) ([]by
 	return values[0].Value, nil
 }
 
-// close releases the session, because a YubiHSM 2 has only 16, and finalizes the module.
-// Errors are ignored, because the signer is gone and cannot receive them.
+// close releases the session, because devices have few of them (a YubiHSM 2 has 16), and
+// finalizes the module. Errors are ignored, because the signer is gone and cannot receive
+// them.
 func (m *module) close() {
 	if m.opened {
 		_ = m.api.Logout(m.session)

@@ -19,7 +19,8 @@ import (
 // disconnected.
 const closeTimeout = 3 * time.Second
 
-// serve handles requests until standard input is closed.
+// serve executes the signer's PKCS #11 requests from standard input, and writes the answers
+// to standard output. It returns when the input ends or cannot be decoded.
 func serve() error {
 	// systemd signals all processes of a unit at once, but the signer may still need a
 	// response while it shuts down.
