@@ -12,9 +12,9 @@ import (
 // passes the newest file first.
 func applyApprovals(byName map[string][]*Package, files []query.ApprovedFile) {
 	for _, f := range slices.Backward(files) {
-		status, counts := map[string]Status{"signed": Approved, "withdrawn": Withdrawn}[f.State]
+		status, isRelevant := map[string]Status{"signed": Approved, "withdrawn": Withdrawn}[f.State]
 		name, isPackage := packaging.ParseFileName(f.Name)
-		if !counts || !isPackage {
+		if !isRelevant || !isPackage {
 			continue
 		}
 		for _, p := range byName[name.Name] {

@@ -116,7 +116,7 @@ func readPacman(dir string) ([]Package, error) {
 		if err != nil {
 			return nil, err
 		}
-		p := parseDesc(desc)
+		p := parsePacmanDesc(desc)
 		if p.Name == "" || p.Version == "" {
 			return nil, fmt.Errorf("%s has no name or no version", file)
 		}
@@ -126,8 +126,8 @@ func readPacman(dir string) ([]Package, error) {
 	return found, nil
 }
 
-// parseDesc reads pacman's record of a package. A field is its name, its value and an empty line.
-func parseDesc(desc []byte) Package {
+// parsePacmanDesc reads pacman's record of a package. A field is its name, its value and an empty line.
+func parsePacmanDesc(desc []byte) Package {
 	p := Package{kind: packaging.Pacman}
 	fields := map[string]*string{"%NAME%": &p.Name, "%VERSION%": &p.Version, "%ARCH%": &p.Architecture, "%BASE%": &p.source}
 	var value *string

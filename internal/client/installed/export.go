@@ -150,9 +150,9 @@ func (x Export) text() (io.Reader, error) {
 		}
 		text = bufio.NewReader(decompress.Limit(unpacked, query.MaxExport))
 	}
-	const mark = "\ufeff"
-	if begin, _ := text.Peek(len(mark)); string(begin) == mark {
-		_, _ = text.Discard(len(mark))
+	const byteOrderMark = "\ufeff"
+	if begin, _ := text.Peek(len(byteOrderMark)); string(begin) == byteOrderMark {
+		_, _ = text.Discard(len(byteOrderMark))
 	}
 	return text, nil
 }

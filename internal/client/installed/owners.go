@@ -88,23 +88,23 @@ func (s System) resolveDir(file string) string {
 // resolve is like [filepath.EvalSymlinks], but treats s.root as the root directory.
 // Elements that do not exist are kept unchanged.
 func (s System) resolve(file string) string {
-	done := "/"
+	resolved := "/"
 	rest := strings.Split(file, "/")
 	for links := 0; len(rest) > 0; {
-		next := filepath.Join(done, rest[0])
+		next := filepath.Join(resolved, rest[0])
 		rest = rest[1:]
 		target, err := os.Readlink(filepath.Join(s.root, next))
 		if err != nil || next == "/" || links == maxLinks {
-			done = next
+			resolved = next
 			continue
 		}
 		links++
 		if filepath.IsAbs(target) {
-			done = "/"
+			resolved = "/"
 		}
 		rest = append(strings.Split(target, "/"), rest...)
 	}
-	return done
+	return resolved
 }
 
 // diversion says where dpkg puts a file, unless the file belongs to the package that except names.

@@ -51,10 +51,10 @@ func (s System) where(is func(Package) bool) []Package {
 // selector selects packages. An empty field matches any value.
 type selector struct{ name, source, architecture, version, kind string }
 
-func parseName(arg string) (w selector) {
-	w.name, w.version, _ = strings.Cut(arg, "=")
-	w.name, w.architecture, _ = strings.Cut(w.name, ":")
-	return w
+func parseName(arg string) (sel selector) {
+	sel.name, sel.version, _ = strings.Cut(arg, "=")
+	sel.name, sel.architecture, _ = strings.Cut(sel.name, ":")
+	return sel
 }
 
 func (s selector) matches(p Package) bool {
@@ -69,19 +69,19 @@ func (s selector) matches(p Package) bool {
 
 // named returns the packages that match w. If no package has the name, named treats it as a
 // source's name. arg is the user's argument, for errors.
-func (s System) named(arg string, w selector) ([]Package, error) {
-	if w.name == "" && w.source == "" {
+func (s System) named(arg string, sel selector) ([]Package, error) {
+	if sel.name == "" && sel.source == "" {
 		return nil, failure.Usagef("%q contains no package name", arg)
 	}
-	if w.source == "" && !slices.ContainsFunc(s.Packages, selector{name: w.name}.matches) {
-		w.source = w.name
-		w.name = ""
+	if sel.source == "" && !slices.ContainsFunc(s.Packages, selector{name: sel.name}.matches) {
+		sel.source = sel.name
+		sel.name = ""
 	}
-	if found := s.where(w.matches); len(found) > 0 {
+	if found := s.where(sel.matches); len(found) > 0 {
 		return found, nil
 	}
 	err := failure.Usagef("%s is not installed", arg)
-	if others := s.where(selector{name: w.name, source: w.source}.matches); len(others) > 0 {
+	if others := s.where(selector{name: sel.name, source: sel.source}.matches); len(others) > 0 {
 		return nil, failure.Advise(err, "installed is %s %s %s", others[0].Name, others[0].Version, others[0].Architecture)
 	}
 	return nil, adviseOnFile(err, arg)
@@ -103,22 +103,22 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	// the system's distribution.
 	fields := s.osRelease()
 	system := purl.Archive{Archive: policy.Archive{Name: fields["ID"]}, Codename: fields["VERSION_CODENAME"], Version: fields["VERSION_ID"]}
-	own := u
-	own.Repository = ""
-	switch doubt, err := own.Check(system); {
+	withoutRepository := u
+	withoutRepository.Repository = ""
+	switch doubt, err := withoutRepository.Check(system); {
 	case err != nil && system.Name != "":
 		return nil, failure.Advise(failure.Usagef("%v is not a package of this system, which is %s", u, cmp.Or(fields["PRETTY_NAME"], system.Name)),
 			"to look for a package of any vendor, pass only its name")
 	case doubt != "" || system.Name == "" || u.Repository != "":
 		warn("%v: it is not known where the installed package comes from", u)
 	}
-	w := selector{name: u.Name, source: u.Source, architecture: u.Arch, version: u.Version, kind: u.Kind()}
+	sel := selector{name: u.Name, source: u.Source, architecture: u.Arch, version: u.Version, kind: u.Kind()}
 	if u.Arch == purl.ArchSource {
-		w.name = ""
-		w.source = u.Name
-		w.architecture = ""
+		sel.name = ""
+		sel.source = u.Name
+		sel.architecture = ""
 	}
-	return s.named(arg, w)
+	return s.named(arg, sel)
 }
 
 // osRelease returns the fields of the system's os-release(5), or none.

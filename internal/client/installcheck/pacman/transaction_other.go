@@ -42,8 +42,8 @@ func (t *transaction) Reconsider(ctx context.Context, _ installcheck.Sources, re
 // instead of the refused package. Otherwise it returns the refusal. It is not enough that the other repository
 // comes first in pacman.conf, because pacman can also choose an entry for its version, its group, or what it
 // provides or replaces.
-func (t *transaction) checkFromOtherRepository(checked string, p *installcheck.Package, refusal error) error {
-	other, e := t.preferredRepository(checked, p.Name)
+func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Package, refusal error) error {
+	other, e := t.preferredRepository(origin, p.Name)
 	if other == "" || len(t.cachedPaths(e.File)) == 0 {
 		return refusal
 	}
@@ -65,13 +65,13 @@ func (t *transaction) checkFromOtherRepository(checked string, p *installcheck.P
 
 // preferredRepository returns the repository from which pacman takes a package that it is asked for by name,
 // and the entry there. It returns "" if that is the checked repository, or if it cannot tell.
-func (t *transaction) preferredRepository(checked, name string) (string, repoindex.Entry) {
+func (t *transaction) preferredRepository(origin, name string) (string, repoindex.Entry) {
 	named, isNamed := strings.CutSuffix(t.line.onlyTarget(), "/"+name)
 	for _, repository := range t.repositories {
 		if isNamed && repository != named {
 			continue
 		}
-		if repository == checked {
+		if repository == origin {
 			break
 		}
 		entries, err := t.targetEntries(t.database(repository))
