@@ -8,8 +8,13 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// applyApprovals records the approvals of files whose names match installed packages. The caller
-// passes the newest file first.
+// applyApprovals updates the installed packages in byName from approved files, which people
+// have approved for signing without a rebuild. Only signed and withdrawn files count. A
+// file matches a package by the name, version and architecture in its file name, and
+// replaces the package's status unless that has higher precedence.
+//
+// files is sorted newest first. It is applied in reverse, so that newer approvals overwrite
+// older ones.
 func applyApprovals(byName map[string][]*Package, files []query.ApprovedFile) {
 	for _, f := range slices.Backward(files) {
 		status, isRelevant := map[string]Status{"signed": Approved, "withdrawn": Withdrawn}[f.State]
@@ -21,7 +26,7 @@ func applyApprovals(byName map[string][]*Package, files []query.ApprovedFile) {
 			if name.Kind != p.kind || name.Architecture != p.Architecture || !p.hasVersion(name.Version) {
 				continue
 			}
-			if p.Status == Withdrawn && status != Withdrawn { // keep the link to the withdrawal
+			if p.Status == Withdrawn && status != Withdrawn { // keep the withdrawn release or approval
 				continue
 			}
 			p.Approval = f.ID

@@ -68,7 +68,8 @@ func ReadDpkg(file string) (System, error) {
 	return System{Packages: found}, err
 }
 
-// maxDpkgStatus bounds the status file of dpkg, in bytes. A list of all of Debian has a fifth of that.
+// maxDpkgStatus limits the size of dpkg's status file, in bytes. A list of all of Debian
+// has a fifth of that.
 const maxDpkgStatus = 256 << 20
 
 // readDpkg returns the installed packages in dpkg's status file. It skips the entries of
@@ -87,6 +88,8 @@ func readDpkg(file string) ([]Package, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
+		// Status has the form "install ok installed": the wanted action, an error flag, and
+		// the state.
 		if s := strings.Fields(fields.Get("Status")); len(s) != 3 || s[2] == "not-installed" || s[2] == "config-files" || s[2] == "half-installed" {
 			continue
 		}
@@ -106,11 +109,11 @@ func readPacman(dir string) ([]Package, error) {
 	var found []Package
 	for _, e := range entries {
 		if !e.IsDir() {
-			continue // the version of the database
+			continue // ALPM_DB_VERSION, the only entry that is no package
 		}
 		file := filepath.Join(dir, e.Name(), "desc")
 		desc, err := os.ReadFile(file)
-		if errors.Is(err, fs.ErrNotExist) { // not wrapped: that would mean that there is no database
+		if errors.Is(err, fs.ErrNotExist) { // not wrapped, or Read would assume that there is no database
 			return nil, fmt.Errorf("%s is missing", file)
 		}
 		if err != nil {
@@ -126,7 +129,8 @@ func readPacman(dir string) ([]Package, error) {
 	return found, nil
 }
 
-// parsePacmanDesc reads pacman's record of a package. A field is its name, its value and an empty line.
+// parsePacmanDesc parses the desc file of an installed package. A field is a line with its
+// name, such as %NAME%, followed by its value and an empty line.
 func parsePacmanDesc(desc []byte) Package {
 	p := Package{kind: packaging.Pacman}
 	fields := map[string]*string{"%NAME%": &p.Name, "%VERSION%": &p.Version, "%ARCH%": &p.Architecture, "%BASE%": &p.source}

@@ -23,14 +23,15 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Export is a dashboard's response to /api/v1/export. It may be compressed with gzip.
+// Export is a dashboard's response to /api/v1/export: one JSON object for each package,
+// with its rebuild result. It may be compressed with gzip.
 type Export struct {
 	From string // file or URL, for errors
 	Data []byte
 	// Dashboard is the URL of the dashboard, for links. It may be empty.
 	Dashboard string
-	// Approved are the files that are signed by approval. The export does not contain them,
-	// so Approved is empty if the export was read from a file.
+	// Approved are the files that were approved instead of rebuilt, newest first. They come
+	// from a separate request, so Approved is empty if the export was read from a file.
 	Approved []query.ApprovedFile
 }
 
@@ -78,16 +79,19 @@ func (x Export) page(kind string, id attest.Digest) string {
 
 // exportEntry holds the fields of an export's package entry that this package uses.
 type exportEntry struct {
-	Name         string        `json:"name"`
-	Version      string        `json:"version"`
-	Architecture string        `json:"architecture"`
-	Kind         string        `json:"kind"`
-	Suite        string        `json:"suite"`
-	Result       string        `json:"result"`
-	State        string        `json:"state"`
-	Release      attest.Digest `json:"release"`
-	Newest       bool          `json:"newest"`
-	Insecure     bool          `json:"insecure"`
+	Name         string `json:"name"`
+	Version      string `json:"version"`
+	Architecture string `json:"architecture"`
+	Kind         string `json:"kind"`
+	Suite        string `json:"suite"`
+	// "equal" if the builds agree, "differs" if they do not
+	Result string `json:"result"`
+	// the state of the release
+	State   string        `json:"state"`
+	Release attest.Digest `json:"release"`
+	// the newest version in its suite and architecture
+	Newest   bool `json:"newest"`
+	Insecure bool `json:"insecure"`
 
 	Comparison standing.Comparison `json:"comparison"` // older dashboards have none
 }
@@ -143,6 +147,7 @@ func (x Export) each(visit func(exportEntry)) error {
 // text returns the export uncompressed, and without a byte order mark.
 func (x Export) text() (io.Reader, error) {
 	text := bufio.NewReader(bytes.NewReader(x.Data))
+	// These two bytes are gzip's magic number.
 	if bytes.HasPrefix(x.Data, []byte{0x1f, 0x8b}) {
 		unpacked, err := decompress.Gzip(text)
 		if err != nil {

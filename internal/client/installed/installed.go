@@ -1,8 +1,8 @@
-// Package installed compares the packages that are installed on a system with the export of a
-// dashboard. It does the work of reprosign installed.
+// Package installed compares the packages that are installed on a system with a dashboard's
+// export, a list of packages with their rebuild results. It implements reprosign installed.
 //
-// It compares names and versions, because package managers do not keep the files that they
-// install, and it trusts the export. Call [Read] or [ReadDpkg], [System.Select], and then [Compare].
+// It compares names and versions, because package managers do not keep the package files,
+// and it trusts the export. Call [Read] or [ReadDpkg], [System.Select], and then [Compare].
 package installed
 
 import (
@@ -22,9 +22,10 @@ type Status string
 
 // The statuses.
 const (
-	Signed     Status = "signed"
-	Decided    Status = "decided"  // and not signed yet
-	Approved   Status = "approved" // signed by approval, and not rebuilt
+	Signed   Status = "signed"
+	Decided  Status = "decided"  // permitted to be signed, but not signed yet
+	Approved Status = "approved" // signed by approval, and not rebuilt
+	// the builds of this version differ
 	Differs    Status = "differs"
 	Withdrawn  Status = "withdrawn"
 	Stolen     Status = "stolen" // its release needed a key that is declared stolen
@@ -37,7 +38,7 @@ var (
 	// precedence ranks the statuses of a version that is in several suites: the later
 	// status wins.
 	precedence = []Status{NotRebuilt, Approved, Differs, Stolen, Decided, Signed, Withdrawn}
-	// comparisons decides among releases of the same status: the later comparison wins.
+	// comparisons breaks ties between releases of the same status: the later value wins.
 	comparisons = []standing.Comparison{standing.BuiltOnce, standing.Reproduced, standing.NotReproduced}
 )
 
@@ -49,7 +50,8 @@ func StatusWords() (all []string) {
 	return all
 }
 
-// ParseStatus reads a status, also as in [StatusWords]. Its error is [failure.Usage].
+// ParseStatus parses a status, with spaces or with the hyphens of [StatusWords]. Its error
+// is [failure.Usage].
 func ParseStatus(text string) (Status, error) {
 	s := Status(strings.ReplaceAll(text, "-", " "))
 	if !slices.Contains(Statuses, s) {
@@ -64,17 +66,19 @@ type Package struct {
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
 	Status       Status        `json:"status"`
-	Insecure     bool          `json:"insecure,omitzero"` // the policy of the release is marked so
-	Release      attest.Digest `json:"release,omitzero"`  // for NotRebuilt: a release that ended without a result
+	Insecure     bool          `json:"insecure,omitzero"` // the release's or approval's policy is marked insecure
+	Release      attest.Digest `json:"release,omitzero"`  // the release behind Status, if any, also for NotRebuilt
 	URL          string        `json:"url,omitzero"`      // of the page of the release, or else of the approval
-	// Comparison reports whether two builds agree. It is set for Signed and Decided, except
-	// by older dashboards.
+	// Comparison tells whether two builds agree. It comes from a signed or decided release,
+	// and is empty with older dashboards.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
 	// Approval is the id of an approval of a file of this version, regardless of Status.
 	// Ground describes that approval, such as "approved by 2 of 3, not rebuilt".
 	Approval attest.Digest `json:"approval,omitzero"`
 	Ground   string        `json:"ground,omitzero"`
-	// Other is the newest version that was rebuilt, if the installed one was not.
+	// Other is the package's newest version in a suite of the export, with its OtherStatus
+	// and OtherInsecure. It is set only if that version has a result and the installed
+	// version is NotRebuilt.
 	Other         string `json:"otherVersion,omitzero"`
 	OtherStatus   Status `json:"otherStatus,omitzero"`
 	OtherInsecure bool   `json:"otherInsecure,omitzero"`
@@ -85,24 +89,25 @@ type Package struct {
 	record      string // for pacman, the name of its directory in the database
 }
 
-// Report is the result of [Compare]. Its numbers include the packages that are not listed.
+// Report is the result of [Compare]. Its counts include the packages that [Options] leaves
+// out of Packages.
 type Report struct {
 	Installed int            `json:"installed"`          // number of packages
 	Counts    map[Status]int `json:"counts"`             // Decided, Approved, Stolen and Withdrawn only if they occur
-	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of these are marked insecure
+	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of Counts are marked insecure
 	Packages  []Package      `json:"packages"`           // the most urgent status first
-	// Comparisons counts the signed and decided packages by their comparison.
+	// Comparisons counts the packages that have a Comparison, by its value.
 	Comparisons map[standing.Comparison]int `json:"comparisons,omitempty"`
-	// Unrelated is true if the export has no result for any version of any installed
-	// package.
+	// Unrelated is true if no package has a result for its installed or its newest version,
+	// which suggests that the export is about another distribution.
 	Unrelated bool `json:"-"`
 }
 
 // Options select what [Compare] considers and reports.
 type Options struct {
 	Suite string   // compare only with this suite; "" means all
-	All   bool     // list signed packages too
-	Only  []Status // if there are any, list just the packages that have one of them
+	All   bool     // also list the signed packages that need no attention
+	Only  []Status // if not empty, list only packages with these statuses
 }
 
 func (o Options) lists(p Package) bool {
@@ -146,8 +151,8 @@ func (p *Package) hasVersion(version string) bool {
 }
 
 // applyEntry updates p from e, an entry of the export for the same package. If e is for the
-// installed version, it replaces the status if it ranks higher. Otherwise it may set
-// p.Other.
+// installed version, it replaces p's result if it ranks higher in precedence, and then in
+// comparisons. If e is for another version, it may set p.Other.
 func (p *Package) applyEntry(e exportEntry) {
 	status := e.status()
 	if !p.hasVersion(e.Version) {
@@ -162,6 +167,7 @@ func (p *Package) applyEntry(e exportEntry) {
 		cmp.Compare(slices.Index(precedence, status), slices.Index(precedence, p.Status)),
 		cmp.Compare(slices.Index(comparisons, e.comparison()), slices.Index(comparisons, p.Comparison)),
 	)
+	// In a tie, e wins if p has no release yet, or if only p's release is insecure.
 	if order > 0 || order == 0 && (p.Release.IsZero() || p.Insecure && !e.Insecure) {
 		p.Status = status
 		p.Comparison = e.comparison()

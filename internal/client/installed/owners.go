@@ -37,7 +37,9 @@ func (s System) owners(arg string) ([]Package, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading the files of %s: %w", p.Name, err)
 		}
-		// Debian 12 lists /bin/ls for what is /usr/bin/ls. The names are compared first, which is quick.
+		// Debian 12 lists /bin/ls for what is /usr/bin/ls, so symlinks in the listed
+		// directory must be resolved. The base names are compared first, because that needs
+		// no file system access.
 		if slices.ContainsFunc(files, func(listed string) bool {
 			return slices.ContainsFunc(chain, func(f string) bool { return filepath.Base(f) == filepath.Base(listed) && f == s.resolveDir(listed) })
 		}) {
@@ -50,8 +52,8 @@ func (s System) owners(arg string) ([]Package, error) {
 	return found, nil
 }
 
-// pathInSystem converts file to an absolute path relative to the system's root. For a
-// system in /mnt, both /mnt/bin/ls and /bin/ls become /bin/ls.
+// pathInSystem returns the absolute path that file has inside the system. For a system in
+// /mnt, both /mnt/bin/ls and /bin/ls become /bin/ls.
 func (s System) pathInSystem(file string) (string, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
@@ -85,8 +87,9 @@ func (s System) resolveDir(file string) string {
 	return filepath.Join(s.resolve(filepath.Dir(file)), filepath.Base(file))
 }
 
-// resolve is like [filepath.EvalSymlinks], but treats s.root as the root directory.
-// Elements that do not exist are kept unchanged.
+// resolve resolves the symlinks in the absolute path file, with s.root as the root
+// directory. It keeps elements that it cannot read as symlinks, and follows at most
+// maxLinks symlinks.
 func (s System) resolve(file string) string {
 	resolved := "/"
 	rest := strings.Split(file, "/")
@@ -107,10 +110,12 @@ func (s System) resolve(file string) string {
 	return resolved
 }
 
-// diversion says where dpkg puts a file, unless the file belongs to the package that except names.
+// diversion is a redirection made by dpkg-divert: dpkg installs the file at the path to
+// instead of its listed path, unless the file belongs to the package except.
 type diversion struct{ to, except string }
 
-// diversions reads dpkg's diversions, by the path that packages list.
+// diversions reads dpkg's diversions, keyed by the path that packages list. Each has three
+// lines: that path, the new path, and the excepted package.
 func (s System) diversions() (map[string]diversion, error) {
 	lines, err := s.readLines("var/lib/dpkg/diversions")
 	all := map[string]diversion{}

@@ -67,8 +67,8 @@ func (s selector) matches(p Package) bool {
 		slices.Contains([]string{"", p.Version, p.fileVersion}, s.version) && slices.Contains([]string{"", p.kind}, s.kind)
 }
 
-// named returns the packages that match w. If no package has the name, named treats it as a
-// source's name. arg is the user's argument, for errors.
+// named returns the packages that match sel. If sel has no source and no package has its
+// name, named treats the name as a source's name. arg is the user's argument, for errors.
 func (s System) named(arg string, sel selector) ([]Package, error) {
 	if sel.name == "" && sel.source == "" {
 		return nil, failure.Usagef("%q contains no package name", arg)
@@ -94,6 +94,8 @@ func adviseOnFile(err error, arg string) error {
 	return failure.Advise(err, "name an installed package, or pass the path of a file that it has installed")
 }
 
+// ofURL returns the packages that arg, a package URL such as pkg:deb/debian/hello@2.10-3,
+// names. It fails if the URL is for another distribution than the system's.
 func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Package, error) {
 	u, err := purl.Parse(arg)
 	if err != nil {
@@ -103,6 +105,8 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	// the system's distribution.
 	fields := s.osRelease()
 	system := purl.Archive{Archive: policy.Archive{Name: fields["ID"]}, Codename: fields["VERSION_CODENAME"], Version: fields["VERSION_ID"]}
+	// The system records no repository URL, so Check would reject any. A repository only
+	// causes the warning below.
 	withoutRepository := u
 	withoutRepository.Repository = ""
 	switch doubt, err := withoutRepository.Check(system); {
@@ -113,6 +117,7 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 		warn("%v: it is not known where the installed package comes from", u)
 	}
 	sel := selector{name: u.Name, source: u.Source, architecture: u.Arch, version: u.Version, kind: u.Kind()}
+	// arch=source names a source package, so select all packages that were built from it.
 	if u.Arch == purl.ArchSource {
 		sel.name = ""
 		sel.source = u.Name

@@ -1,6 +1,7 @@
-// Package logwatch runs a monitor or a witness from its settings. It does the work of reprosign
-// log monitor and reprosign witness, and keeps configuration and processes out of the packages
-// monitor and witness, which others import.
+// Package logwatch runs a monitor, which checks the log from outside and raises alarms, or
+// a witness, which cosigns the log's checkpoints. It implements reprosign log monitor and
+// reprosign witness. It keeps configuration and process handling out of the packages
+// monitor and witness, which other programs import.
 package logwatch
 
 import (
@@ -83,8 +84,8 @@ func MonitorOnce(ctx context.Context, s settings.Monitor, report func(monitor.Pa
 		"anything unreachable was not checked; check the address and the network, and run the command again")
 }
 
-// CheckMonitor reports to c whether a monitor could start with s, and could read the logs,
-// signers and indexes that it watches.
+// CheckMonitor reports to c whether a monitor could start with s. For each log, it tries to
+// read the checkpoint, the metrics of the first signer, and the watched indexes.
 func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
 	m, err := monitorConfig(s)
 	if !c.Report("settings", "complete", err) {
@@ -108,7 +109,8 @@ func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
 	}
 }
 
-// prepareMonitor returns the monitor's configuration, and a program that serves metrics at an address.
+// prepareMonitor returns the monitor's configuration, and a program that serves metrics at
+// the address metrics, unless that is empty.
 func prepareMonitor(s settings.Monitor, metrics string) (monitor.Config, *program.Program, error) {
 	c, err := monitorConfig(s)
 	if err != nil {
@@ -158,8 +160,8 @@ func monitorConfig(s settings.Monitor) (monitor.Config, error) {
 	return c, nil
 }
 
-// namedSource is a [monitor.Source] with a fixed name. The monitor stores a log's state
-// under that name, so the state survives a change of the URL.
+// namedSource is a [monitor.Source] with a fixed name. The monitor finds a log's stored
+// state by the source's String, so with a name the state survives a change of the URL.
 type namedSource struct {
 	monitor.Source
 
@@ -193,6 +195,9 @@ func openWatched(l settings.WatchedLog) (monitor.Watched, error) {
 	if w.Source, err = sourceOf(l); err != nil {
 		return w, failure.New(failure.Usage, err)
 	}
+	// HSMCount lists the metrics URLs of the signers, which report how many signatures the
+	// HSM has made. The monitor takes the first signer as Device, and the rest as
+	// FurtherSigners.
 	for _, url := range strings.FieldsFunc(l.HSMCount, func(c rune) bool { return c == ',' || c == ' ' }) {
 		signer, err := monitor.Open(strings.TrimSuffix(url, "/metrics"))
 		if err != nil {
@@ -224,6 +229,8 @@ func openRepository(x settings.WatchedIndex) (r monitor.Repository, err error) {
 	if x.Suite == "" || x.Name == "" || file == "" {
 		return r, errors.New("suite, name and the URL of the index file are required")
 	}
+	// For an rpm repository, the monitor also reads packages, whose paths are relative to
+	// the parent of repodata.
 	if root, isForRPM := strings.CutSuffix(x.URL, "repodata/repomd.xml"); isForRPM {
 		r.Root, err = monitor.Open(cmp.Or(root, "."))
 	}

@@ -20,11 +20,13 @@ const queryTimeout = time.Minute
 // defaultConfig is the configuration of a pacman that is run without --config.
 const defaultConfig = "/etc/pacman.conf"
 
-// standardInput is the target of /dev/stdin. A chroot may lack that link.
+// standardInput is the path under which a program reads its standard input as a file. It is
+// the target of the symlink /dev/stdin, which a chroot may lack.
 const standardInput = "/proc/self/fd/0"
 
-// systemProgram returns the program that belongs to the system's pacman. PATH may be empty, or may begin with a
-// wrapper or another build, so it counts only if /usr/bin lacks the program.
+// systemProgram returns the path of the named program in /usr/bin or, if it is not there,
+// name itself, for a lookup in PATH. /usr/bin comes first because PATH may be empty, or may
+// begin with a wrapper or another build of pacman.
 func systemProgram(name string) string {
 	path := filepath.Join("/usr/bin", name)
 	if osfile.Exists(path) {
@@ -33,15 +35,17 @@ func systemProgram(name string) string {
 	return name
 }
 
-// query returns the output of pacman or pacman-conf. The program gets the working directory and the
-// configuration of the pacman that has this command line.
+// query runs program, which is pacman or pacman-conf, and returns its output. The program
+// gets the working directory, --config and --arch of c, the command line of the pacman that
+// runs the hook.
 func (c *commandLine) query(ctx context.Context, program string, args ...string) (string, error) {
 	tool := process.Tool{Program: program, Args: args, Dir: c.dir}
 	tool.Stdin = installcheck.NoInput()
 	switch {
 	case len(c.architectures) > 0:
-		// The first architecture is the $arch of a Server. pacman-conf has no option for it, so the
-		// architectures precede the text of the configuration.
+		// pacman substitutes the first architecture for $arch in Server lines. pacman-conf
+		// has no option for the architecture, so it gets a configuration that sets the
+		// architectures before the original text.
 		text, err := os.ReadFile(cmp.Or(c.config, defaultConfig))
 		if err != nil {
 			return "", err
@@ -54,8 +58,9 @@ func (c *commandLine) query(ctx context.Context, program string, args ...string)
 	return outputWithin(ctx, queryTimeout, tool)
 }
 
-// outputWithin returns the output of a system program. When the time is over or ctx ends, it kills the program and
-// its children. It drops the program's messages, because they quote Server lines with their passwords.
+// outputWithin runs tool as a [systemProgram], and returns its standard output. After
+// limit, or when ctx ends, it kills the program and its children. It drops the standard
+// error, because pacman's messages quote Server lines with their passwords.
 func outputWithin(ctx context.Context, limit time.Duration, tool process.Tool) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s did not answer within %v", tool.Program, limit))
 	defer cancel()

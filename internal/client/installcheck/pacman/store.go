@@ -19,7 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// store implements [installcheck.Store].
+// store implements [installcheck.Store] for the databases (pacman's indexes) that pacman
+// has downloaded, one for each repository.
 type store struct {
 	*config
 
@@ -88,8 +89,9 @@ func readDatabase(path string, wanted func(string) bool, each func(e repoindex.E
 // StrayLists implements [installcheck.Store]. A database has no separate lists.
 func (*store) StrayLists(*installcheck.Index) []installcheck.List { return nil }
 
-// ChangeIndexes implements [installcheck.Store]. It takes pacman's lock. Otherwise a pacman that has read
-// a forged database could run the hook just after that database has gone.
+// ChangeIndexes implements [installcheck.Store]. It takes pacman's lock, unless the calling
+// pacman holds it. Otherwise another pacman could read a forged database, and run the hook
+// just after change has removed that database, so that the hook would miss the forgery.
 func (s *store) ChangeIndexes(change func() error) error {
 	if s.locked {
 		return change()
@@ -106,10 +108,13 @@ func (s *store) ChangeIndexes(change func() error) error {
 	return errors.Join(err, os.Remove(lock.Path))
 }
 
-// IsUsual implements [installcheck.Store].
+// IsUsual implements [installcheck.Store]. It is false during a transaction, because
+// pacman's command line may then have replaced the machine's configuration.
 func (s *store) IsUsual() bool { return !s.locked }
 
-// Upcoming implements [installcheck.Store]. It leaves out installed versions, because pacman keeps them in its cache.
+// Upcoming implements [installcheck.Store]. It returns the versions that an upgrade would
+// install, and those in the caches. It leaves out installed versions, whose files pacman
+// keeps in its cache.
 func (s *store) Upcoming(ctx context.Context) []installcheck.Version {
 	versions := slices.Concat(s.upgrades(ctx), s.cachedVersions())
 	return slices.DeleteFunc(versions, func(v installcheck.Version) bool {

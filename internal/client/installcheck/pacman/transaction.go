@@ -17,12 +17,15 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// maxInput bounds the names of a transaction, in bytes.
+// maxInput limits the hook's input, a list of package names, in bytes.
 const maxInput = 16 << 20
 
 var errNotCached = errors.New("its file is not in any CacheDir of pacman.conf")
 
-// transaction implements [installcheck.Transaction].
+// transaction implements [installcheck.Transaction]. pacman passes the hook only the names
+// of the packages that it is about to install. So the transaction looks up these names in
+// the repositories' databases, and searches pacman's caches for the files that the entries
+// describe.
 type transaction struct {
 	*store
 
@@ -75,9 +78,11 @@ func awaitNames(ctx context.Context, input io.Reader) (map[string]bool, error) {
 	}
 }
 
-// readNames reads the names of the packages from the hook's input. A line with a slash is the path of this
-// program, and means that pacman is about to remove it. That is refused if pacman also installs something,
-// because a forged database may have caused the removal.
+// readNames reads the names of the packages from the hook's input. A line with a slash is
+// the path of this program, and means that pacman is about to remove it. If that is the
+// only line, readNames returns no names, which lets the removal pass. If pacman also
+// installs something, readNames returns an error, because a forged database may have caused
+// the removal.
 func readNames(input io.Reader) (map[string]bool, error) {
 	text, err := io.ReadAll(io.LimitReader(input, maxInput+1))
 	if err != nil {
@@ -105,25 +110,30 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 	if err != nil {
 		return nil, err
 	}
+	// The calling program holds the lock of its databases. If there is no lock here, it
+	// uses other databases.
 	if !osfile.Exists(c.lockFile()) {
 		return nil, failure.Advise(fmt.Errorf("the databases of this transaction are not those in %s", c.dbPath),
 			"set DBPath in pacman.conf, or run pacman itself inside this system")
 	}
-	// With pacman -U FILE, the user's own file is not checked. Its dependencies are, because they come from
-	// the repositories.
+	// With pacman -U and a single target, that file is the user's own choice and is not
+	// checked. Its dependencies are checked, because they come from the repositories.
 	if file, ok := packaging.ParseFileName(path.Base(line.onlyTarget())); ok && line.files {
 		delete(names, file.Name)
 	}
 	s := &store{config: c, line: line, names: c.repositories, locked: true}
 	if !line.known {
-		// The program may have other sections than pacman.conf, and other settings in them.
+		// The calling program is not a pacman whose command line can be read, so it may use
+		// other repositories and settings than pacman.conf.
 		s.names = c.allDatabases()
 		c.clearSigLevels()
 	}
 	return &transaction{s, names, map[string]map[string]entry{}, map[*installcheck.Package]string{}}, nil
 }
 
-// Packages implements [installcheck.Transaction].
+// Packages implements [installcheck.Transaction]. It returns the files that pacman may
+// install from the verified databases. It adds, as refused, the files of other repositories
+// that [transaction.signedWithOurKey] finds.
 func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources) ([]*installcheck.Package, error) {
 	var packages []*installcheck.Package
 	for _, x := range sources.Verified {
@@ -172,9 +182,14 @@ func (t *transaction) targetEntries(database string) (map[string]entry, error) {
 	return entries, nil
 }
 
-// findCachedFile returns the cached file that pacman installs if it has chosen an entry. possible is false if
-// pacman cannot have chosen the entry, because no cache has a file with its name and SHA-256. If pacman's command line is unknown,
-// there may be other caches, so the package is returned with an error instead.
+// findCachedFile returns the cached file that pacman installs if it has chosen the entry l.
+// possible reports whether pacman may have chosen l. p.Err is set if a cached file is
+// unreadable, or if the entry contains a signature, because pacman then accepts the file
+// regardless of its SHA-256.
+//
+// Otherwise, if no cache has a file with the entry's file name and SHA-256, p.Err wraps
+// errNotCached. possible is then true only if pacman's command line is unknown, because
+// there may be other caches.
 func (t *transaction) findCachedFile(l installcheck.Listing) (p *installcheck.Package, possible bool) {
 	p = &installcheck.Package{Name: l.Entry.Name, Version: l.Entry.Version, Listings: []installcheck.Listing{l}}
 	for _, cached := range t.cachedPaths(l.Entry.File) {

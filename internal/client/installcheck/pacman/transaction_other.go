@@ -14,7 +14,11 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// Reconsider implements [installcheck.Transaction].
+// Reconsider implements [installcheck.Transaction]. pacman gives the hook only package
+// names, and several repositories may list the same name. So the check may have refused a
+// package that pacman has not chosen. Reconsider deletes a package from refused if pacman
+// takes that name from another repository, or if the package is a copy of a file that has
+// passed.
 func (t *transaction) Reconsider(ctx context.Context, _ installcheck.Sources, refused map[*installcheck.Package]error) {
 	passed := map[attest.Digest]bool{}
 	for p := range t.origins {
@@ -26,7 +30,9 @@ func (t *transaction) Reconsider(ctx context.Context, _ installcheck.Sources, re
 		if ctx.Err() != nil {
 			return // the remaining packages stay refused
 		}
-		// Another repository may carry a copy of a file that has evidence, with the signature of our key.
+		// A package without listings is from an unchecked repository, and was refused for
+		// being signed with a checked repository's key. That is harmless if the same file
+		// has passed the check.
 		if len(p.Listings) == 0 && passed[p.SHA256] {
 			delete(refused, p)
 			continue
@@ -38,20 +44,25 @@ func (t *transaction) Reconsider(ctx context.Context, _ installcheck.Sources, re
 	}
 }
 
-// checkFromOtherRepository returns nil if pacman installs another repository's package of the same name
-// instead of the refused package. Otherwise it returns the refusal. It is not enough that the other repository
-// comes first in pacman.conf, because pacman can also choose an entry for its version, its group, or what it
-// provides or replaces.
+// checkFromOtherRepository returns nil if it can conclude that pacman installs another
+// repository's package instead of p, or that the choice makes no difference. Otherwise it
+// returns refusal. origin is the repository that lists p.
+//
+// It is not enough that the other repository comes first in pacman.conf, because pacman can
+// also choose an entry for its version, its group, or what it provides or replaces.
 func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Package, refusal error) error {
 	other, e := t.preferredRepository(origin, p.Name)
 	if other == "" || len(t.cachedPaths(e.File)) == 0 {
 		return refusal
 	}
 	target := other + "/" + p.Name
+	// pacman was asked for this package alone, so it has taken it from the preferred
+	// repository.
 	if only := t.line.onlyTarget(); !t.line.files && (only == target || only == p.Name) {
 		return nil
 	}
-	// With the same file and relations, it does not matter which entry pacman has chosen.
+	// Relations includes the file's SHA-256. If both entries have the same file and
+	// dependencies, it does not matter which one pacman has chosen.
 	if p.Err == nil && p.Listings[0].Entry.Relations == e.Relations {
 		return nil
 	}
@@ -63,8 +74,10 @@ func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Pa
 	return failure.Advise(refusal, "if you want the package of %s, install it first: %s", other, words.Shell("pacman", "-S", target))
 }
 
-// preferredRepository returns the repository from which pacman takes a package that it is asked for by name,
-// and the entry there. It returns "" if that is the checked repository, or if it cannot tell.
+// preferredRepository returns the repository from which pacman takes a package that it is
+// asked for by name, and the entry there. That is the repository in a sole target
+// REPOSITORY/NAME, or else the first one that offers the name. It returns "" if the search
+// reaches origin first, finds no entry, or cannot read a database.
 func (t *transaction) preferredRepository(origin, name string) (string, repoindex.Entry) {
 	named, isNamed := strings.CutSuffix(t.line.onlyTarget(), "/"+name)
 	for _, repository := range t.repositories {

@@ -17,11 +17,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// signedWithOurKey returns the packages of another repository that pacman may have accepted because the key of
-// an enabled repository signed them.
+// signedWithOurKey returns the packages of x, an unchecked repository, that pacman may have
+// accepted because the key of a checked repository signed them. Their Err is set, so they
+// are refused.
 //
-// Arch Linux signs its packages, but not its databases. Any mirror can therefore list a package of its own,
-// and pacman installs that package if any key in its keyring has signed it.
+// Arch Linux signs its packages, but not its databases. Any mirror can therefore list a
+// package of its own, and pacman installs that package if any key in its keyring has signed
+// it. A thief of a checked repository's key could use that to bypass the check.
 func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Index, sources installcheck.Sources) []*installcheck.Package {
 	if x.Signature != "" {
 		return nil // another key vouches for the whole database
@@ -72,8 +74,9 @@ func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 	return sources.CheckForeign(signature)
 }
 
-// refuseAllOf refuses the packages that pacman finds in a database that the hook cannot read. Packages of
-// other repositories can then still be installed.
+// refuseAllOf handles a database x that the hook cannot read. It returns, as refused, those
+// packages of the transaction that pacman itself finds in x. Packages of other repositories
+// can then still be installed.
 func (t *transaction) refuseAllOf(ctx context.Context, x *installcheck.Index, unreadable error) (packages []*installcheck.Package) {
 	err := fmt.Errorf("it is unknown which key has signed it, because the database of %s cannot be read: %w", x.Title, unreadable)
 	names, listErr := t.listedForPacman(ctx, x.Location)
