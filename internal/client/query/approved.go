@@ -10,11 +10,11 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// A list of approvals is read in at most maxApprovedParts pages. approvedPart is the page
+// A list of approvals is read in at most maxApprovedPages pages. approvedPageSize is the page
 // size.
 const (
-	approvedPart     = "200"
-	maxApprovedParts = 500
+	approvedPageSize = "200"
+	maxApprovedPages = 500
 )
 
 // ApprovedFile is a file that people approved, and that nobody rebuilt.
@@ -29,8 +29,8 @@ type ApprovedFile struct {
 // ApprovedFiles returns the approved files of suite, or of all suites if that is "", newest
 // first. It returns nil if the dashboard is too old to list approvals.
 func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []ApprovedFile, _ error) {
-	next := "?" + url.Values{"kind": {string(attest.ApprovedFile)}, "suite": {suite}, "limit": {approvedPart}}.Encode()
-	for range maxApprovedParts {
+	next := "?" + url.Values{"kind": {string(attest.ApprovedFile)}, "suite": {suite}, "limit": {approvedPageSize}}.Encode()
+	for range maxApprovedPages {
 		var part struct {
 			Approvals []ApprovedFile `json:"approvals"`
 			Next      string         `json:"next"`
@@ -55,5 +55,5 @@ func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []Appro
 		}
 		next = "?" + filter.Query().Encode()
 	}
-	return nil, fmt.Errorf("the list of approvals of %s has more than %d parts", d, maxApprovedParts)
+	return nil, fmt.Errorf("the list of approvals of %s has more than %d parts", d, maxApprovedPages)
 }

@@ -137,11 +137,11 @@ func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Tar
 //  2. a release in which the file was claimed, but no rebuilder built it;
 //  3. the newest release of the source that the file's metadata names.
 func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
-	d, err := readMetadata(t.File)
+	metadata, err := readMetadata(t.File)
 	if err != nil {
 		return nil, err
 	}
-	namesake, err := findNamesake(ctx, conn, t.File, d)
+	namesake, err := findNamesake(ctx, conn, t.File, metadata)
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +153,7 @@ func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Targe
 	if err := x.findFileExemption(ctx, conn, t); err != nil {
 		return nil, err
 	}
-	if err := x.findNameExemptions(ctx, conn, d.Name); err != nil {
+	if err := x.findNameExemptions(ctx, conn, metadata.Name); err != nil {
 		return nil, err
 	}
 	contradicting, err := findContradicting(ctx, conn, t.Digest)
@@ -167,15 +167,15 @@ func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Targe
 	if contradicting != nil {
 		x.notef("This file was claimed in release %v, and no rebuilder built it. %s", contradicting.Release.Short(), contradicting.Diagnosis.Text)
 	}
-	if namesake != nil || d.Source == "" {
+	if namesake != nil || metadata.Source == "" {
 		return namesake, nil
 	}
-	status, err := NewestOf(ctx, conn, d.Source)
+	status, err := NewestOf(ctx, conn, metadata.Source)
 	found := ""
 	if status != nil {
 		found = " The newest release of that source:"
 	}
-	x.notef("Its metadata names %s %s, of source %s %s.%s", d.Name, d.Version, d.Source, d.SourceVersion, found)
+	x.notef("Its metadata names %s %s, of source %s %s.%s", metadata.Name, metadata.Version, metadata.Source, metadata.SourceVersion, found)
 	return status, err
 }
 

@@ -57,11 +57,11 @@ func (c clue) fits(version string) bool {
 // findNamesake returns the newest signed release that has a file with the name of a local file, or
 // nil. Coordinators cannot search for a file's name, so the source and the version come from the
 // file's metadata, from its name, or from the names in it if it is a list of checksums.
-func findNamesake(ctx context.Context, conn *bus.Conn, path string, d packaging.Description) (*bus.ReleaseStatus, error) {
+func findNamesake(ctx context.Context, conn *bus.Conn, path string, metadata packaging.Description) (*bus.ReleaseStatus, error) {
 	name := filepath.Base(path)
 	var clues []clue
-	if d.Source != "" {
-		clues = append(clues, clue{d.Source, d.SourceVersion, name})
+	if metadata.Source != "" {
+		clues = append(clues, clue{metadata.Source, metadata.SourceVersion, name})
 	}
 	// A list is often named like every other list, so its entries are the better clue.
 	for _, named := range append(listedNames(path), name) {

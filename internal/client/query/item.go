@@ -129,20 +129,20 @@ func (t Target) chooseItem(items []bus.Item, purpose Purpose) (Target, error) {
 // they refer to more than one. items must not be empty.
 func (t Target) targetOfItems(items []bus.Item) (Target, error) {
 	first := items[0]
-	if slices.ContainsFunc(items, func(other bus.Item) bool { return subjectOf(other) != subjectOf(first) }) {
+	if slices.ContainsFunc(items, func(other bus.Item) bool { return withdrawalDigestOf(other) != withdrawalDigestOf(first) }) {
 		return t, ambiguousItems(items, "%s has %d matches", t.Given, len(items))
 	}
-	return Target{Given: t.Given, Digest: subjectOf(first), Item: &first, isRelease: first.Kind == bus.ItemRelease}, nil
+	return Target{Given: t.Given, Digest: withdrawalDigestOf(first), Item: &first, isRelease: first.Kind == bus.ItemRelease}, nil
 }
 
-// subjectOf returns the digest that a withdrawal of item would name: its file or, if it has
+// withdrawalDigestOf returns the digest that a withdrawal of item would name: its file or, if it has
 // none, its id.
-func subjectOf(item bus.Item) attest.Digest { return cmp.Or(item.File, item.ID) }
+func withdrawalDigestOf(item bus.Item) attest.Digest { return cmp.Or(item.File, item.ID) }
 
 func ambiguousItems(items []bus.Item, format string, args ...any) error {
 	err := failure.Advise(failure.Usagef(format, args...), "name the item that you mean by its full id")
 	for _, item := range items[:min(len(items), maxCandidates)] {
-		err = failure.Advise(err, "%v, %s: %s", subjectOf(item), Title(item), words.Plain(item.State))
+		err = failure.Advise(err, "%v, %s: %s", withdrawalDigestOf(item), Title(item), words.Plain(item.State))
 	}
 	return err
 }

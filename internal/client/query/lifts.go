@@ -32,8 +32,8 @@ func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envel
 	var outdated []OutdatedLift
 	for _, e := range approvals {
 		a, signers := openLift(e, chain.Since(0)...)
-		open := slices.DeleteFunc(slices.Clone(a.Digests), func(d attest.Digest) bool { return slices.Contains(renewed, d) })
-		if len(open) == 0 {
+		notRenewed := slices.DeleteFunc(slices.Clone(a.Digests), func(d attest.Digest) bool { return slices.Contains(renewed, d) })
+		if len(notRenewed) == 0 {
 			continue
 		}
 		lifted, err := c.Withdrawable(ctx, e.Digest())
@@ -41,7 +41,7 @@ func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envel
 			return nil, err
 		}
 		for _, w := range lifted.Withdrawals {
-			if slices.Contains(open, w.Digest()) {
+			if slices.Contains(notRenewed, w.Digest()) {
 				outdated = append(outdated, OutdatedLift{Approval: a, ID: e.Digest(), By: signers, Withdrawal: w})
 			}
 		}
@@ -52,8 +52,8 @@ func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envel
 // openLift returns a lift and its signers if enough admins of one of the policies have signed it.
 // Otherwise it returns zero values.
 func openLift(e *attest.Envelope, policies ...*policy.Version) (attest.Approval, []attest.VerifierKey) {
-	claimed, err := attest.ParseApproval(e.Payload)
-	if err != nil || claimed.Kind != attest.ApprovalLift {
+	unverified, err := attest.ParseApproval(e.Payload)
+	if err != nil || unverified.Kind != attest.ApprovalLift {
 		return attest.Approval{}, nil
 	}
 	for _, p := range slices.Backward(policies) {
