@@ -59,6 +59,7 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("finding the programs: %w", err), dirs.remove(ctx))
 	}
+	// A signal cancels parent. The death of one of the demo's processes cancels only ctx.
 	parent := ctx
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
