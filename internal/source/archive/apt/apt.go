@@ -142,12 +142,12 @@ func (a *Catalog) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 			}
 		}
 	}
-	debians := x != nil && x.isDebians()
-	key := fmt.Sprint(names, debians)
+	likeDebian := x != nil && x.isDebians()
+	key := fmt.Sprint(names, likeDebian)
 	if a.pools[key] == nil {
 		p, err := newPool(a.config.Architecture, lists)
 		if err == nil {
-			err = p.installBuilder(debians)
+			err = p.installBuilder(likeDebian)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("archives %s: %w", strings.Join(names, ", "), err)

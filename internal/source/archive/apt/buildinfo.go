@@ -93,11 +93,11 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 	if len(relations) > buildenv.MaxPackages {
 		return nil, fmt.Errorf("field Installed-Build-Depends has %d packages, at most %d allowed", len(relations), buildenv.MaxPackages)
 	}
-	for _, some := range relations {
-		if len(some) > 1 || some[0].operator != "=" {
-			return nil, fmt.Errorf("field Installed-Build-Depends: %s has no exact version", some)
+	for _, choices := range relations {
+		if len(choices) > 1 || choices[0].operator != "=" {
+			return nil, fmt.Errorf("field Installed-Build-Depends: %s has no exact version", choices)
 		}
-		b.installed = append(b.installed, some[0])
+		b.installed = append(b.installed, choices[0])
 	}
 	return b, nil
 }

@@ -59,12 +59,12 @@ func Provide(ctx context.Context, c archive.Config, packages []string, needs []N
 		return nil, err
 	}
 	defer a.Close()
-	found := newOwners(needs)
+	owned := newOwners(needs)
 	result := &Provision{}
 	var lists []*list
 	for _, x := range a.current {
 		lists = append(lists, x.lists...)
-		unread, err := a.readContents(ctx, x, found)
+		unread, err := a.readContents(ctx, x, owned)
 		if err != nil {
 			return nil, fmt.Errorf("%s: list of files: %w", x, err)
 		}
@@ -84,7 +84,7 @@ func Provide(ctx context.Context, c archive.Config, packages []string, needs []N
 	guess := sync.OnceValue(func() guesser { return newGuesser(p) })
 nextNeed:
 	for _, n := range needs {
-		candidates := found.of(n)
+		candidates := owned.of(n)
 		if len(candidates) == 0 && len(result.Unread) > 0 {
 			candidates = guess().of(n)
 		}
