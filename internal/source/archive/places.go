@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// snapshotDelays are the offsets at which snapshots are tried, from the time at which a
-// mirror had a file. A snapshot service returns the last snapshot before the requested
-// time, which may lack a file that had just been published.
+// snapshotDelays are added to a time at which a mirror had a file, to get the times of the
+// apt snapshots to try. A snapshot service keeps past states of an archive. It returns the
+// last state before the requested time, which may lack a file that had just been published.
 var snapshotDelays = []time.Duration{0, 6 * time.Hour, 24 * time.Hour, 4 * 24 * time.Hour}
 
 // Places returns the URLs at which a file of the archive a may be found: first on the

@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// Plan is one build of a source.
+// Plan is one build of a source package. A [Catalog] makes it, and the publisher turns it
+// into a release request with [Plan.Request].
 type Plan struct {
 	Source, Version string
 	Architecture    string // of the machines that build, as the distribution names it
@@ -25,12 +26,14 @@ type Plan struct {
 	// Files are the inputs that rebuilders cannot download from any URL. They are uploaded
 	// with the request.
 	Files []File
-	// Published are the files that the build must reproduce. For a build that a .buildinfo
-	// describes, the archives may have none.
+	// Published are the files that the build must reproduce. It is empty if the user
+	// supplied a .buildinfo whose files are not in the archives.
 	Published []Published
-	Try       Try // zero unless other ways to build may follow
-	// Why explains which packages are installed and why, if there was a choice: "the newest
-	// packages, because …".
+	// Try identifies this way to build, so that [Catalog.Next] can plan another if this one
+	// does not reproduce the files. It is zero if the build has no alternatives.
+	Try Try
+	// Why tells the user which packages are installed and why, as in "the newest packages,
+	// because …". It may be empty.
 	Why string
 
 	Client  fetch.Client // downloads the published files
@@ -63,8 +66,8 @@ func (p *Plan) String() string {
 }
 
 // Request returns the release request for the build. Fields that the plan does not
-// determine are copied from template. It returns a usage error if template names a
-// different architecture.
+// determine are copied from template. It returns a usage error if the plan is for a
+// specific architecture and template names another.
 func (p *Plan) Request(template attest.Request) (attest.Request, error) {
 	r := template
 	built := packaging.Architecture(p.Architecture)
@@ -76,6 +79,8 @@ func (p *Plan) Request(template attest.Request) (attest.Request, error) {
 		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: pass --arch %[2]s", p, built, r.Architecture)
 	}
 	if len(p.Published) > 0 {
+		// The publisher claims the digests of these files as the expected result. If the
+		// files are public, a rebuilder could copy the digests instead of building.
 		r.ClaimPublic = !p.Private
 	}
 	return r, nil
@@ -117,7 +122,7 @@ func SortSources(s []attest.Source) {
 type Packages string
 
 // Debian's builders build architecture-dependent and architecture-independent packages
-// separately.
+// separately. Together builds both kinds at once.
 const (
 	Dependent   Packages = "any"
 	Independent Packages = "all"
@@ -135,25 +140,29 @@ type Build struct {
 // a guessed one.
 type Way string
 
-// The ways, in the order in which they are tried. The files of the import command store
-// these strings.
+// The ways. RecordedWithoutTests is followed by Recorded. If the recorded environment is
+// unknown, the order is Usual, WithoutUpdates and WithTests. The state files of the import
+// command store these strings.
 const (
 	// RecordedWithoutTests installs what the .buildinfo lists. It skips the tests, which can take
 	// many times as long as the build.
 	RecordedWithoutTests Way = "in its recorded environment"
-	// Recorded also uses the recorded build options. No further try follows it.
+	// Recorded installs the same packages, but does not add the option that skips the
+	// tests. No further try follows it.
 	Recorded Way = "exactly as recorded"
-	// Usual installs the newest packages, and skips the tests. If a [Target] has this way,
-	// the plan uses a recorded way instead where possible.
+	// Usual is the default, and skips the tests. For apt, it installs the newest packages,
+	// but a [Target] with this way gets a recorded way instead where possible.
 	Usual Way = ""
-	// WithoutUpdates also leaves out the source's own archive, if that is used with others. Some
-	// security updates were built with the release alone.
+	// WithoutUpdates is like Usual, but installs nothing from the source's own archive if
+	// the policy lists other archives to build with. Some security updates were built with
+	// the base release alone.
 	WithoutUpdates Way = "without other updates"
 	// WithTests runs the tests. Some of them change files that are packed.
 	WithTests Way = "with its tests"
 )
 
-// Try is one try at reproducing the published packages of a [Target].
+// Try is one way to reproduce the published packages of a [Target]: its name and version,
+// and how it is built. Each try is a separate release request.
 type Try struct {
 	Build
 
@@ -180,5 +189,6 @@ const OfPKGBUILD Packages = "makepkg"
 // retry does not help, although the source may well be reproducible.
 var ErrUnbuildable = errors.New("not supported")
 
-// ErrReplaced means that the archives no longer have all packages of a version.
+// ErrReplaced means that the archives no longer have some of the published packages of a
+// version.
 var ErrReplaced = errors.New("this version was replaced, and its published files are required for the comparison")

@@ -12,12 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// PublishedFile is a package that a request claims. A claim has names and digests, but no URLs.
+// PublishedFile is a package that a distribution has published, and that a request is to
+// reproduce. The request's claim (the list of expected files) has names and digests but no
+// URLs, so a rebuilder that wants to compare the file must guess where it is.
 type PublishedFile struct {
 	Request attest.Request
 	Name    string // of the file
-	// Made is the date in the package, and Requested is when its release was opened. It was
-	// published between the two. Made may be zero.
+	// Made is the date in the package, or zero if it is unknown. Requested is when the
+	// release was opened. The package is assumed to have been published between the two.
 	Made, Requested time.Time
 }
 
@@ -47,9 +49,9 @@ func (f PublishedFile) URLs(archives []policy.Archive) []string {
 	return appendNew(nil, append(mirrors, snapshots...))
 }
 
-// sourceDirectories returns the directory in which one of archives has the request's
-// source, or nil. The packages are usually in the same directory, even after a binary-only
-// rebuild, and also in an archive of debug symbols.
+// sourceDirectories returns a list with the directory in which one of archives has the
+// request's .dsc, or nil. The packages are usually in the same directory, even after a
+// binary-only rebuild, and also in an archive of debug symbols.
 func (f PublishedFile) sourceDirectories(archives []policy.Archive) []string {
 	for _, u := range f.sourceURLs() {
 		for _, a := range archives {
@@ -80,6 +82,7 @@ func (f PublishedFile) poolDirectories(a policy.Archive) []string {
 	if attest.CheckArtifactName(source) != nil {
 		return nil
 	}
+	// The pool has hello in h/hello, and libfoo in libf/libfoo.
 	prefix := source[:1]
 	if strings.HasPrefix(source, "lib") && len(source) > len("lib") {
 		prefix = source[:len("lib")+1]
@@ -111,6 +114,7 @@ func (f PublishedFile) aptSnapshots(a policy.Archive) []string {
 			since = at
 		}
 	}
+	// The offsets are 0, 1, 2, 4, … days.
 	for later := time.Duration(0); !since.IsZero() && later < maxUploadDelay && since.Add(later).Before(f.Requested); later = max(2*later, 24*time.Hour) {
 		dirs = append(dirs, snapshotAt(a, since.Add(later)))
 	}

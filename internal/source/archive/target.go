@@ -14,7 +14,8 @@ import (
 type Target struct {
 	Format policy.IndexFormat
 	// Name and Version identify a source or one of its binary packages. Version may be the
-	// version of either. If it is empty, the newest version is built.
+	// version of either. If it is empty, the version that the package manager prefers is
+	// built.
 	Name, Version string
 	Architecture  string // of the package, from its package URL; may be empty
 	// Machine is the architecture of the build machines. It is empty if it is not known
@@ -27,8 +28,8 @@ type Target struct {
 	Directory string // for pacman, in place of a name: a PKGBUILD and the packages built from it
 
 	// Unattended is true if the package was selected automatically rather than by a user.
-	// If its build would probably fail, planning then fails with [ErrUnbuildable] instead
-	// of only warning.
+	// If a PKGBUILD seems to need the network, planning then fails with [ErrUnbuildable]
+	// instead of only warning.
 	Unattended bool
 }
 
@@ -43,10 +44,13 @@ func ParsePackageURL(s string) (Target, error) {
 	return Target{Format: u.Format(), Name: u.Name, Version: u.Version, Architecture: u.Arch, URL: u}, nil
 }
 
-// Fit is how well a package URL fits an archive, see [purl.URL.Check].
+// Fit is the result of comparing a package URL's vendor, distribution and repository with
+// an archive; see [purl.URL.Check].
 type Fit struct {
+	// doubt is a warning about parts of the URL that could not be confirmed, or "".
 	doubt string
-	err   error
+	// err is not nil if the URL contradicts the archive.
+	err error
 }
 
 // FitOf compares a package URL with an archive.

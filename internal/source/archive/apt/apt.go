@@ -30,17 +30,18 @@ type Catalog struct {
 	binariesOnly bool
 
 	current []*index // the current index of each archive, in configuration order
-	// pools caches the results of poolFor.
+	// pools caches the sets of installable packages that poolFor returns.
 	pools   map[string]*pool
 	sources map[string][]*source // by name
 	built   map[string][]*binary // binary packages by the name of their source package
-	outages map[string]outage    // by the URL of a service
+	outages map[string]outage    // the last failure of each snapshot or .buildinfo service, by URL
 }
 
 // Open downloads and verifies the current index and lists of each apt archive in c. It
 // rejects an index that has expired or is older than an index that was read before.
 func Open(ctx context.Context, c archive.Config) (*Catalog, error) { return open(ctx, c, false) }
 
+// open is [Open], but reads only the Packages lists if binariesOnly is true.
 func open(ctx context.Context, c archive.Config, binariesOnly bool) (*Catalog, error) {
 	c, err := c.Only(policy.IndexApt)
 	if err != nil {
@@ -115,8 +116,8 @@ func (a *Catalog) readIndexAndLists(ctx context.Context, repo policy.Archive) (*
 }
 
 // poolFor returns the packages that are available for building a source of index x: those
-// of x and of the archives in its With list. If withoutUpdates is true and that list is not
-// empty, x itself is left out. If x is nil, all archives are used.
+// of x and of the archives that its policy entry names in With. If withoutUpdates is true
+// and With is not empty, x itself is left out. If x is nil, all archives are used.
 func (a *Catalog) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 	indexes := a.current
 	if x != nil {
@@ -157,7 +158,9 @@ func (a *Catalog) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 	return a.pools[key], nil
 }
 
-// Available implements [archive.Catalog]. It returns the newest version of each source.
+// Available implements [archive.Catalog]. It returns the highest version of each source. It
+// leaves out a source if that version has no published packages or is marked
+// Extra-Source-Only.
 func (a *Catalog) Available() []archive.Available {
 	var all []archive.Available
 	for _, versions := range a.sources {

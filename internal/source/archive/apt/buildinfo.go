@@ -22,19 +22,24 @@ import (
 const MaxBuildInfo = 8 << 20
 
 // BuildInfo is the description of a build in a .buildinfo file (deb-buildinfo(5)).
+//
+// The build may be a binary-only rebuild (binNMU), in which Debian builds an unchanged
+// source again, with a new changelog entry and a version suffix such as +b1.
 type BuildInfo struct {
 	Source, Version string // of the source package
 	Architecture    string // of the machine that built it
 	Packages        archive.Packages
-	Files           []attest.Source // the built files, without URLs
+	Files           []attest.Source // the built files except the .dsc, without URLs
 
-	built     string // the version, with the suffix of a binary-only rebuild
-	date      time.Time
-	path      string // of the unpacked source; empty if it is not recorded
-	entry     string // changelog entry of a binary-only rebuild, encoded by encodeEntry
-	options   string // of DEB_BUILD_OPTIONS
-	profiles  string // of DEB_BUILD_PROFILES
-	locale    string // empty for C.UTF-8, which rebuilders use anyway
+	built    string // the version, with the suffix of a binary-only rebuild
+	date     time.Time
+	path     string // of the unpacked source; empty if it is not recorded
+	entry    string // changelog entry of a binary-only rebuild, encoded by encodeEntry
+	options  string // of DEB_BUILD_OPTIONS
+	profiles string // of DEB_BUILD_PROFILES
+	locale   string // empty if it is C.UTF-8 or similar, unset or invalid
+	// installed lists the packages that were installed during the build, with exact
+	// versions.
 	installed []relation
 }
 
@@ -144,8 +149,8 @@ var (
 
 // checkRebuild returns an error unless b describes an ordinary build, or a binary-only
 // rebuild of its own source version with a changelog entry in the form that Debian's
-// builders write. The entry is the only free text that reaches a build, and debian/rules
-// may pass its fields to the shell.
+// builders write. The entry is free text that reaches the build, and debian/rules may pass
+// its fields to the shell.
 func (b *BuildInfo) checkRebuild() error {
 	if b.built == b.Version && b.entry == "" {
 		return nil
@@ -175,13 +180,15 @@ func (b *BuildInfo) covers(p *binary) bool {
 	return p.build() == b.built && includes(b.Packages, p)
 }
 
-// restrictTo limits b to the packages of the given kind, if both kinds were built together.
+// restrictTo limits b to the packages of the given kind. b must describe a build of that
+// kind, or of both kinds together.
 func (b *BuildInfo) restrictTo(kind archive.Packages) {
 	if b.Packages == kind {
 		return
 	}
 	b.Packages = kind
 	b.Files = slices.DeleteFunc(b.Files, func(f attest.Source) bool {
+		// The names of architecture-independent packages end in _all before the extension.
 		return strings.HasSuffix(strings.TrimSuffix(f.Name, path.Ext(f.Name)), "_"+packaging.Independent) != (kind == archive.Independent)
 	})
 }

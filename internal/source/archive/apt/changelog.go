@@ -21,9 +21,10 @@ const (
 	maxEntry           = 4096 // as a parameter of the recipe
 )
 
-// rebuildEntry returns the encoded entry that a binary-only rebuild prepended to the
-// source's changelog. The source does not contain the entry, so it downloads the published
-// packages, smallest first, until it finds it.
+// rebuildEntry returns the entry that a binary-only rebuild prepended to the source's
+// changelog, encoded by [encodeEntry]. In such a rebuild, Debian builds an unchanged source
+// again under a version like 1.0-1+b1. The source does not contain the entry, so
+// rebuildEntry downloads the rebuilt packages, smallest first, until one has it.
 func (a *Catalog) rebuildEntry(ctx context.Context, published []*binary) (string, error) {
 	rebuilt := slices.DeleteFunc(slices.Clone(published), func(b *binary) bool { return b.rebuild() == "" || b.list.contents != ofPackages })
 	slices.SortFunc(rebuilt, func(a, b *binary) int { return cmp.Compare(a.size, b.size) })

@@ -77,6 +77,7 @@ func Provide(ctx context.Context, c archive.Config, packages []string, needs []N
 	if err := p.install(p.withEssential()); err != nil {
 		return nil, err
 	}
+	// Resolve the dependencies of packages, which may already meet some needs.
 	installed, err := p.forSource(metapackage(packages))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotInstallable, err)
@@ -113,6 +114,7 @@ func (a *Catalog) readContents(ctx context.Context, x *index, into owners) (unre
 	}
 	for _, f := range release.Files {
 		component, name := path.Split(f.Name) // Ubuntu has one list for all components
+		// Skip all but the Contents files for our architectures and components.
 		if name != "Contents-"+a.config.Architecture+".gz" && name != "Contents-"+packaging.Independent+".gz" ||
 			component != "" && !slices.Contains(x.archive.Components, path.Clean(component)) {
 			continue
@@ -150,7 +152,7 @@ func newOwners(needs []Need) owners {
 	return o
 }
 
-// of returns the packages that meet a need.
+// of returns the packages that contain one of n.Paths, in the order of those paths.
 func (o owners) of(n Need) []string {
 	var all []string
 	for _, p := range n.Paths {
@@ -177,6 +179,7 @@ func (o owners) readFile(name string) error {
 	return o.read(decompress.Limit(plain, maxContents))
 }
 
+// multiarch matches a directory such as lib/x86_64-linux-gnu/, which [Need] writes as lib/.
 var multiarch = regexp.MustCompile(`\A(lib|include)/\w+-linux-gnu\w*/`)
 
 // read records the owners of the needed files from lines such as "usr/bin/make
@@ -186,6 +189,7 @@ func (o owners) read(contents io.Reader) error {
 	lines.Buffer(nil, maxContentsLine)
 	for lines.Scan() {
 		line := lines.Bytes()
+		// A file name may contain spaces, so the owners begin after the last space.
 		gap := bytes.LastIndexAny(line, " \t") + 1
 		file := bytes.TrimRight(line[:gap], " \t")
 		slash := bytes.LastIndexByte(file, '/') + 1

@@ -8,16 +8,18 @@ import (
 	"strings"
 )
 
-// otherNames maps common libraries to their packages where the names differ. Keys and
-// values are normalized with nonLetters.
+// otherNames maps the names of common libraries to the names of their -dev packages, where
+// they differ. Keys and values are normalized with nonLetters and lack the suffix, so
+// zlib1g-dev is "zlibg".
 var otherNames = map[string]string{
 	"alsa": "asound", "crypto": "ssl", "openssl": "ssl", "curl": "curlopenssl", "curses": "ncurses", "ncursesw": "ncurses",
 	"tinfo": "ncurses", "gio": "glib", "gmodule": "glib", "gobject": "glib", "gthread": "glib", "pangocairo": "pango",
 	"z": "zlibg", "zlib": "zlibg", "bzlib": "bz", "pam": "pamg",
 }
 
-// These patterns match the parts that are removed to normalize a name. They keep the plus
-// signs of libxml++, but remove the plus sign of gtk+-3.0.
+// These patterns match the parts that are removed to normalize a name: a leading "lib" and
+// punctuation, and for nonLetters also digits. They keep the plus signs of libxml++, but
+// remove the plus sign of gtk+-3.0.
 var (
 	punctuation = regexp.MustCompile(`\Alib|\b\+-|[^a-z0-9+]`)
 	nonLetters  = regexp.MustCompile(`\Alib|\b\+-|[^a-z+]`)
@@ -65,6 +67,8 @@ func (g guesser) library(name string) []string {
 	for stem := name; stem != ""; stem = stem[:max(0, strings.LastIndexAny(stem, "-_."))] {
 		exact := punctuation.ReplaceAllString(stem, "")
 		letters := nonLetters.ReplaceAllString(stem, "")
+		// Prefer names with the same digits, give or take a final 0, as in gtk+-3.0 and
+		// libgtk-3-dev.
 		for _, found := range [][]string{
 			g.versioned[exact], g.versioned[exact+"0"], g.versioned[strings.TrimSuffix(exact, "0")], g.unversioned[cmp.Or(otherNames[letters], letters)],
 		} {

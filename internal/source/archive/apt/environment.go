@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Environment is a build environment: a list of packages, and the files that vouch for
-// them.
+// Environment is a build environment: a list of packages, and the signed indexes with which
+// rebuilders authenticate them.
 type Environment struct {
 	List buildenv.List
 	// Files are the files that rebuilders need besides the packages: first the encoded
@@ -43,8 +43,9 @@ func DSCEnvironment(ctx context.Context, c archive.Config, dsc []byte, packages 
 }
 
 // Environment returns the build environment for the source package that dsc describes. If
-// an archive has exactly this .dsc, the packages are chosen as Debian's builders would
-// choose them for that archive. Otherwise they are chosen from all archives.
+// the archives' preferred source of that name and version has exactly this .dsc, the
+// packages are chosen as Debian's builders would choose them for its archive. Otherwise
+// they are chosen from all archives.
 func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environment, error) {
 	described, err := packaging.ReadDSC(dsc)
 	if err != nil {
