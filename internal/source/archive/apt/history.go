@@ -164,11 +164,11 @@ func (h *history) collectFrom(x *index) (*findings, error) {
 // recordOrder records how a listed version compares with the version that is searched for
 // under the key missing. A positive order means newer. If the index has several versions,
 // the newest counts.
-func (f *findings) recordOrder(missing string, order int) {
+func (f *findings) recordOrder(key string, order int) {
 	if order > 0 {
-		f.versions[missing] = 1
-	} else if f.versions[missing] == 0 {
-		f.versions[missing] = -1
+		f.versions[key] = 1
+	} else if f.versions[key] == 0 {
+		f.versions[key] = -1
 	}
 }
 

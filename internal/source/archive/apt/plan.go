@@ -87,16 +87,16 @@ func (a *Catalog) planPublished(ctx context.Context, name, version string, b arc
 // planOld plans to rebuild a version whose packages are no longer in the archives. This
 // requires an explicit version and a service for .buildinfo files. gone describes what the
 // archives lack, and is returned, perhaps wrapped, if no .buildinfo is found.
-func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.Build, gone error) ([]archive.Plan, error) {
+func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.Build, goneErr error) ([]archive.Plan, error) {
 	if version == "" || !a.hasBuildInfoService() {
-		return nil, gone
+		return nil, goneErr
 	}
 	plans, err := a.planReplaced(ctx, name, version, b)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the archives have no packages of %s %s now: %w", name, version, err)
 	case plans == nil:
-		return nil, fmt.Errorf("%w (the service for .buildinfo files has none)", gone)
+		return nil, fmt.Errorf("%w (the service for .buildinfo files has none)", goneErr)
 	}
 	return plans, nil
 }
@@ -108,18 +108,18 @@ func (a *Catalog) plan(ctx context.Context, s *source, published []*binary, try 
 	if try.Way == archive.WithoutUpdates || try.Way == archive.WithTests {
 		return a.planNewest(ctx, s, published, try)
 	}
-	p, unrecorded := a.planRecorded(ctx, s, published, try)
-	if unrecorded == nil || try.Way != archive.Usual || ctx.Err() != nil {
-		return p, unrecorded
+	p, recordedErr := a.planRecorded(ctx, s, published, try)
+	if recordedErr == nil || try.Way != archive.Usual || ctx.Err() != nil {
+		return p, recordedErr
 	}
 	p, err := a.planNewest(ctx, s, published, try)
 	if err != nil {
-		if errors.Is(unrecorded, ErrUnavailable) || errors.Is(err, archive.ErrReplaced) {
-			err = fmt.Errorf("%w; its recorded environment is unknown: %w", err, unrecorded)
+		if errors.Is(recordedErr, ErrUnavailable) || errors.Is(err, archive.ErrReplaced) {
+			err = fmt.Errorf("%w; its recorded environment is unknown: %w", err, recordedErr)
 		}
 		return nil, err
 	}
-	p.Why = "the newest packages, because " + strings.Join(strings.Fields(unrecorded.Error()), " ")
+	p.Why = "the newest packages, because " + strings.Join(strings.Fields(recordedErr.Error()), " ")
 	return p, nil
 }
 
@@ -207,8 +207,8 @@ func newestOf(some []*source) *source {
 	return slices.MinFunc(some, func(x, y *source) int {
 		// If two archives have the same version, prefer the archive whose With list names
 		// the other. The source was built there, and was copied to the other archive later.
-		through := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
-		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), packaging.CompareVersions(y.version, x.version), archive.TrueFirst(through, !through))
+		xNamesY := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
+		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), packaging.CompareVersions(y.version, x.version), archive.TrueFirst(xNamesY, !xNamesY))
 	})
 }
 

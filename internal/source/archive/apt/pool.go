@@ -85,9 +85,9 @@ func poolOf(architecture string, packages map[string]*binary, others []*binary) 
 // If debians is true, it imitates Debian's own builders. Those of Debian 12 have
 // usr-is-merged where apt would choose usrmerge, and so keep /usr unmerged. Version 38 of
 // usr-is-merged no longer allows that.
-func (p *pool) installBuilder(debians bool) error {
+func (p *pool) installBuilder(likeDebian bool) error {
 	names := p.withEssential("build-essential", "fakeroot")
-	if b := p.packages["usr-is-merged"]; debians && b != nil && packaging.CompareVersions(b.version, "38~") < 0 {
+	if b := p.packages["usr-is-merged"]; likeDebian && b != nil && packaging.CompareVersions(b.version, "38~") < 0 {
 		names = slices.Insert(names, 0, b.name)
 	}
 	return p.install(names)

@@ -105,8 +105,8 @@ func (h *history) fakeroot() []*binary {
 	if has(h.installed, fakerootPackages[0]) {
 		return nil
 	}
-	likeness := func(a, b *findings) int { return cmp.Or(archive.TrueFirst(a.used, b.used), b.recorded-a.recorded) }
-	for _, f := range slices.SortedStableFunc(slices.Values(h.read), likeness) {
+	bestFirst := func(a, b *findings) int { return cmp.Or(archive.TrueFirst(a.used, b.used), b.recorded-a.recorded) }
+	for _, f := range slices.SortedStableFunc(slices.Values(h.read), bestFirst) {
 		more := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
 		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, more)}})
 		if err == nil && has(more, fakerootPackages[0]) && !slices.ContainsFunc(more, p.lacksDependencyOf) {
