@@ -37,7 +37,7 @@ type history struct {
 	read       []*findings
 	probeCount int   // snapshots probed so far
 	bytes      int64 // total size of the snapshots' lists that were requested
-	skipped    error // why a snapshot could not be used
+	skipped    error // why a snapshot could not be used; nil if none failed
 }
 
 // Keys for the things that are searched for besides installed packages. They cannot collide
@@ -52,10 +52,12 @@ type findings struct {
 	release  attest.Digest
 	recorded int  // how many of the installed packages it has
 	used     bool // some installed packages are taken from this index
+	// fakeroot holds the index's fakeroot packages, which builders install although a
+	// .buildinfo does not list them.
 	fakeroot []*binary
-	// versions records, by the key of a thing that is searched for, whether the index has
-	// an older version (-1) or a newer version (1). There is no entry if the index has no
-	// version of it.
+	// versions steers the search through the snapshots. For the key of a thing that is
+	// searched for, it is 1 if the index has a newer version, and -1 if it has an older one
+	// but no newer one. The value is of no use for a thing that was found.
 	versions map[string]int
 }
 
@@ -152,6 +154,8 @@ func (h *history) collectFrom(x *index) (*findings, error) {
 		}
 	}
 	if slices.ContainsFunc(listed, h.info.covers) {
+		// The index lists the build, but a later build may have replaced some of its
+		// packages. If the source is not found yet, a stand-in with its version is used.
 		if cmp.Or(h.source, &source{version: h.info.Version}).replacedBy(listed, h.info.built, h.info.Packages) == nil {
 			h.foundComplete = true
 		} else {
@@ -162,8 +166,8 @@ func (h *history) collectFrom(x *index) (*findings, error) {
 }
 
 // recordOrder records how a listed version compares with the version that is searched for
-// under the key missing. A positive order means newer. If the index has several versions,
-// the newest counts.
+// under key. A positive order means newer, and anything else counts as older. A newer
+// version takes precedence.
 func (f *findings) recordOrder(key string, order int) {
 	if order > 0 {
 		f.versions[key] = 1

@@ -26,13 +26,16 @@ import (
 // it names.
 type index struct {
 	archive   policy.Archive
-	directory string       // below dists: the archive's Release or one of its BuiltIn
+	directory string       // below dists: the release's name, such as trixie or unstable
 	snapshot  string       // directory of the snapshot; empty for the current index
 	release   archive.File // InRelease
 	text      []byte       // of InRelease, verified
-	suite     string
-	demotion  demotion
-	lists     []*list
+	// suite is the field Suite of InRelease, such as stable or testing.
+	suite string
+	// demotion is how far apt ranks this release below ordinary ones, as it does for
+	// backports.
+	demotion demotion
+	lists    []*list
 }
 
 // keys returns the fingerprints of the keys that may have signed the index.
@@ -41,7 +44,7 @@ func (x *index) keys() []string {
 	return keys
 }
 
-// isDebians reports whether Debian's builders have built the packages.
+// isDebians reports whether the index names Debian as its Origin.
 func (x *index) isDebians() bool { return x.described().Origin == "Debian" }
 
 // urls returns the download URLs of the file at path in the archive or its snapshot.
@@ -73,6 +76,7 @@ func (a *Catalog) readIndex(ctx context.Context, repo policy.Archive) (*index, e
 		return nil, fmt.Errorf("%s: none of its keys is in the keyring (%s): "+archive.KeyringAdvice,
 			x, strings.Join(repo.Keys, ", "))
 	}
+	// The size limit leaves room for the signatures around the text.
 	err = a.cache.client.Get(ctx, x.urls("dists/"+repo.Release+"/InRelease"), 2*repoindex.MaxRelease, func(_ string, body io.Reader) error {
 		message, err := io.ReadAll(body)
 		if err != nil {

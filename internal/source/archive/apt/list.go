@@ -81,7 +81,7 @@ func (l *list) parse(open func(buildenv.File) (io.ReadCloser, error)) error {
 // binary is a binary package in a Packages list.
 type binary struct {
 	list  *list // the list that contains it
-	place int   // position in the list
+	place int   // position among the list's binaries
 
 	name, version, architecture string
 	source, sourceVersion       string
@@ -103,8 +103,8 @@ type binary struct {
 // String returns name and version.
 func (b *binary) String() string { return b.name + " " + b.version }
 
-// rebuild returns what a binary-only rebuild has added to the version of its source, such as
-// +b1. It is empty for other packages.
+// rebuild returns the suffix, such as +b1, that b's version got when Debian built its
+// unchanged source again (a binary-only rebuild). It is empty for other packages.
 func (b *binary) rebuild() string {
 	at := strings.LastIndex(b.version, "+b")
 	if at < 0 || strings.HasSuffix(b.sourceVersion, b.version[at:]) {
@@ -119,8 +119,9 @@ func (b *binary) rebuild() string {
 // build returns the version of the source, followed by the suffix of a binary-only rebuild, such as +b1.
 func (b *binary) build() string { return b.sourceVersion + b.rebuild() }
 
-// readBinaries parses a Packages list. It skips irregular entries: their names must not
-// become paths or arguments, and rebuilders would reject them.
+// readBinaries parses a Packages list. It skips irregular entries, such as those with
+// capital letters in the package's name: their names must not become paths or arguments,
+// and rebuilders would reject them.
 func readBinaries(r io.Reader, of *list) ([]*binary, error) {
 	var all []*binary
 	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {

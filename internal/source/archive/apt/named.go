@@ -20,13 +20,15 @@ import (
 // ErrNotInstallable is wrapped by errors about named packages that the archives lack, or that conflict.
 var ErrNotInstallable = errors.New("the required packages cannot be installed")
 
-// PackageEnvironment returns the environment with the essential packages, the named ones and all
-// that these depend on, each in the version that apt would choose. Recommended packages
-// and build-essential are not installed unless they are named. [CheckPackages] has the syntax.
+// PackageEnvironment returns the build environment with the essential packages, the named
+// ones and their dependencies, in the versions that apt would prefer. It does not add
+// recommended packages or build-essential on its own. See [CheckPackages] for the syntax of
+// packages.
 func PackageEnvironment(ctx context.Context, c archive.Config, packages []string) (*Environment, error) {
 	if err := CheckPackages(packages); err != nil {
 		return nil, err
 	}
+	// No source package is built, so read only the Packages lists.
 	a, err := open(ctx, c, true)
 	if err != nil {
 		return nil, err
@@ -130,9 +132,10 @@ func (p *pool) checkKnown(b *binary) error {
 	return nil
 }
 
-// CheckEnvironment returns nil if l has exactly the packages that [PackageEnvironment]
-// chooses for packages from the lists that l pins. The author of l has then chosen only the
-// lists: which of the permitted archives, and of which date.
+// CheckEnvironment returns an error unless l has exactly the packages that
+// [PackageEnvironment] chooses for packages from the lists that l pins by digest. The
+// author of l has then chosen only the lists: which of the permitted archives, and of which
+// date. It also rejects lists from snapshots.
 //
 // It reads the pinned files with open, and wraps the errors of open. It does not
 // authenticate the lists, so [buildenv.List.Vouch] must accept l too.
@@ -208,6 +211,7 @@ func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) 
 // PackageVersion returns the version of the binary package name that apt would prefer, or
 // "" if no archive has the package.
 func PackageVersion(ctx context.Context, c archive.Config, name string) (string, error) {
+	// Read only the Packages lists.
 	a, err := open(ctx, c, true)
 	if err != nil {
 		return "", err

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// optionsOf returns DEB_BUILD_OPTIONS for b. The default is nocheck, unless b is a try with
-// tests.
+// optionsOf returns DEB_BUILD_OPTIONS for b. The default is nocheck, which skips the tests,
+// unless b.Way is [archive.WithTests].
 func optionsOf(b archive.Build) string {
 	if b.Options == "" && b.Way != archive.WithTests {
 		return "nocheck"
@@ -34,7 +34,8 @@ func kindsOf(b archive.Build) []archive.Packages {
 	return []archive.Packages{b.Packages}
 }
 
-// Plan implements [archive.Catalog].
+// Plan implements [archive.Catalog]. It plans to repeat the build that t.BuildInfo
+// describes, or else the builds of the published packages of t.Name.
 func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, error) {
 	if t.BuildInfo == nil {
 		return a.planPublished(ctx, t.Name, t.Version, t.Build)
@@ -60,6 +61,8 @@ func (a *Catalog) planPublished(ctx context.Context, name, version string, b arc
 		return a.planOld(ctx, name, version, b, err)
 	}
 	for _, l := range s.list.index.lists {
+		// A list has no path if it could not be read. Open tolerates that only for the
+		// installer's lists.
 		if s.installer && l.path == "" {
 			a.config.Warnf("no mirror has the list %s of %s; the packages of %s for Debian's installer are not compared with the published ones", l.Name, l.index, s)
 		}
@@ -85,8 +88,9 @@ func (a *Catalog) planPublished(ctx context.Context, name, version string, b arc
 }
 
 // planOld plans to rebuild a version whose packages are no longer in the archives. This
-// requires an explicit version and a service for .buildinfo files. gone describes what the
-// archives lack, and is returned, perhaps wrapped, if no .buildinfo is found.
+// requires an explicit version and a service for .buildinfo files. goneErr describes what
+// the archives lack. It is returned, perhaps wrapped, if a requirement is not met or the
+// service has no such file.
 func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.Build, goneErr error) ([]archive.Plan, error) {
 	if version == "" || !a.hasBuildInfoService() {
 		return nil, goneErr
@@ -101,9 +105,10 @@ func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.B
 	return plans, nil
 }
 
-// plan plans to rebuild the packages published from s. try.Way selects the recorded
-// environment or the newest packages. For [archive.Usual], it tries the recorded
-// environment first and falls back to the newest packages.
+// plan plans to rebuild the packages published from s. try says how to build them. Its Way
+// selects either the environment that the build's .buildinfo records, or the newest
+// packages. For [archive.Usual], plan prefers the recorded environment and falls back to
+// the newest packages.
 func (a *Catalog) plan(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
 	if try.Way == archive.WithoutUpdates || try.Way == archive.WithTests {
 		return a.planNewest(ctx, s, published, try)
@@ -192,8 +197,8 @@ func (a *Catalog) find(name, version string) (*source, error) {
 		name, version, a, newestOf(known).version)
 }
 
-// preferredOf returns the newest of the sources in the least demoted releases. See
-// [newestOf].
+// preferredOf returns the source that [newestOf] picks from the releases that apt ranks
+// highest. For example, a stable release wins over backports; see [demotion].
 func preferredOf(some []*source) *source {
 	least := slices.MinFunc(some, func(x, y *source) int {
 		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
@@ -262,8 +267,8 @@ func (a *Catalog) publishedAs(s *source, kind archive.Packages) []*binary {
 	return slices.DeleteFunc(a.publishedFrom(s), func(p *binary) bool { return !includes(kind, p) })
 }
 
-// newestBuild returns the highest build version (see [binary.build]) among published, which
-// must not be empty.
+// newestBuild returns the highest source version among published, including the suffix of a
+// binary-only rebuild such as +b1. published must not be empty.
 func newestBuild(published []*binary) string {
 	return slices.MaxFunc(published, func(x, y *binary) int { return packaging.CompareVersions(x.build(), y.build()) }).build()
 }

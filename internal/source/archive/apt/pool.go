@@ -12,14 +12,15 @@ import (
 )
 
 // pool is the set of packages that can be installed for a build. It holds one version of
-// each package, the one that apt prefers.
+// each package, at first the one that apt prefers. A newer version is held back if it is in
+// a demoted release, such as backports, which apt ranks below the others.
 type pool struct {
 	architecture string
 	packages     map[string]*binary
 	providers    map[string][]provider // by the name that they provide
 	relations    map[*binary]*relations
 	satisfiers   map[relation][]*binary // cached results of satisfying
-	held         []*binary              // newer versions in demoted releases
+	held         []*binary              // held-back versions
 	always       []string               // names of the packages that every build requires, in order
 	base         *selection             // the packages in always, and their dependencies
 }
@@ -33,6 +34,7 @@ type provider struct {
 
 // relations are the parsed fields of a package.
 type relations struct {
+	// needs combines Pre-Depends and Depends, and conflicts combines Conflicts and Breaks.
 	needs, conflicts []alternatives
 	provides         []string
 }
@@ -55,8 +57,8 @@ func newPool(architecture string, lists []*list) (*pool, error) {
 	return poolOf(architecture, packages, demoted)
 }
 
-// poolOf returns a pool of packages. Those of others that are newer than their counterpart
-// in packages are recorded as held back.
+// poolOf returns a pool of packages. A package in others is recorded as held back if it is
+// newer than the package of the same name in packages, which must exist.
 func poolOf(architecture string, packages map[string]*binary, others []*binary) (*pool, error) {
 	p := &pool{
 		architecture: architecture, packages: packages, providers: map[string][]provider{},
@@ -82,7 +84,7 @@ func poolOf(architecture string, packages map[string]*binary, others []*binary) 
 // installBuilder installs the base system for building source packages: the essential
 // packages, build-essential and fakeroot.
 //
-// If debians is true, it imitates Debian's own builders. Those of Debian 12 have
+// If likeDebian is true, it imitates Debian's own builders. The builders of Debian 12 have
 // usr-is-merged where apt would choose usrmerge, and so keep /usr unmerged. Version 38 of
 // usr-is-merged no longer allows that.
 func (p *pool) installBuilder(likeDebian bool) error {
@@ -108,6 +110,7 @@ func (p *pool) withEssential(names ...string) []string {
 // every build.
 func (p *pool) install(names []string) error {
 	p.always = names
+	// Resolve a dummy package that depends on all names, and then drop the dummy.
 	every := &binary{name: "every build", depends: strings.Join(names, ", ")}
 	base, err := (&selection{pool: p, chosen: map[string]*binary{}, fixed: map[*binary]bool{}, conflicts: map[string][]conflict{}}).with(every)
 	if err != nil {
@@ -125,6 +128,7 @@ func (p *pool) forSource(source *binary) ([]*binary, error) {
 	s, err := p.base.with(source)
 	delete(p.relations, source)
 	if err != nil {
+		// If a held-back version would help, retry in a pool that has it.
 		if p, err = p.upgraded(err); err != nil {
 			return nil, err
 		}
@@ -147,8 +151,8 @@ func (p *pool) satisfyingAny(some alternatives) []*binary {
 	return found
 }
 
-// satisfying returns the packages that satisfy a relation, in the order in which apt tries
-// them.
+// satisfying returns the packages that satisfy a relation, sorted to imitate apt's
+// preference. The package that r names comes before the packages that provide that name.
 func (p *pool) satisfying(r relation) []*binary {
 	found, known := p.satisfiers[r]
 	if known {
@@ -176,7 +180,7 @@ func (p *pool) satisfying(r relation) []*binary {
 	return found
 }
 
-// priorities are Debian's, the most important first.
+// priorities are the values of Debian's field Priority, the most important first.
 var priorities = []string{"required", "important", "standard", "optional", "extra"}
 
 // fits reports whether the architecture qualifier of r permits b.

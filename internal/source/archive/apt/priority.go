@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// demotion says how far apt ranks a release below the usual ones (apt_preferences(5)). It installs
-// the newest version of the least demoted release that has the package.
+// demotion says how far apt ranks a release below ordinary releases (apt_preferences(5)).
+// apt installs the newest version from the least demoted release that has the package.
+// Newer versions in more demoted releases are held back.
 type demotion int
 
 const (

@@ -12,9 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// planRebuild plans to repeat the build that info describes, with the same installed
-// packages. Packages that the archives no longer have come from their snapshots. s is the
-// source, or nil if it must be searched for too.
+// planRebuild plans to repeat the build that the .buildinfo info describes, with the same
+// installed packages. Packages that the archives no longer have come from their snapshots
+// (dated copies of their past states). s is the source, or nil if it must be searched for
+// too. options is the value of DEB_BUILD_OPTIONS.
 func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, options string) (*archive.Plan, error) {
 	if info.Architecture != a.config.Architecture {
 		return nil, fmt.Errorf("it was built on %s, not on %s", info.Architecture, a.config.Architecture)
@@ -49,9 +50,9 @@ func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, o
 	return p, p.Recipe.Check()
 }
 
-// addPublishedTo adds the published files to p. If they were found in a snapshot, it also
-// adds the snapshot's URL to the recipe's sources, from which rebuilders learn where to
-// download the published files for a comparison.
+// addPublishedTo adds the published files to p. If the first of them was found in a
+// snapshot, it also adds URLs in that snapshot to the recipe's source files. Rebuilders
+// learn from these URLs where to download the published files for a comparison.
 func (h *history) addPublishedTo(p *archive.Plan) {
 	for _, b := range h.published {
 		p.Published = append(p.Published, b.published())
@@ -64,6 +65,7 @@ func (h *history) addPublishedTo(p *archive.Plan) {
 		f := &p.Recipe.Sources[i]
 		url := h.published[0].list.index.urls(h.source.directory + "/" + f.Name)[0]
 		if f.Name != buildenv.SourceName && !slices.Contains(f.URLs, url) {
+			// If the list is full, the new URL replaces the last one.
 			f.URLs = append(f.URLs[:min(len(f.URLs), maxURLs-1)], url)
 		}
 	}
@@ -84,7 +86,8 @@ func (h *history) checkComplete() error {
 	return nil
 }
 
-// replaced reports whether the archives may once have had the build's files.
+// replaced reports whether there are signs that a later version has replaced the build, so
+// that the archives may once have had its files.
 func (h *history) replaced() bool {
 	return h.source.extraSourceOnly || h.source.list.index.snapshot != "" || len(h.outdated) > 0 ||
 		slices.ContainsFunc(h.catalog.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 })
@@ -108,6 +111,8 @@ func (h *history) fakeroot() []*binary {
 	bestFirst := func(a, b *findings) int { return cmp.Or(archive.TrueFirst(a.used, b.used), b.recorded-a.recorded) }
 	for _, f := range slices.SortedStableFunc(slices.Values(h.read), bestFirst) {
 		more := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
+		// Use a pool of just these packages to check that they satisfy fakeroot's
+		// dependencies.
 		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, more)}})
 		if err == nil && has(more, fakerootPackages[0]) && !slices.ContainsFunc(more, p.lacksDependencyOf) {
 			return slices.DeleteFunc(more, func(b *binary) bool { return p.packages[b.name] != b })
@@ -117,7 +122,8 @@ func (h *history) fakeroot() []*binary {
 	return nil
 }
 
-// lacksDependencyOf reports whether a package depends on one that the pool does not have.
+// lacksDependencyOf reports whether the pool cannot satisfy a direct dependency of b, or
+// b's relations cannot be parsed.
 func (p *pool) lacksDependencyOf(b *binary) bool {
 	relations, err := p.relationsOf(b)
 	return err != nil || slices.ContainsFunc(relations.needs, func(some alternatives) bool { return p.satisfyingAny(some) == nil })
