@@ -102,8 +102,8 @@ func parseRelation(text, architecture string) (r relation, applies bool, err err
 		return r, false, errors.New("it has no name")
 	}
 	applies = true
-	unprofiled := false
-	profiled := false
+	holdsWithoutProfiles := false
+	hasProfiles := false
 	for rest := strings.TrimLeft(text[end:], space); rest != ""; rest = strings.TrimLeft(rest, space) {
 		closing, ok := map[byte]string{'(': ")", '[': "]", '<': ">"}[rest[0]]
 		inside, after, closed := strings.Cut(rest[1:], closing)
@@ -118,13 +118,13 @@ func parseRelation(text, architecture string) (r relation, applies bool, err err
 		case '[':
 			applies = applies && forArchitecture(strings.Fields(inside), architecture)
 		case '<':
-			profiled = true
+			hasProfiles = true
 			named := func(profile string) bool { return !strings.HasPrefix(profile, "!") }
-			unprofiled = unprofiled || !slices.ContainsFunc(strings.Fields(inside), named)
+			holdsWithoutProfiles = holdsWithoutProfiles || !slices.ContainsFunc(strings.Fields(inside), named)
 		}
 		rest = after
 	}
-	return r, applies && (unprofiled || !profiled), nil
+	return r, applies && (holdsWithoutProfiles || !hasProfiles), nil
 }
 
 func parseBound(text string) (operator, version string, err error) {

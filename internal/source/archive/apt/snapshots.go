@@ -122,23 +122,23 @@ func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) 
 // left. If a probe found a newer version, it bisects the gap before that probe. Otherwise
 // it moves away from built in growing steps, up to horizon and not beyond now.
 func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
-	further := func(l probe) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
+	nextDistance := func(l probe) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
 	oldest := t.probes[0]
 	newest := t.probes[len(t.probes)-1]
-	for _, what := range missing {
-		newer := slices.IndexFunc(t.probes, func(l probe) bool { return l.versions[what] > 0 })
-		older := slices.ContainsFunc(t.probes, func(l probe) bool { return l.versions[what] < 0 })
+	for _, key := range missing {
+		firstNewer := slices.IndexFunc(t.probes, func(l probe) bool { return l.versions[key] > 0 })
+		sawOlder := slices.ContainsFunc(t.probes, func(l probe) bool { return l.versions[key] < 0 })
 		switch {
-		case newer > 0:
-			before := t.probes[newer-1].at
-			if gap := t.probes[newer].at.Sub(before); gap > archiveCycle/2 {
+		case firstNewer > 0:
+			before := t.probes[firstNewer-1].at
+			if gap := t.probes[firstNewer].at.Sub(before); gap > archiveCycle/2 {
 				return before.Add(gap / 2), true
 			}
-		case newer < 0 && further(newest) <= horizon && newest.at.Before(now):
-			return built.Add(min(further(newest), now.Sub(built))), true
-		case what == publishedKey: // the files cannot have been published before the build
-		case (newer == 0 || !older) && further(oldest) <= horizon: // without any version, it may have been removed
-			return built.Add(-further(oldest)), true
+		case firstNewer < 0 && nextDistance(newest) <= horizon && newest.at.Before(now):
+			return built.Add(min(nextDistance(newest), now.Sub(built))), true
+		case key == publishedKey: // the files cannot have been published before the build
+		case (firstNewer == 0 || !sawOlder) && nextDistance(oldest) <= horizon: // without any version, it may have been removed
+			return built.Add(-nextDistance(oldest)), true
 		}
 	}
 	return time.Time{}, false

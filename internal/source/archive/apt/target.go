@@ -71,22 +71,22 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 		fits[x] = archive.FitOf(u, x.described())
 		all = append(all, fits[x])
 	}
-	usual, unlisted := a.find(t.Name, t.Version)
-	if unlisted != nil {
+	preferred, findErr := a.find(t.Name, t.Version)
+	if findErr != nil {
 		return t, a.config.Accept(u, all)
 	}
 	meant := a.sourcesMeant(u)
 	if len(meant) == 0 {
-		right := u
-		right.Name = usual.name
-		right.Version = usual.version
-		right.Arch = purl.ArchSource
-		right.Source = ""
-		return t, failure.Usagef("%v: the source of this package is %v", u, right)
+		corrected := u
+		corrected.Name = preferred.name
+		corrected.Version = preferred.version
+		corrected.Arch = purl.ArchSource
+		corrected.Source = ""
+		return t, failure.Usagef("%v: the source of this package is %v", u, corrected)
 	}
 	best := fits[slices.MinFunc(meant, func(x, y *source) int { return fits[x.list.index].Compare(fits[y.list.index]) }).list.index]
 	s := newestOf(slices.DeleteFunc(meant, func(s *source) bool { return fits[s.list.index].Compare(best) > 0 }))
-	if err := a.config.Accept(u, []archive.Fit{fits[s.list.index]}); err != nil || s == usual {
+	if err := a.config.Accept(u, []archive.Fit{fits[s.list.index]}); err != nil || s == preferred {
 		return t, err
 	}
 	// Plan takes only a name and a version, and another archive may have the same ones.

@@ -27,16 +27,16 @@ func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, er
 		recorded.Way = archive.Recorded
 	default:
 	}
-	plans, unrecorded := a.planPublished(ctx, last.Name, last.Version, recorded)
-	if unrecorded == nil {
+	plans, recordedErr := a.planPublished(ctx, last.Name, last.Version, recorded)
+	if recordedErr == nil {
 		return &plans[0], nil
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	p, err := a.nextGuess(ctx, last)
-	if errors.Is(err, archive.ErrLastTry) && errors.Is(unrecorded, ErrUnavailable) {
-		return nil, fmt.Errorf("its recorded environment is still to be tried: %w", unrecorded)
+	if errors.Is(err, archive.ErrLastTry) && errors.Is(recordedErr, ErrUnavailable) {
+		return nil, fmt.Errorf("its recorded environment is still to be tried: %w", recordedErr)
 	}
 	return p, err
 }
@@ -52,12 +52,12 @@ func (a *Catalog) nextGuess(ctx context.Context, last archive.Try) (*archive.Pla
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", archive.ErrLastTry, err)
 	}
-	matter, err := a.updatesMatter(s, last.Packages)
+	worthSkippingUpdates, err := a.updatesMatter(s, last.Packages)
 	next := last.Build
 	switch {
 	case err != nil:
 		return nil, err
-	case last.Way == archive.Usual && matter:
+	case last.Way == archive.Usual && worthSkippingUpdates:
 		next.Way = archive.WithoutUpdates
 	case last.Way != archive.WithTests && last.Options == "":
 		next.Way = archive.WithTests
