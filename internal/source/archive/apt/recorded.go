@@ -19,7 +19,9 @@ var errNoService = errors.New("the policy names no service for .buildinfo files"
 
 const addServices = "the admins can add Debian's with reprosign policy edit --snapshots debian"
 
-// buildInfoQuery identifies the build whose .buildinfo is wanted.
+// buildInfoQuery identifies the build whose .buildinfo is wanted. Such a file records the
+// packages that were installed during a published build. It comes from a web service that
+// the policy names, and is not authenticated, so it is compared with the signed indexes.
 type buildInfoQuery struct {
 	source, version string // the version includes the suffix of a binary-only rebuild
 	kind            archive.Packages
@@ -27,7 +29,7 @@ type buildInfoQuery struct {
 }
 
 // planRecorded plans to repeat the build of published in the environment that its
-// .buildinfo records.
+// .buildinfo records. try says which kind of packages to build, and how.
 func (a *Catalog) planRecorded(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
 	info, err := a.findBuildInfo(ctx, s.list.index.archive.Buildinfo, buildInfoQuery{s.name, newestBuild(published), try.Packages, published})
 	if errors.Is(err, errNoService) && s.list.index.isDebians() {
@@ -67,8 +69,8 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 }
 
 // planFromBuildInfo plans try with info, a .buildinfo from a service. s is the source, or
-// nil if the archives no longer have it. The plan skips the tests, unless try sets options
-// or its way is [archive.Recorded].
+// nil if it must be searched for. It adds the option nocheck, which skips the tests, unless
+// try sets options or its way is [archive.Recorded].
 func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
 	options := cmp.Or(try.Options, info.options)
 	if try.Way != archive.Recorded && try.Options == "" && !slices.Contains(strings.Fields(options), "nocheck") {
@@ -115,7 +117,7 @@ func (a *Catalog) hasBuildInfoService() bool {
 }
 
 // findBuildInfo downloads the .buildinfo that matches r from service, and caches it. The
-// error wraps [fetch.ErrNotFound] if the service has no file of that name.
+// error wraps [fetch.ErrNotFound] if the service has no file at any of r's paths.
 func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfoQuery) (*BuildInfo, error) {
 	if service == "" {
 		return nil, errNoService
@@ -162,6 +164,7 @@ func (r buildInfoQuery) paths(architecture string) []string {
 		archive.Independent: {{packaging.Independent}, both},
 		archive.Together:    {both},
 	}
+	// The service has hello in h/hello, and libfoo in libf/libfoo.
 	initial := r.source[:1]
 	if strings.HasPrefix(r.source, "lib") {
 		initial = r.source[:min(len(r.source), len("libx"))]
@@ -184,6 +187,7 @@ func (r buildInfoQuery) read(data []byte) (*BuildInfo, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A build of both kinds together also matches a query for one kind.
 	if info.Source != r.source || info.built != r.version || info.Packages != r.kind && info.Packages != archive.Together {
 		return nil, errors.New("it describes another build")
 	}

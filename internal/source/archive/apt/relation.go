@@ -10,6 +10,7 @@ import (
 )
 
 // relation names a package and optionally restricts its version, as in libc6 (>= 2.41).
+// Debian's control files use relations in fields such as Depends.
 type relation struct {
 	name      string
 	qualifier string // behind a colon: an architecture, any or native
@@ -64,8 +65,9 @@ func (r relation) admits(version string) bool {
 	}
 }
 
-// parseRelations reads a field such as Depends or Build-Depends. It leaves out what is for
-// other architectures, or for build profiles: Debian's builders use none.
+// parseRelations parses a field such as Depends or Build-Depends. It leaves out relations
+// that apply only to other architectures, or only if a build profile is active. Debian's
+// builders activate none.
 func parseRelations(field, architecture string) ([]alternatives, error) {
 	var all []alternatives
 	for text := range strings.SplitSeq(field, ",") {
@@ -96,6 +98,7 @@ func parseRelations(field, architecture string) ([]alternatives, error) {
 func parseRelation(text, architecture string) (r relation, applies bool, err error) {
 	const space = " \t\n"
 	text = strings.Trim(text, space)
+	// The name ends at the first space or bracket. The appended "(" ensures a match.
 	end := strings.IndexAny(text+"(", space+"([<")
 	r.name, r.qualifier, _ = strings.Cut(text[:end], ":")
 	if r.name == "" {
@@ -118,6 +121,8 @@ func parseRelation(text, architecture string) (r relation, applies bool, err err
 		case '[':
 			applies = applies && forArchitecture(strings.Fields(inside), architecture)
 		case '<':
+			// One of the <…> lists must hold. With no profile active, a list holds if all
+			// of its entries are negated, as in <!nocheck>.
 			hasProfiles = true
 			named := func(profile string) bool { return !strings.HasPrefix(profile, "!") }
 			holdsWithoutProfiles = holdsWithoutProfiles || !slices.ContainsFunc(strings.Fields(inside), named)
@@ -127,6 +132,7 @@ func parseRelation(text, architecture string) (r relation, applies bool, err err
 	return r, applies && (holdsWithoutProfiles || !hasProfiles), nil
 }
 
+// parseBound parses a version constraint without its parentheses, such as ">= 2.41".
 func parseBound(text string) (operator, version string, err error) {
 	version = strings.TrimSpace(strings.TrimLeft(strings.TrimSpace(text), "<=>"))
 	operator = strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(text), version))

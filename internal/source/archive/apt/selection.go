@@ -13,12 +13,13 @@ import (
 type selection struct {
 	pool   *pool
 	chosen map[string]*binary
-	// fixed holds the chosen packages that have no alternative. Any other chosen package
-	// may be removed in favor of a package that conflicts with it.
+	// fixed holds the chosen packages that have no alternative. Other chosen packages may
+	// be removed in favor of a package that conflicts with them, unless they are active.
 	fixed  map[*binary]bool
 	active map[*binary]bool // packages whose dependencies are being installed
 	// conflicts are relations of chosen packages, by the names that they exclude.
 	conflicts map[string][]conflict
+	// failed records why a package could not be installed, so that it is not tried again.
 	failed    map[*binary]error
 	unsettled bool // a package was removed or failed to install, so settle must run
 }
@@ -41,6 +42,7 @@ func (s *selection) with(b *binary) (*selection, error) {
 		pool: s.pool, chosen: maps.Clone(s.chosen), fixed: maps.Clone(s.fixed), conflicts: maps.Clone(s.conflicts),
 		active: map[*binary]bool{}, failed: map[*binary]error{},
 	}
+	// b has no alternative, so it is required.
 	err := more.install(b, true)
 	if err == nil && more.unsettled {
 		err = more.settle(append(slices.Collect(maps.Values(s.chosen)), b))

@@ -19,8 +19,8 @@ const (
 	// serviceTimeout limits the download of a small file, including retries. It leaves room
 	// for the longest delay that a server may request.
 	serviceTimeout = 90 * time.Second
-	// servicePause is how long a failed service gets no further requests, so that an import
-	// does not wait for a timeout with each source.
+	// servicePause is how long [Catalog.download] skips a service after a failure, so that
+	// an import of many sources does not wait for a timeout with each.
 	servicePause = 5 * time.Minute
 )
 

@@ -14,7 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// Limits of the search for one build. A list of Debian unstable has about 13 MB.
+// A snapshot service serves an archive as it was at any past time. These constants limit
+// the search in it for the packages of one build: the number of snapshots, and the total
+// size of their lists. A list of Debian unstable has about 13 MB.
 const (
 	maxProbes        = 128
 	maxSnapshotBytes = 384 << 20
@@ -92,8 +94,9 @@ func (a *Catalog) hasSnapshots() bool {
 func (h *history) exhausted() bool { return h.probeCount >= maxProbes || h.bytes >= maxSnapshotBytes }
 
 // timelines returns the releases to search, the most likely first: the archives' own
-// releases, then those in BuiltIn. A release that was still testing at the time of the
-// build comes last, because nothing is built in testing.
+// releases, then the releases in which their packages were originally built (BuiltIn), such
+// as unstable. An own release that has BuiltIn releases comes last if it was still testing
+// at the time of the build, because nothing is built in testing.
 func (h *history) timelines(ctx context.Context) []*timeline {
 	var own, others, testing []*timeline
 	for _, repo := range h.catalog.config.Archives {
@@ -119,8 +122,12 @@ func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) 
 }
 
 // next returns the next time to probe for one of the keys in missing, or false if none is
-// left. If a probe found a newer version, it bisects the gap before that probe. Otherwise
-// it moves away from built in growing steps, up to horizon and not beyond now.
+// left. t must have at least one probe.
+//
+// If a probe found a newer version than the wanted one, next bisects the gap before the
+// earliest such probe, or goes further back if that is the first probe. Otherwise it goes
+// forward, and then back if no probe found an older version either. The distance from built
+// grows with each step, up to horizon and not beyond now.
 func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
 	nextDistance := func(l probe) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
 	oldest := t.probes[0]
@@ -145,8 +152,9 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 }
 
 // probeSnapshot searches the snapshot of line for the time at, and adds a probe to line. An
-// unusable snapshot does not end the search; the reason is kept in h.skipped. It fails if
-// ctx is done or the snapshot contradicts the .buildinfo.
+// unusable snapshot does not end the search. The reason is kept in h.skipped, unless that
+// already reports an outage. probeSnapshot fails if ctx is done or the snapshot contradicts
+// the .buildinfo.
 func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Time) error {
 	h.probeCount++
 	found := &findings{}

@@ -21,7 +21,7 @@ type source struct {
 	name, version string
 	directory     string // below the archive's URL
 	checksums     string // lines of digest, size and name
-	binaries      string // names of its packages for any architecture, with commas; empty if unknown
+	binaries      string // the field Binary: names of its packages, with commas; empty if unknown
 	// extraSourceOnly is true if the archive keeps the source only because other packages
 	// contain parts of it.
 	extraSourceOnly bool
@@ -33,7 +33,9 @@ type source struct {
 func (s *source) String() string { return s.name + " " + s.version }
 
 // replacedBy returns a newer package that has replaced a package of the given build and
-// kind of s, or nil. listed holds the packages of all versions of the source in one index.
+// kind of s, or nil. build is the source's version, with the suffix of a binary-only
+// rebuild such as +b1. listed holds the packages of all versions of the source in one
+// index.
 //
 // A build can be replaced in part: an archive keeps an old library or kernel that is still
 // in use, and replaces the other packages.
@@ -42,6 +44,8 @@ func (s *source) replacedBy(listed []*binary, build string, kind archive.Package
 	later := func(b *binary) bool { return packaging.CompareVersions(b.build(), build) > 0 }
 	for _, b := range listed {
 		remains := func(old *binary) bool { return old.name == b.name && old.sourceVersion == s.version && !later(old) }
+		// b is a replacement if it is later, s may have built a package of its name and
+		// kind, and that package is no longer listed.
 		if later(b) && includes(kind, b) && (len(names) == 0 || slices.Contains(names, b.name)) && !slices.ContainsFunc(listed, remains) {
 			return b
 		}
@@ -49,8 +53,9 @@ func (s *source) replacedBy(listed []*binary, build string, kind archive.Package
 	return nil
 }
 
-// filesOf returns the .dsc of a source and what it lists, with their URLs in every archive that
-// has the same files: a security update moves to the main archive at a point release.
+// filesOf returns the .dsc of s and the files that it lists, each with up to maxURLs URLs.
+// The URLs include other archives that have the same files, because a security update moves
+// to the main archive at a point release.
 func (a *Catalog) filesOf(s *source) ([]attest.Source, error) {
 	files, err := packaging.ReadChecksums(s.checksums)
 	if err != nil {
@@ -75,7 +80,8 @@ func (a *Catalog) filesOf(s *source) ([]attest.Source, error) {
 // maxURLs is the maximum number of URLs for one source file in a recipe.
 const maxURLs = 8
 
-// readSources reads a list of sources. It leaves out irregular ones, as [readBinaries] does.
+// readSources parses a Sources list. It skips entries whose names are unsafe to use as
+// paths or arguments.
 func readSources(r io.Reader, of *list) ([]*source, error) {
 	var all []*source
 	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {
@@ -106,9 +112,9 @@ func needsOf(get func(field string) string) needs {
 	}
 }
 
-// asPackage returns a dummy package that can be installed exactly when the given kind of
-// packages can be built from the source. Debian's builders install build dependencies the
-// same way.
+// asPackage returns a dummy package whose dependencies and conflicts are those for building
+// the given kind of packages from the source. Debian's builders install build dependencies
+// the same way.
 func (n *needs) asPackage(source string, packages archive.Packages, architecture string) (*binary, error) {
 	depends := []string{n.depends}
 	conflicts := []string{n.conflicts}

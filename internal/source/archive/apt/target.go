@@ -19,8 +19,10 @@ import (
 // IsBuildInfo reports whether a path names a .buildinfo.
 func IsBuildInfo(path string) bool { return strings.EqualFold(filepath.Ext(path), ".buildinfo") }
 
-// CompleteTarget sets the machine architecture of t and the packages to build. arg is a
-// package URL, whose architecture decides, or the path of a .buildinfo.
+// CompleteTarget fills in t from arg, a package URL or the path of a .buildinfo. The
+// architecture in a package URL, which must already be in t, selects the kind of packages
+// to build. A .buildinfo is read into t.BuildInfo. If t.Machine is empty, it is set to the
+// architecture that arg names, or else to this machine's.
 func CompleteTarget(t *archive.Target, arg string) error {
 	if !purl.Is(arg) {
 		return completeFromBuildInfo(t, arg)
@@ -84,6 +86,7 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 		corrected.Source = ""
 		return t, failure.Usagef("%v: the source of this package is %v", u, corrected)
 	}
+	// Choose the newest source among the archives that fit the URL best.
 	best := fits[slices.MinFunc(meant, func(x, y *source) int { return fits[x.list.index].Compare(fits[y.list.index]) }).list.index]
 	s := newestOf(slices.DeleteFunc(meant, func(s *source) bool { return fits[s.list.index].Compare(best) > 0 }))
 	if err := a.config.Accept(u, []archive.Fit{fits[s.list.index]}); err != nil || s == preferred {
@@ -99,9 +102,10 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	return t, err
 }
 
-// sourcesMeant returns the sources that match the name, version and source of u. If u has a
-// binary architecture, its name is first looked up as a binary package; otherwise as a
-// source package.
+// sourcesMeant returns the sources that match the name, version and source of u. If u's
+// architecture is "source", its name must be a source's. Without an architecture, the name
+// is looked up first as a source and then as a binary package, and otherwise in the
+// opposite order.
 func (a *Catalog) sourcesMeant(u purl.URL) []*source {
 	finds := []func(string) []*source{a.sourcesOf, a.sourcesNamed}
 	switch u.Arch {

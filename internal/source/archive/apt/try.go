@@ -10,12 +10,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Next implements [archive.Catalog]. It prefers the recorded environment to any guessed
-// environment, even if the .buildinfo was not available for the last try. If the guesses
-// are used up while a service is unavailable, it returns that error instead of
-// [archive.ErrLastTry].
+// Next implements [archive.Catalog]. A try is one way to build a source, and Next plans the
+// try after last, which did not reproduce the published packages.
+//
+// It prefers the environment that the build's .buildinfo records to a guessed environment,
+// even if that file was not available for the last try. If the guesses are used up while a
+// service for .buildinfo files or snapshots is unavailable, it returns that error instead
+// of [archive.ErrLastTry].
 func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
-	if last.Packages == archive.OfPKGBUILD { // a suite may have both formats, and a name in both
+	if last.Packages == archive.OfPKGBUILD { // pacman's try; an apt archive may have a source of the same name
 		return nil, archive.ErrLastTry
 	}
 	recorded := last.Build

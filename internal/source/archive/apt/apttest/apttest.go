@@ -32,7 +32,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Architecture is the architecture of the archives' packages, unless a package is for all.
+// Architecture is the architecture of the archives, and the default for their packages.
 const Architecture = "amd64"
 
 // Archive is an archive for apt with the component main.
@@ -46,7 +46,8 @@ type Archive struct {
 	// ValidUntil and ByHash are written into the next indexes.
 	ValidUntil time.Time
 	ByHash     bool
-	// Suite names the suite in the next indexes, by default the release. Fields are further lines for them.
+	// Suite is the field Suite of the next indexes, by default the release. Fields holds
+	// further lines for those indexes.
 	Suite, Fields string
 	// Ending is the file extension of packed lists, and Pack packs them. The default is gzip.
 	Ending string
@@ -208,7 +209,8 @@ func Stocked(t *testing.T, release string) *Archive {
 	return a
 }
 
-// Config returns a configuration with the archives, and the keyring of the first.
+// Config returns a configuration with the archives, of which there must be at least one.
+// Its keyring has only the certificate of the first archive.
 func Config(cache string, archives ...*Archive) archive.Config {
 	c := archive.Config{Architecture: Architecture, Cache: cache, Keyring: archives[0].Keyring}
 	for _, a := range archives {
