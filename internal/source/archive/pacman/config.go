@@ -57,9 +57,9 @@ func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (
 	find := func(version string) (buildenv.Package, error) {
 		return p.find(ctx, packaging.InstalledPackage{Name: "devtools", Version: version, Architecture: "any"})
 	}
-	unrecorded := build.Tool == "" || build.Tool == "makepkg" && packaging.CompareVersions(build.ToolVersion, "6.0.1") <= 0
+	toolUnknown := build.Tool == "" || build.Tool == "makepkg" && packaging.CompareVersions(build.ToolVersion, "6.0.1") <= 0
 	switch {
-	case unrecorded && build.BuildDir == "/build":
+	case toolUnknown && build.BuildDir == "/build":
 		found, err := find(lastUnrecordedDevtools)
 		if errors.Is(err, errNoPackage) { // another distribution
 			return buildenv.Package{}, nil

@@ -199,11 +199,11 @@ func (a *Catalog) save(ctx context.Context, urls []string, dir, name string, che
 // is the time of the build, and selects the snapshots to search. It downloads only the
 // packages that no database lists any more.
 func (a *Catalog) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
-	then := a.clone()
-	if err := then.addSnapshots(ctx, architecture, installed, at); err != nil {
+	withSnapshots := a.clone()
+	if err := withSnapshots.addSnapshots(ctx, architecture, installed, at); err != nil {
 		return buildenv.List{}, err
 	}
-	return then.environment(ctx, architecture, installed)
+	return withSnapshots.environment(ctx, architecture, installed)
 }
 
 // clone returns a copy to which snapshots can be added.
