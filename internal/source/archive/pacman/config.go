@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	maxConfig = 1 << 20 // bytes, with all its parts
+	maxConfig = 1 << 20 // size limit of a makepkg.conf with its drop-in files, in bytes
 
 	devtoolsDir = "usr/share/devtools/"
 	// lastUnrecordedDevtools is the last version of devtools that did not record itself in
@@ -27,8 +27,9 @@ const (
 	lastUnrecordedDevtools = "20210202-3"
 )
 
-// addConfig adds the makepkg.conf that a package was built with. The makepkg.conf of devtools is
-// not in the build environment, because devtools is installed outside of that environment.
+// addConfig adds to plan the makepkg.conf that build used, if it came from devtools, Arch's
+// tools for building in a chroot. That file is not in the build environment, because
+// devtools is installed outside of the chroot.
 func (p *planner) addConfig(ctx context.Context, plan *archive.Plan, build packaging.BuildInfo) error {
 	devtools, err := p.findDevtools(ctx, build)
 	if err != nil || devtools.Name == "" {
@@ -57,6 +58,8 @@ func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (
 	find := func(version string) (buildenv.Package, error) {
 		return p.find(ctx, packaging.InstalledPackage{Name: "devtools", Version: version, Architecture: "any"})
 	}
+	// Old versions of devtools did not record themselves. The directory /build suggests
+	// that they were used.
 	toolUnknown := build.Tool == "" || build.Tool == "makepkg" && packaging.CompareVersions(build.ToolVersion, "6.0.1") <= 0
 	switch {
 	case toolUnknown && build.BuildDir == "/build":
@@ -69,6 +72,7 @@ func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (
 		return buildenv.Package{}, nil
 	}
 	err := fmt.Errorf("devtools %q: %w", build.ToolVersion, errNoPackage)
+	// The recorded version includes the package's architecture, as in 1:1.3-1-any.
 	if version, ok := strings.CutSuffix(build.ToolVersion, "-any"); ok && !strings.Contains(version, "/") {
 		var found buildenv.Package
 		found, err = find(version)

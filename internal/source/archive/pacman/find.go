@@ -32,8 +32,9 @@ const (
 // endings are the file extensions of packages, the most recent format first.
 var endings = []string{".pkg.tar.zst", ".pkg.tar.xz", ".pkg.tar.gz"}
 
-// candidate is a possible location of a package. Its File is zero unless a database lists
-// the package.
+// candidate is a possible location of a package. Its Index selects a [place], which is an
+// archive's mirrors, one of its snapshots, or its directory of all versions. Its File is
+// zero unless the place's database lists the package.
 type candidate struct {
 	buildenv.Package
 
@@ -41,8 +42,8 @@ type candidate struct {
 }
 
 // candidates returns the locations to try for wanted, starting with those where a database
-// lists it. If wanted has no architecture, both "any" and the build machine's architecture
-// are tried.
+// lists it. If wanted has no architecture, it returns the lists for "any" and for the build
+// machine's architecture, one after the other.
 func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 	if wanted.Architecture == "" {
 		forAny := wanted
@@ -114,7 +115,8 @@ func (a *Catalog) noPackage() error {
 
 var (
 	errNoPackage = errors.New("no archive of the suite has it")
-	errSigner    = errors.New("compare the archive's keys in the policy with the keyring")
+	// errSigner marks a signature by a key that the archive does not permit.
+	errSigner = errors.New("compare the archive's keys in the policy with the keyring")
 )
 
 // locate downloads the signature of c, and returns the package with Path and Signature set.
@@ -196,8 +198,8 @@ func (a *Catalog) save(ctx context.Context, urls []string, dir, name string, che
 }
 
 // Environment returns the build environment that consists of the packages in installed. at
-// is the time of the build, and selects the snapshots to search. It downloads only the
-// packages that no database lists any more.
+// is the time of the build, and selects the snapshots to search. It downloads the signature
+// of each package, but the package itself only if its digest is not known from a database.
 func (a *Catalog) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
 	withSnapshots := a.clone()
 	if err := withSnapshots.addSnapshots(ctx, architecture, installed, at); err != nil {

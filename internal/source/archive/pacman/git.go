@@ -18,7 +18,11 @@ import (
 )
 
 // GitPin is the suffix that turns a repository's name into the name of the recipe source
-// with its [gitsource.Pin].
+// with its pin.
+//
+// A PKGBUILD's Git source reaches the rebuilders in one of two forms. The user may put a
+// Git bundle beside the PKGBUILD. Otherwise the recipe gets a pin ([gitsource.Pin]), which
+// lists the IDs of the commits and tags that rebuilders download themselves.
 const GitPin = ".git.refs"
 
 // repository returns the directory in which makepkg looks for a Git source.
@@ -53,8 +57,8 @@ func (p *planner) clonesDir() string {
 	return filepath.Join(p.scratch, "git-"+strconv.Itoa(os.Getpid()))
 }
 
-// pinRepositories adds a pin for each Git source that has no bundle in dir. It returns the
-// repositories by their names.
+// pinRepositories adds a pin to plan for each Git source that has no bundle in dir. It
+// returns the clones of those repositories by their names.
 func (p *planner) pinRepositories(ctx context.Context, plan *archive.Plan, sources []source, dir string) (map[string]*gitsource.Mirror, error) {
 	mirrors := map[string]*gitsource.Mirror{}
 	var names []string
@@ -201,6 +205,7 @@ func (p *planner) addPin(ctx context.Context, plan *archive.Plan, repository str
 	plan.Recipe.Parameters["git"] = "fixed"
 	name := EscapeName(repository + GitPin)
 	if name != repository+GitPin {
+		// This parameter tells rebuilders to unescape the names of sources.
 		plan.Recipe.Parameters["escaped"] = "yes"
 	}
 	return p.addData(plan, name, data)

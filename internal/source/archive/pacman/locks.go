@@ -13,8 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/pkglocks"
 )
 
-// addLocks finds the lock files in sources whose packages the build would download, and
-// lists them in a parameter of the recipe.
+// addLocks finds the lock files in sources, such as Cargo.lock, whose packages the build
+// would probably download, and lists them in a parameter of the recipe. Builds have no
+// network, so rebuilders download those packages beforehand.
+//
+// installed is the build environment, and dir contains the PKGBUILD. repositories holds the
+// clones of the Git sources that have no bundle in dir, by name.
 func (p *planner) addLocks(ctx context.Context, plan *archive.Plan, installed []packaging.InstalledPackage, sources []source, repositories map[string]*gitsource.Mirror, dir string) error {
 	script, err := readSmall(dir, pkgbuildName, maxPackaging)
 	if err != nil {
@@ -29,6 +33,7 @@ func (p *planner) addLocks(ctx context.Context, plan *archive.Plan, installed []
 	}
 	var found pkglocks.Sources
 	for _, s := range sources {
+		// For a cloned Git source, search the files of its chosen commit.
 		if s.needsPin(dir) {
 			if err := found.AddTar(ctx, EscapeName(s.repository()+GitPin), repositories[s.repository()].Archive); err != nil {
 				return err

@@ -19,8 +19,8 @@ import (
 
 const maxPackaging = 64 << 20 // bytes of a PKGBUILD with the files beside it
 
-// fetchPackaging downloads the PKGBUILD of a package with the files beside it, and returns
-// their directory.
+// fetchPackaging downloads the packaging of build, which is its PKGBUILD with the files
+// beside it, and returns their directory.
 func (p *planner) fetchPackaging(ctx context.Context, build packaging.BuildInfo) (string, error) {
 	if p.config.Packaging == "" {
 		return "", errors.New("its PKGBUILD is required: pass --packaging with the directory that contains it, or with the URL to download it from")
@@ -100,6 +100,7 @@ func unpackMember(root *os.Root, name string, h *tar.Header, content io.Reader) 
 	case h.Typeflag == tar.TypeSymlink:
 		return root.Symlink(h.Linkname, name)
 	}
+	// Of the member's mode, keep only the owner's execute bit.
 	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600|h.FileInfo().Mode()&0o100)
 	if err != nil {
 		return err
@@ -123,6 +124,7 @@ func projectPath(base string) string {
 	return base
 }
 
+// projectRules are the replacements that projectPath applies, in order.
 var projectRules = []struct {
 	from *regexp.Regexp
 	to   string

@@ -20,15 +20,18 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Catalog is the [archive.Catalog] of archives for pacman. As in pacman, a package hides
-// packages of the same name in later archives.
+// Catalog is the [archive.Catalog] of archives for pacman. Its sources are PKGBUILDs, the
+// scripts from which makepkg builds packages. As in pacman, a search by name prefers
+// earlier archives.
 type Catalog struct {
 	config archive.Config
 	client fetch.Client
 	// keyring has the certificates of all archives, for the rebuilders.
 	keyring []byte
 	// keys holds the keyring of each archive, by the archive's name.
-	keys   map[string]openpgp.Keyring
+	keys map[string]openpgp.Keyring
+	// places are the locations at which packages are looked for, such as an archive's
+	// mirrors or one of its snapshots.
 	places []place
 }
 
@@ -114,7 +117,8 @@ func (a *Catalog) Available() []archive.Available {
 	})
 }
 
-// Find implements [archive.Catalog]. It sets only Name and Version.
+// Find implements [archive.Catalog]. name may be the name of a package or of its PKGBUILD.
+// The result has only Name and Version set.
 func (a *Catalog) Find(name, version string) (archive.Available, bool) {
 	fits := func(e repoindex.Entry) bool { return version == "" || version == e.Version }
 	for _, place := range a.places {

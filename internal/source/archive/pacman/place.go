@@ -27,8 +27,8 @@ type place struct {
 	urls  []string // none for inAllVersions, where they depend on the package
 	// packages holds the packages in the place's database, by name. Not every place has a database.
 	packages map[string]repoindex.Entry
-	// irregular holds the reason why a database entry was left out of packages, by package
-	// name and by PKGBUILD name.
+	// irregular holds the reason why a database entry was left out of packages, such as an
+	// unsafe name. Its keys are the names of both the package and its PKGBUILD.
 	irregular map[string]string
 }
 
