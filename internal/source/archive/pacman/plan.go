@@ -47,9 +47,9 @@ func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledP
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
 	}
-	own := a.newPlanner(wanted.Name, wanted.Version)
-	own.unattended = unattended
-	published, err := own.downloadPublished(ctx, wanted)
+	p := a.newPlanner(wanted.Name, wanted.Version)
+	p.unattended = unattended
+	published, err := p.downloadPublished(ctx, wanted)
 	if err != nil {
 		return archive.Plan{}, err
 	}
@@ -59,17 +59,17 @@ func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledP
 	}
 	dir := a.config.Packaging
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		if dir, err = own.fetchPackaging(ctx, build); err != nil {
+		if dir, err = p.fetchPackaging(ctx, build); err != nil {
 			return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
 		}
 	}
-	if err := own.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
+	if err := p.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
 		return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
 	}
-	if published, err = own.withUnlisted(ctx, published, build, dir); err != nil {
+	if published, err = p.withUnlisted(ctx, published, build, dir); err != nil {
 		return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
 	}
-	plan, err := own.plan(ctx, published, dir)
+	plan, err := p.plan(ctx, published, dir)
 	if err == nil && hasTests(dir) && !slices.Contains(build.BuildEnv, "!check") {
 		plan.Try = archive.Try{Build: archive.Build{Packages: archive.OfPKGBUILD}, Name: wanted.Name, Version: plan.Version}
 	}
@@ -115,11 +115,11 @@ func (a *Catalog) planBuilt(ctx context.Context, dir string) (archive.Plan, erro
 	if err != nil {
 		return archive.Plan{}, err
 	}
-	own := a.newPlanner(info.base, info.version)
-	if err := own.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
+	p := a.newPlanner(info.base, info.version)
+	if err := p.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
 		return archive.Plan{}, err
 	}
-	plan, err := own.plan(ctx, built, dir)
+	plan, err := p.plan(ctx, built, dir)
 	plan.Private = true
 	return plan, err
 }

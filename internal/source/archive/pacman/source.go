@@ -199,8 +199,8 @@ func (s source) verifyIn(dir string) (attest.Source, error) {
 
 // verify is like verifyIn, but reads the content from r.
 func (s source) verify(r io.Reader) (attest.Source, error) {
-	all := sha256.New()
-	writers := []io.Writer{all}
+	digest := sha256.New()
+	writers := []io.Writer{digest}
 	hashes := map[string]hash.Hash{}
 	for algorithm := range s.sums {
 		hashes[algorithm] = checksums[algorithm]()
@@ -215,7 +215,7 @@ func (s source) verify(r io.Reader) (attest.Source, error) {
 			return attest.Source{}, fmt.Errorf("source %s %w: %s is %s, expected %s", s.name, errChecksum, algorithm, got, s.sums[algorithm])
 		}
 	}
-	return attest.Source{Name: EscapeName(s.name), SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil
+	return attest.Source{Name: EscapeName(s.name), SHA256: attest.Digest(digest.Sum(nil)), Size: size}, nil
 }
 
 // readSmall reads the file name in dir, and fails if it has more than limit bytes. It does

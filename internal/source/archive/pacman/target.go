@@ -82,8 +82,8 @@ func (a *Catalog) canonicalName(name string) string {
 // of the requested version. If it is empty, the current version is compared instead, if
 // there is one.
 func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]repoindex.Entry) error {
-	old := len(listed) == 0
-	if old {
+	unlisted := len(listed) == 0
+	if unlisted {
 		listed = a.listed(name, "")
 	}
 	if e, ok := listed[name]; ok {
@@ -94,7 +94,7 @@ func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]r
 	for _, key := range slices.Sorted(maps.Keys(listed)) {
 		has = listed[key].Architecture
 		// A package may have changed from or to any.
-		if arch := packaging.Architecture(has); arch == wanted || old && slices.Contains([]string{arch, wanted}, packaging.Independent) {
+		if arch := packaging.Architecture(has); arch == wanted || unlisted && slices.Contains([]string{arch, wanted}, packaging.Independent) {
 			return nil
 		}
 	}

@@ -85,8 +85,8 @@ func checkSubmodules(ctx context.Context, script string, main *gitsource.Mirror,
 	if !slices.ContainsFunc(commands, updatesSubmodules.MatchString) || !slices.ContainsFunc(commands, initializesSubmodules.MatchString) {
 		return nil
 	}
-	own, err := main.Submodules(ctx, main.Commit())
-	if err != nil || len(own) == 0 {
+	mainSubmodules, err := main.Submodules(ctx, main.Commit())
+	if err != nil || len(mainSubmodules) == 0 {
 		return err
 	}
 	commits, err := submodulesOf(ctx, all)
