@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// cacheBytes bounds what is kept between builds. The zip file of a Go toolchain takes about 70 MB.
+	// cacheBytes is the size to which the cache is trimmed. The zip file of a Go toolchain
+	// takes about 70 MB.
 	cacheBytes = 4 << 30
 	// dirBytes is the size that is assumed for a cached directory, to avoid walking it at
 	// each build. No Go module unpacks to more, and a toolchain takes about half of it.
@@ -54,7 +55,8 @@ func (c cache) put(key string, content io.Reader) error {
 	return fetch.Store(c.path(key), content)
 }
 
-// trim evicts the least recently used entries, until at most limit bytes remain.
+// trim evicts the least recently used entries, until the rest take at most limit bytes as
+// [sizeOf] counts them.
 func (c cache) trim(limit int64) error {
 	entries, err := os.ReadDir(string(c))
 	if err != nil {

@@ -42,7 +42,7 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 }
 
 // planPublished plans to rebuild a published package. wanted.Name may also be the name of
-// its PKGBUILD.
+// its PKGBUILD. unattended is [archive.Target.Unattended].
 func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledPackage, unattended bool) (archive.Plan, error) {
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
@@ -70,6 +70,8 @@ func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledP
 		return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
 	}
 	plan, err := p.plan(ctx, published, dir)
+	// The plan skips the tests. If the original build ran them, set Try, so that a second
+	// build with the tests can follow; see Next.
 	if err == nil && hasTests(dir) && !slices.Contains(build.BuildEnv, "!check") {
 		plan.Try = archive.Try{Build: archive.Build{Packages: archive.OfPKGBUILD}, Name: wanted.Name, Version: plan.Version}
 	}
@@ -84,9 +86,9 @@ func hasTests(dir string) bool {
 	return err == nil && checkFunction.Match(script)
 }
 
-// Next implements [archive.Catalog]. The first try skips the tests, and some tests change
-// files that are packaged. So the only further try runs them. A package records everything
-// else about its build.
+// Next implements [archive.Catalog]. The first try (way to build) skips the tests, but some
+// tests change files that are packaged. So the only further try runs them. Nothing else is
+// guessed, because a package's .BUILDINFO records its build environment and settings.
 func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
 	if last.Packages != archive.OfPKGBUILD || last.Way != archive.Usual {
 		return nil, archive.ErrLastTry
@@ -131,7 +133,7 @@ type planner struct {
 
 	// scratch is the directory for the plan's downloads and generated files.
 	scratch    string
-	unattended bool // as in [archive.Target]
+	unattended bool // fail instead of warning if the build seems to need the network
 }
 
 // plansDir returns the directory that holds the scratch directory of each plan.
@@ -141,8 +143,8 @@ func (a *Catalog) newPlanner(name, version string) *planner {
 	return &planner{Catalog: a.clone(), scratch: filepath.Join(a.plansDir(), url.PathEscape(name+"@"+version))}
 }
 
-// builtIn returns the paths of the packages in dir that have the PKGBUILD name and version
-// of info. It fails if there are none.
+// builtIn returns the paths of the .pkg.tar.zst packages in dir that have the PKGBUILD name
+// and version of info. It fails if there are none.
 func builtIn(dir string, info srcInfo) ([]string, error) {
 	all, err := filepath.Glob(filepath.Join(dir, "*"+endings[0]))
 	if err != nil {
@@ -207,9 +209,10 @@ func (p *planner) notListed(name string) error {
 	return fmt.Errorf("no archive of the suite lists package %s; if it was removed, also specify its version", name)
 }
 
-// withUnlisted downloads the remaining packages of the PKGBUILD in dir, which no database
-// lists any more, and adds their paths to files. Without a claim, they would be signed
-// without being compared with the published files.
+// withUnlisted downloads the packages of the PKGBUILD in dir that files lacks, and adds
+// their paths to files. No database lists them any more, but the request must claim them
+// (list their digests as expected). Otherwise they would be signed without being compared
+// with the published files.
 //
 // Some packages are never published, so a missing package only causes a warning, unless a
 // database lists another version of it.
@@ -418,8 +421,10 @@ func (p *planner) addData(plan *archive.Plan, name string, data []byte) error {
 // addSource verifies the PKGBUILD's source s and adds it to plan. It downloads s unless the
 // file is in dir, where makepkg also leaves its downloads.
 //
-// Only files in dir are uploaded to the coordinators. The .SRCINFO is not signed, and its
-// URLs could name the publisher's key file, or a server that only the publisher can reach.
+// Rebuilders download a source with a plain web URL themselves. Any other source must be in
+// dir, and is uploaded to the coordinators. Downloads are never uploaded, because the
+// .SRCINFO is not signed, and its URLs could name the publisher's key file, or a server
+// that only the publisher can reach.
 func (p *planner) addSource(ctx context.Context, plan *archive.Plan, s source, dir string) error {
 	found, err := s.verifyIn(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
@@ -439,6 +444,7 @@ func (p *planner) addSource(ctx context.Context, plan *archive.Plan, s source, d
 		return fmt.Errorf("source %s: %w", s.name, err)
 	}
 	if found.Name != s.name {
+		// This parameter tells rebuilders to reverse [EscapeName].
 		plan.Recipe.Parameters["escaped"] = "yes"
 	}
 	if downloadable {

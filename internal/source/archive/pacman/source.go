@@ -33,10 +33,12 @@ type srcInfo struct {
 
 // source is a file that makepkg needs beside the PKGBUILD.
 type source struct {
-	name string            // of the file
-	url  string            // empty if the file is part of the packaging
-	git  bool              // the file is a bundle of the repository at url; without the file, the repository is pinned
-	sums map[string]string // by the name of the algorithm, such as sha256; some may be missing
+	name string // of the file
+	url  string // empty for a file that comes with the PKGBUILD
+	// git is true if url is a Git repository. name is then the name of an optional bundle
+	// of it. Without that file, the recipe lists commit IDs that rebuilders download.
+	git  bool
+	sums map[string]string // checksums in hex, by algorithm, such as sha256; may be empty
 
 	revision string            // what makepkg checks out of a repository
 	treeSums map[string]string // the checksums of that revision
@@ -103,6 +105,7 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 		}
 	}
 	s := srcInfo{base: values["pkgbase"][0], version: values["pkgver"][0] + "-" + values["pkgrel"][0], packages: values["pkgname"]}
+	// An epoch of 0 is not part of the version.
 	if epoch := values["epoch"]; len(epoch) == 1 && strings.Trim(epoch[0], "0") != "" {
 		s.version = epoch[0] + ":" + s.version
 	}
@@ -115,6 +118,8 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 		}
 		s.add(source{name: name})
 	}
+	// Read source=() and the list for this architecture, such as source_x86_64=(). Each has
+	// its own lists of checksums, in the same order.
 	for _, end := range []string{"", "_" + architecture} {
 		for i, entry := range values["source"+end] {
 			if entry == "" {

@@ -19,7 +19,8 @@ const ConfigName = "makepkg.conf"
 
 const escapePrefix = "escaped-"
 
-// checkName returns an error unless name refers to a file directly in the directory.
+// checkName returns an error unless name is a plain file name, without slashes or control
+// characters.
 func checkName(name string) error {
 	if name == "" || name == "." || name == ".." || strings.Contains(name, "/") || strings.ContainsFunc(name, unicode.IsControl) {
 		return fmt.Errorf("%.200q is not the name of a file beside the PKGBUILD", name)
@@ -27,7 +28,9 @@ func checkName(name string) error {
 	return nil
 }
 
-// EscapeName returns the name of the source for a file. For most files that is their own name.
+// EscapeName returns the name that a file beside the PKGBUILD has among a recipe's sources.
+// That is the file's own name, unless the name is not allowed there, is reserved, or looks
+// escaped. For example, "a b" becomes "escaped-a%20b".
 func EscapeName(file string) string {
 	if attest.CheckArtifactName(file) == nil && file != ConfigName && file != buildenv.SourceName && !strings.HasPrefix(file, escapePrefix) {
 		return file

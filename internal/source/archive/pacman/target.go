@@ -77,10 +77,12 @@ func (a *Catalog) canonicalName(name string) string {
 	return name
 }
 
-// checkArchitecture returns a usage error if the architecture in u matches neither the
-// package name nor, if name is a PKGBUILD, any of its packages. listed holds the packages
-// of the requested version. If it is empty, the current version is compared instead, if
-// there is one.
+// checkArchitecture returns a usage error if u names a binary architecture that the
+// archives contradict. It compares the package called name, or else all packages of the
+// PKGBUILD called name, of which one must match.
+//
+// listed holds the packages of the requested version. If it is empty, the current version
+// is compared instead, if there is one, and "any" matches every architecture.
 func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]repoindex.Entry) error {
 	unlisted := len(listed) == 0
 	if unlisted {

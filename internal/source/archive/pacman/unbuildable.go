@@ -26,8 +26,8 @@ var (
 	beforeProgram = regexp.MustCompile(`^(?:(?:if|then|else|do|!|\{|env|exec|time|\w+=\S*) )*(?:\S*/)?(?:python[\d.]* -m )?`)
 )
 
-// commandsOf returns the commands in the functions of a PKGBUILD, with one space between their
-// words. It leaves out check(), which the first try skips.
+// commandsOf returns the commands in the functions of a PKGBUILD, with one space between
+// their words. It leaves out check(), because the first build of a package skips the tests.
 func commandsOf(script string) []string {
 	script = strings.ReplaceAll(comment.ReplaceAllString(script, ""), "\\\n", " ")
 	var commands []string
@@ -76,10 +76,10 @@ var (
 	initializesSubmodules = regexp.MustCompile(`^` + gitProgram + `submodule (?:-\S+ )*(?:init\b|update.* --init\b)`)
 )
 
-// checkSubmodules returns an error if the PKGBUILD script checks out submodules, but no
-// repository in all has any submodule's commit. Which submodules the build needs is not
-// known, so a single commit that is found suffices. main is the PKGBUILD's first
-// repository.
+// checkSubmodules returns [archive.ErrUnbuildable] if the PKGBUILD script checks out
+// submodules and main, its first repository, has some, but no repository in all has any
+// submodule's commit. Which submodules the build needs is not known, so a single commit
+// that is found suffices.
 func checkSubmodules(ctx context.Context, script string, main *gitsource.Mirror, all map[string]*gitsource.Mirror) error {
 	commands := commandsOf(script)
 	if !slices.ContainsFunc(commands, updatesSubmodules.MatchString) || !slices.ContainsFunc(commands, initializesSubmodules.MatchString) {
@@ -113,9 +113,9 @@ func (p *planner) checkBuildable(dir string) error {
 	return p.refuseOrWarn(checkDownloads(string(script)))
 }
 
-// refuseOrWarn returns err, the result of a heuristic check of the PKGBUILD. Unless the run
-// is unattended, it turns [archive.ErrUnbuildable] into a warning, because the user may
-// know better than the heuristics.
+// refuseOrWarn returns err, the result of a heuristic check of the PKGBUILD. If a user
+// chose the package (p.unattended is false), it turns [archive.ErrUnbuildable] into a
+// warning, because the user may know better than the heuristics.
 func (p *planner) refuseOrWarn(err error) error {
 	if p.unattended || !errors.Is(err, archive.ErrUnbuildable) {
 		return err

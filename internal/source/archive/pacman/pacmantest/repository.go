@@ -72,12 +72,12 @@ type File struct {
 	From    string // path of a file that has the content
 }
 
-// Text is a regular file with a text.
+// Text returns a regular file with the given content.
 func Text(name, content string) File {
 	return File{Header: tar.Header{Name: name, Mode: 0o644}, Content: content}
 }
 
-// Link is a symbolic link.
+// Link returns a symbolic link.
 func Link(name, target string) File {
 	return File{Header: tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target, Mode: 0o777}}
 }

@@ -41,7 +41,8 @@ func SrcInfo(lines ...string) string {
 	return "pkgbase = sesame\n\tpkgver = 2.0\n\tpkgrel = 1\n\tepoch = 1\n\tarch = x86_64\n\t" + strings.Join(lines, "\n\t") + "\n\npkgname = sesame\n"
 }
 
-// BuildInfo returns the .BUILDINFO of sesame.
+// BuildInfo returns the .BUILDINFO of sesame, with installed packages such as
+// gcc-15.1-1-x86_64.
 func BuildInfo(installed ...string) string {
 	return "format = 2\npkgname = sesame\npkgbase = sesame\npkgver = 1:2.0-1\npkgarch = x86_64\npkgbuild_sha256sum = " + attest.SHA256([]byte(PKGBUILD)).String() +
 		"\npackager = A Person <person@example.org>\nbuilddate = 1700000000\nbuilddir = /build\nstartdir = /startdir\nbuildtool = devtools\nbuildtoolver = 1:1.3-1-any\n" +

@@ -28,10 +28,10 @@ var skippedDependencies = []string{
 
 const dpkgInfo = "/var/lib/dpkg/info/"
 
-// System repackages this machine's installed Debian packages for pacman, so that a root
-// directory made from them can run pacman and makepkg. It lists the packages in the
-// database, and returns them. If only is not empty, it packs just those Debian packages and
-// their dependencies, which is faster.
+// System repackages some of this machine's installed Debian packages for pacman, so that a
+// root directory made from them can run pacman and makepkg. It adds a package named
+// filesystem, lists the packages in the database, and returns them. If only is not empty,
+// it starts from those Debian packages instead of the default list, which can be faster.
 func (r *Repository) System(only ...string) []packaging.InstalledPackage {
 	r.t.Helper()
 	installed := map[string]deb822.Paragraph{}
@@ -92,8 +92,8 @@ func filesystem() []File {
 	}
 }
 
-// installedFiles returns the files of an installed Debian package. Paths in /bin, /sbin,
-// /lib and /lib64 are moved below /usr.
+// installedFiles returns the files of an installed Debian package, without most of
+// /usr/share. Paths in /bin, /sbin, /lib and /lib64 are moved below /usr.
 func (r *Repository) installedFiles(name, architecture string) []File {
 	r.t.Helper()
 	list, err := os.ReadFile(dpkgInfo + name + ".list")
@@ -116,6 +116,8 @@ func (r *Repository) installedFiles(name, architecture string) []File {
 			if rest != "" {
 				inside += "/" + rest
 			} else {
+				// On this machine the directory may be a symlink into /usr. Pack it as a
+				// directory.
 				info, err = os.Stat(path)
 				r.must(err)
 			}
@@ -154,7 +156,7 @@ func (r *Repository) SystemWith(more ...string) []packaging.InstalledPackage {
 }
 
 // Directory returns the files in dir on this machine as files of a package, below the path
-// inside. It leaves out Go's tests.
+// inside. It is meant for a Go installation, and leaves out tests, testdata and src/cmd.
 func (r *Repository) Directory(dir, inside string) []File {
 	r.t.Helper()
 	var files []File
