@@ -48,15 +48,15 @@ func nextPolicy(ctx context.Context, log monitor.Source, newest *policy.Version,
 func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.Time) (policy.Policy, error) {
 	newest := chain.Newest()
 	p := newest.Policy
-	same := key.Name() == p.Log.Origin
+	sameOrigin := key.Name() == p.Log.Origin
 	switch {
 	case now >= p.Expires:
 		return p, failure.Advise(failure.Usagef("policy %d expired at %v: what is logged under it cannot be signed any more", p.Serial, p.Expires),
 			"renew the policy first, wait until all releases are signed, and then change the log")
-	case !ends && !same:
+	case !ends && !sameOrigin:
 		return p, failure.Advise(failure.Usagef("--key: the key is named %q, the log %q", key.Name(), p.Log.Origin),
 			"to give this log another key: reprosign keygen --role log --name %s; to end it and open %s: reprosign log end", p.Log.Origin, key.Name())
-	case ends && same:
+	case ends && sameOrigin:
 		return p, failure.Advise(failure.Usagef("--key: the key is named %q, like the log that you are ending", key.Name()),
 			"the next log needs a name of its own; to give this log another key: reprosign log rotate")
 	}

@@ -62,11 +62,11 @@ func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	if !r.Continues {
 		return r, nil
 	}
-	others, err := droppedCheckpoints(ctx, tree, r.First.Size, s.seen)
+	dropped, err := droppedCheckpoints(ctx, tree, r.First.Size, s.seen)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range others {
+	for _, c := range dropped {
 		if c.Size <= r.Last.Size {
 			return nil, failure.Advise(failure.Newf(failure.Unverified, "%s: the newer checkpoint does not continue this tree of %d entries, root %v", c.where, c.Size, c.Root),
 				twoHistories)

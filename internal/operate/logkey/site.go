@@ -112,9 +112,9 @@ func (r release) String() string {
 // unsigned lists the releases that are decided, or about to be, and not signed yet. It leaves out releases
 // whose policy has an earlier log key than the chain's newest policy, because they can never be signed.
 func (s site) unsigned(ctx context.Context, chain *policy.Chain) ([]release, error) {
-	tooLate := map[uint64]bool{}
+	hasOtherKey := map[uint64]bool{}
 	for _, v := range chain.Since(0) {
-		tooLate[v.Serial] = v.Log.Key.Fingerprint() != chain.Newest().Log.Key.Fingerprint()
+		hasOtherKey[v.Serial] = v.Log.Key.Fingerprint() != chain.Newest().Log.Key.Fingerprint()
 	}
 	var unsigned []release
 	for _, state := range []string{agreed, logged} {
@@ -123,7 +123,7 @@ func (s site) unsigned(ctx context.Context, chain *policy.Chain) ([]release, err
 			return nil, err
 		}
 		for _, r := range releases {
-			if r.State == state && !tooLate[r.Policy.Serial] {
+			if r.State == state && !hasOtherKey[r.Policy.Serial] {
 				unsigned = append(unsigned, r)
 			}
 		}

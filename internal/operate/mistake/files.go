@@ -158,8 +158,8 @@ func (c Command) explainDamagedDocument(err error) error {
 	if !takesEither || c.Flags["reason"] != "" || len(c.Args) == 0 {
 		return nil
 	}
-	if _, damage := admin.Recognize(c.Args[0]); errors.Is(damage, jsonerror.ErrDamaged) {
-		return replaceMessage(err, "%v", damage)
+	if _, recognizeErr := admin.Recognize(c.Args[0]); errors.Is(recognizeErr, jsonerror.ErrDamaged) {
+		return replaceMessage(err, "%v", recognizeErr)
 	}
 	return nil
 }
@@ -179,8 +179,8 @@ func (c Command) explainDocument(err error) error {
 	if role := setup.InvitedRole(file); role != "" {
 		return failure.Advise(replaceMessage(err, "%s is an invitation", file), "%s; pass that file to reprosign policy edit --add", joinAdvice(file, role))
 	}
-	kind, unknown := admin.Recognize(file)
-	recognized := unknown == nil
+	kind, recognizeErr := admin.Recognize(file)
+	recognized := recognizeErr == nil
 	switch {
 	case !recognized:
 		return nil

@@ -16,8 +16,8 @@ import (
 
 const (
 	configName = "config.toml"
-	// usualDir is the directory that init creates for a user who gives no --dir.
-	usualDir = "reprosign"
+	// defaultDir is the directory that init creates for a user who gives no --dir.
+	defaultDir = "reprosign"
 )
 
 // NoConfiguration returns the usage error for a command that lacks a setting because no
@@ -26,7 +26,7 @@ const (
 func NoConfiguration(missing, flags string) error {
 	err := failure.Usagef("no configuration found, so there is %s", missing)
 	err = failure.Advise(err, "without a configuration file, pass %s", flags)
-	for _, dir := range []string{usualDir, "."} {
+	for _, dir := range []string{defaultDir, "."} {
 		path, absErr := filepath.Abs(filepath.Join(dir, configName))
 		if absErr == nil && setup.DirOfSettings(path) != "" && osfile.NameExists(path) {
 			return failure.Advise(err, "to use the installation that is here, run: export %s=%s", config.FileVariable, words.Shell(path))
@@ -43,7 +43,7 @@ func (c Command) CreatesConfig(systemConfig string) bool {
 	if !installs || osfile.NameExists(c.Config) {
 		return false
 	}
-	created := []string{filepath.Join(usualDir, configName), systemConfig}
+	created := []string{filepath.Join(defaultDir, configName), systemConfig}
 	if dir := c.Flags["dir"]; dir != "" {
 		created = []string{filepath.Join(dir, configName)}
 	}
@@ -107,7 +107,7 @@ func (c Command) explainDirectory(err error) error {
 	if given == "" && len(c.Args) > 0 {
 		given = c.Args[0]
 	}
-	for _, dir := range []string{filepath.Dir(given), filepath.Join(given, usualDir), usualDir} {
+	for _, dir := range []string{filepath.Dir(given), filepath.Join(given, defaultDir), defaultDir} {
 		if isRegular(filepath.Join(dir, setup.ProcessesFile)) {
 			err = replaceMessage(err, "%s contains no installation", given)
 			return failure.Advise(err, "there is an installation nearby; run: %s %s", c.Path, words.Shell(dir))
