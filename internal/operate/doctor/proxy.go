@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// adoptProxy sets the proxy variables of this process to those that are stored for the
-// machine's rebuilders and monitors. A process can have only one proxy, so for each
-// variable the last file that sets it wins.
+// adoptProxy makes this process use the proxy that is stored for the machine's rebuilder or
+// monitor. A process can have only one proxy, and [proxy.Adopt] keeps one that is already
+// set. So the environment's own proxy wins, and otherwise the first one found.
 func (o Options) adoptProxy() {
 	places := o.Further
 	if o.Dir != "" {

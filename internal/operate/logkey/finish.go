@@ -9,7 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// finish waits for the first checkpoint under the next policy, and records the change.
+// finish is the last step of a change of the log's key, from the policy s.before to s.next.
+// It waits for the first checkpoint under s.next, checks that it continues s.last, the last
+// checkpoint under the old key, and writes the record of the change to s.Dir. deadline ends
+// the waiting, but does not cancel requests.
 func (s *change) finish(ctx, deadline context.Context) error {
 	first, err := s.awaitFirst(ctx, deadline)
 	if err != nil {
@@ -40,7 +43,7 @@ func (s *change) finish(ctx, deadline context.Context) error {
 
 // awaitFirst polls the log until it serves a checkpoint that is valid under the next
 // policy, and returns that checkpoint. Until then the log may serve newer checkpoints under
-// the old key, which replace s.last unless LastSeen is set.
+// the old key. They replace s.last, unless the user has named its sources in LastSeen.
 func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 	for reported := false; ; reported = true {
 		signed, err := s.Checkpoint(ctx)
@@ -55,6 +58,7 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("waiting for the first checkpoint under policy %d: %w", s.next.Serial, ctx.Err())
 		}
+		// A non-empty origin means that the old key has signed the checkpoint.
 		if old.Origin != "" && len(s.LastSeen) == 0 {
 			// Only a split history is fatal. After any other error, s.last stays unchanged.
 			if err := s.advanceLast(ctx, signed); failure.StatusOf(err) == failure.Unverified {
@@ -99,8 +103,8 @@ func (s *change) advanceLast(ctx context.Context, signed []byte) error {
 		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
 }
 
-// reportLost reports the releases that the change of the key has left unsigned, and that
-// have no next attempt yet.
+// reportLost reports the releases whose decision was logged under the old key, and that are
+// still unsigned. Such a decision is never signed under the new key.
 func (s *change) reportLost(ctx context.Context) {
 	chain, err := s.Chain(ctx, s.before.Envelope)
 	var left []release

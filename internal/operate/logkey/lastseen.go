@@ -30,13 +30,15 @@ type seenCheckpoint struct {
 
 const twoHistories = "the log's key has signed two histories: publish both checkpoints"
 
-// readLastSeen reads a checkpoint of p's log from each source in from, which is a file or
-// the address of a witness. The log's key must have signed each of them. from must not be
-// empty.
+// readLastSeen finds the last checkpoint of p's log without relying on the log itself,
+// whose database may be lost. It reads a checkpoint from each source in from, which is a
+// file or the address of a witness. The log's key must have signed each of them. from must
+// not be empty.
 //
-// note is the largest checkpoint that enough witnesses cosigned, with the signature lines
-// of all its sources merged. A larger checkpoint may have reached some witnesses without
-// ever being published. all contains every checkpoint that was read, largest first.
+// note is the largest checkpoint that enough witnesses cosigned, as a signed note with the
+// signature lines of all its sources merged. A larger checkpoint may have reached some
+// witnesses without ever being published. all contains every checkpoint that was read from
+// a source, largest first.
 //
 // The signed notes in more only contribute signature lines to checkpoints that were read
 // from a source.
@@ -69,6 +71,7 @@ func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ..
 			return notes[s.Checkpoint], all, nil
 		}
 	}
+	// No checkpoint has enough cosignatures. Report what the largest one lacks.
 	_, err = openUnder(p, notes[all[0].Checkpoint])
 	return nil, nil, failure.Advise(failure.Newf(failure.Unverified, "checkpoint of %d entries from %s: %w", all[0].Size, strings.Join(from, ", "), err),
 		"name more witnesses with --last, or a file with a published checkpoint from a mirror")
@@ -78,6 +81,7 @@ func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ..
 // has size entries.
 func droppedCheckpoints(ctx context.Context, tree monitor.Tree, size int64, seen []seenCheckpoint) (list []seenCheckpoint, err error) {
 	for _, c := range seen {
+		// root stays zero, and so differs, if c is larger than the tree.
 		var root tlog.Hash
 		if c.Size <= size {
 			if root, err = tree.Root(ctx, c.Size); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // Rotate returns the unsigned next policy, which renews newest and changes the log's key to
-// key. The name of key must be the log's origin.
+// key. The name of key must be the log's origin (the log's name).
 //
 // newest must be in force, and the log's checkpoint must have the signatures that newest
 // requires.
@@ -21,12 +21,14 @@ func Rotate(ctx context.Context, log monitor.Source, newest *policy.Version, key
 	return nextPolicy(ctx, log, newest, key, false)
 }
 
-// End is like [Rotate], but ends the log. The name of key is the origin of the next log,
-// and must differ from the origin of every earlier policy.
+// End is like [Rotate], but ends the log, so that a next log with another origin continues
+// it. The name of key is that origin, and must differ from the origin of every earlier
+// policy.
 func End(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error) {
 	return nextPolicy(ctx, log, newest, key, true)
 }
 
+// nextPolicy implements [End] if ends is true, and [Rotate] otherwise.
 func nextPolicy(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey, ends bool) (policy.Policy, error) {
 	s := newSite(log)
 	if err := s.checkInForce(ctx, newest); err != nil {

@@ -22,8 +22,9 @@ var readmeText string
 
 var readme = template.Must(template.New(fileReadme).Parse(readmeText))
 
-// record is the proof that a log continued under another key. Last is the last checkpoint
-// under the old key, and First is the first checkpoint under the new key.
+// record documents a change of the log's key, and is published as proof that the log
+// continued. Last is the last checkpoint under the old key, and First is the first
+// checkpoint under the new key.
 type record struct {
 	Last, First translog.Checkpoint
 	// LastBy and FirstBy name the witnesses that cosigned them.
@@ -31,9 +32,11 @@ type record struct {
 	// Continues is true if the tree of Last is a prefix of the tree of First.
 	Continues bool
 	// Unconfirmed lists the checkpoints after Last that lack a quorum of witnesses, and
-	// that First does not continue.
+	// that First does not continue. It is set only if Continues is true.
 	Unconfirmed []translog.Checkpoint
 
+	// proof is the consistency proof from Last to First, and first is First as a signed
+	// note.
 	proof []tlog.Hash
 	first []byte
 }
@@ -92,6 +95,8 @@ func openCosigned(p *policy.Version, signed []byte) (c translog.Checkpoint, by s
 	return c, strings.Join(names, ", "), err
 }
 
+// writeRecord writes the checkpoints, the consistency proof if there is one, both policies
+// and a README to s.Dir.
 func (s *change) writeRecord(r *record) error {
 	files := []file{{fileLast, s.last}, {fileFirst, r.first}}
 	if r.Continues {

@@ -28,9 +28,9 @@ const (
 	logged = "logged"
 )
 
-// site is a log together with the dashboard that serves it. Only the log's data is
-// verified. The dashboard's responses are not, and serve only to protect operators from
-// mistakes.
+// site is a log together with the dashboard that serves it. Checkpoints and policies are
+// verified. The responses of the dashboard's API are not, and serve only to protect
+// operators from mistakes.
 type site struct {
 	*monitor.Log
 
@@ -109,8 +109,9 @@ func (r release) String() string {
 	return fmt.Sprintf("%s %s %s (%s), release %v, is %s", r.Source, r.Version, r.Architecture, r.Suite, r.ID, r.State)
 }
 
-// unsigned lists the releases that are decided, or about to be, and not signed yet. It leaves out releases
-// whose policy has an earlier log key than the chain's newest policy, because they can never be signed.
+// unsigned lists the releases that are decided, or about to be, and not signed yet. It
+// leaves out releases whose policy in chain has another log key than the chain's newest
+// policy, because they can never be signed.
 func (s site) unsigned(ctx context.Context, chain *policy.Chain) ([]release, error) {
 	hasOtherKey := map[uint64]bool{}
 	for _, v := range chain.Since(0) {

@@ -15,9 +15,11 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// submit waits until no release would be lost, and submits the next policy unless it is
-// already in force. After a successful return, s.last is the last checkpoint under the old
-// key. A dry run stops before the submission.
+// submit sends the coordinator the policy s.next, which changes the log's key, unless it is
+// already in force. A release that was decided under the old key is never signed under the
+// new one, so submit first calls awaitSigned. After a successful return, s.last is the
+// newest known checkpoint under the old key. A dry run stops before the submission.
+// deadline ends the waiting, but does not cancel requests.
 func (s *change) submit(ctx, deadline context.Context) error {
 	conn, err := s.Connect(ctx)
 	if err != nil {
@@ -85,7 +87,7 @@ func (s *change) isSubmitted(ctx context.Context, conn *bus.Conn) (bool, error) 
 }
 
 // lastCheckpoint returns the newest checkpoint under s.before. It reads it from the log or,
-// if LastSeen is set, from those sources, and then also sets s.seen.
+// if LastSeen names files or witnesses, from those, and then also sets s.seen.
 func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
 	if len(s.LastSeen) == 0 {
 		return s.checkpoint(ctx, s.before)
@@ -159,8 +161,9 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 // policy must be submitted only by [Switch], because decided releases could be lost.
 func ChangedBy(ctx context.Context, conn *bus.Conn, next policy.Policy) (bool, error) {
 	var known []*attest.Envelope
-	// The policy in force usually has the serial next.Serial-1. If serials were skipped,
-	// request all policies.
+	// Request the policies after serial next.Serial-2, because the policy in force usually
+	// has the serial next.Serial-1. If there are none, serials were skipped, so request all
+	// policies.
 	for _, after := range []uint64{max(next.Serial, 2) - 2, 0} {
 		reply, err := conn.Policies(ctx, bus.PolicyRequest{After: after})
 		if err != nil {

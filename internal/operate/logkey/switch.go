@@ -28,7 +28,8 @@ type Change struct {
 	Policies *policy.Chain
 	// Connect connects to the bus as a publisher. Switch closes the connection.
 	Connect func(context.Context) (*bus.Conn, error)
-	// Dir is the directory for the record. It is created if it does not exist.
+	// Dir is the directory for the record, the files that prove that the log continues
+	// under the new key. It is created if it does not exist.
 	Dir string
 	// LastSeen lists files that contain the last checkpoint under the old key, and
 	// addresses of witnesses to fetch it from. It is needed if the log's database was lost.
@@ -39,7 +40,8 @@ type Change struct {
 	Wait, AtOnce bool
 	// DryRun stops before the policy is submitted, and writes nothing.
 	DryRun bool
-	// Timeout bounds the total wait. If it is 0, Switch checks each condition once.
+	// Timeout is the time after which Switch stops polling. If it is 0, Switch checks each
+	// condition once.
 	Timeout time.Duration
 	// Report receives progress messages. It may be nil.
 	Report func(Kind, string)
@@ -69,7 +71,7 @@ type Kind int
 // Kinds of messages.
 const (
 	Done    Kind = iota // a step is done
-	Lost                // a release is not signed yet, or never will be
+	Lost                // a release or a checkpoint is lost, or may be
 	Todo                // an operator has to act
 	Waiting             // the current wait; each such message replaces the previous one
 )
@@ -83,9 +85,9 @@ const (
 	fileReadme       = "README"
 )
 
-// Switch brings the policy that gives a log another key into force, and records the
-// change. If it is interrupted, or ends with [failure.Timeout], the same call continues where
-// it stopped.
+// Switch submits a policy that gives the log another key, waits for the first checkpoint
+// under that key, and writes the record of the change to c.Dir. If it is interrupted, or
+// ends with [failure.Timeout], the same call continues where it stopped.
 func Switch(ctx context.Context, log monitor.Source, c Change) error {
 	s, err := newChange(log, c)
 	if err != nil {
@@ -127,7 +129,8 @@ func newChange(log monitor.Source, c Change) (*change, error) {
 	return s, nil
 }
 
-// ends reports whether the next log has another origin.
+// ends reports whether the change ends the log, which means that the next policy gives it
+// another origin (name).
 func (s *change) ends() bool { return s.next.Log.Origin != s.before.Log.Origin }
 
 func (s *change) describe() string {

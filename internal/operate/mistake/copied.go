@@ -1,7 +1,8 @@
 package mistake
 
 // This file explains the errors that occur when a party's directory is stored as a secret
-// and unpacked in a CI job.
+// and unpacked in a CI job. Each explain method returns err with advice if it recognizes
+// the mistake, and nil otherwise.
 
 import (
 	"errors"
@@ -24,7 +25,8 @@ func (c Command) explainEmptyConfig(err error) error {
 	return failure.Advise(err, "the configuration file %s is empty; put its content back, and in CI check that the job gets the secret that has it", c.Config)
 }
 
-// explainMissingTrust recognizes a missing trust file, and advises how to get a new one.
+// explainMissingTrust recognizes a missing trust file with an absolute path, and advises
+// how to get a new one.
 func (c Command) explainMissingTrust(err error) error {
 	missing, ok := errors.AsType[*fs.PathError](err)
 	// A relative path was typed by the user, so it is more likely mistyped than lost.

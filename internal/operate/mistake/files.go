@@ -29,6 +29,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
+// The explain methods in this file recognize a wrong file on the command line. Each returns
+// an improved error, or nil if it does not recognize the mistake.
+//
 // textArgument describes the first argument of a command that does not accept a binary file
 // there: the expected kind of argument, and the advice for a wrong one.
 type textArgument struct{ expected, advice string }
@@ -78,7 +81,8 @@ func (c Command) CheckFirstArgument() error {
 }
 
 // explainTextArgument names the expected file if a command that reads a policy or evidence
-// was given a directory or another kind of text file.
+// was given a directory, a TOML file in place of a policy, or another file in place of
+// evidence.
 func (c Command) explainTextArgument(err error) error {
 	want := textArguments[c.Path]
 	if want != policyArgument && want != evidenceArgument || len(c.Args) == 0 || len(failure.Advice(err)) > 0 {
@@ -95,8 +99,8 @@ func (c Command) explainTextArgument(err error) error {
 
 const evidenceSuffix = ".evidence.json"
 
-// explainMissingFile recognizes a relative path that does not exist, and names the
-// directory to which it is relative.
+// explainMissingFile recognizes a relative path with an extension that does not exist, and
+// names the directory to which it is relative.
 func (c Command) explainMissingFile(err error) error {
 	missing, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(missing, fs.ErrNotExist) || filepath.IsAbs(missing.Path) {
@@ -119,6 +123,8 @@ func (c Command) explainKey(err error) error {
 	switch {
 	case c.Key == "":
 		return nil
+	// A certificate is usually readable by everybody, so it fails the check of the key
+	// file's mode.
 	case errors.Is(err, config.ErrExposed) && startsWith(c.Key, "-----BEGIN PGP PUBLIC KEY"):
 		err = replaceMessage(err, "%s is an OpenPGP certificate, not your key", c.Key)
 		return failure.Advise(err, "pass --key with the .pem file that reprosign init, join or keygen created for you")
@@ -209,7 +215,8 @@ func (c Command) explainPublish(err error) error {
 	switch {
 	case !ok:
 		return nil
-	case !slices.Contains(c.Args, given.File): // a file that is to be removed need not exist
+	// The name is no argument, so it came from --remove, and need not exist.
+	case !slices.Contains(c.Args, given.File):
 		return failure.Advise(err, "--remove takes the name of a package's file in the repository, such as hello_1.0_amd64.deb")
 	case isDir(filepath.Join(given.File, "main")): // This is the pool of aptly or reprepro.
 		return failure.Advise(err, "name the packages below this directory, for example %s/*/*/*/*.deb", words.Shell(filepath.Clean(given.File)))
@@ -269,7 +276,8 @@ func isDir(file string) bool {
 // NUL byte.
 const binaryProbe = 4096
 
-// isBinary reports whether file is a regular file with binary content.
+// isBinary reports whether file is a regular file with a NUL byte near its start. It
+// decodes UTF-16 first, so that such text does not count as binary.
 func isBinary(file string) bool {
 	start := savedtext.Decode(readStart(file, binaryProbe))
 	return bytes.IndexByte(start, 0) >= 0

@@ -35,9 +35,9 @@ func NoConfiguration(missing, flags string) error {
 	return failure.Advise(err, "set %s to the config.toml of your installation, or put that file at ~/.config/reprosign/config.toml", config.FileVariable)
 }
 
-// CreatesConfig reports whether the command is about to create the file c.Config, which
-// does not exist yet. systemConfig is the system-wide configuration file, which the command
-// may create if it has no --dir.
+// CreatesConfig reports whether c.Config does not exist yet, and is a file that the command
+// may create. systemConfig is the system-wide configuration file, which the command may
+// create if it has no --dir.
 func (c Command) CreatesConfig(systemConfig string) bool {
 	installs := slices.Contains([]string{"reprosign init", "reprosign join", "reprosign restore"}, c.Path)
 	if !installs || osfile.NameExists(c.Config) {
@@ -58,8 +58,9 @@ func samePath(first, second string) bool {
 	return firstErr == nil && secondErr == nil && first == second
 }
 
-// StoppedInstallation returns the directory of the installation that a configuration file belongs
-// to, if none of its processes runs. Otherwise it returns "".
+// StoppedInstallation returns the directory of configFile if init has created it for use
+// with reprosign run, and none of its processes with health checks runs. Otherwise it
+// returns "".
 func StoppedInstallation(configFile string) string {
 	dir := setup.DirOfSettings(configFile)
 	if dir == "" {
@@ -75,8 +76,9 @@ func StoppedInstallation(configFile string) string {
 	return dir
 }
 
-// explainConfig recognizes an installation's directory, or the settings of one of its processes,
-// in place of its config.toml.
+// explainConfig recognizes an installation's directory, or the settings of one of its
+// processes, in place of its config.toml. Like the other explain methods, it returns an
+// improved error, or nil if it does not recognize the mistake.
 func (c Command) explainConfig(err error) error {
 	if c.Config == "" || !errors.Is(err, config.ErrFile) {
 		return nil
@@ -116,7 +118,7 @@ func (c Command) explainDirectory(err error) error {
 	return failure.Advise(err, "name the directory that you passed to reprosign init or reprosign join as --dir")
 }
 
-// explainPermission adds advice to a permission error that has none.
+// explainPermission adds advice to a file permission error that has none.
 func (c Command) explainPermission(err error) error {
 	denied, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(denied, fs.ErrPermission) || len(failure.Advice(err)) > 0 {

@@ -1,5 +1,6 @@
 // Package mistake turns common command-line mistakes into messages that name the cause and
-// the next step. It does not affect a command that works.
+// the next step. [Command.Explain] improves the error of a command that has failed, and
+// [Command.CheckFirstArgument] catches a few mistakes before the command runs.
 package mistake
 
 import (
@@ -59,7 +60,8 @@ func replaceMessage(err error, format string, args ...any) error {
 	return failure.Newf(failure.StatusOf(err), format, args...)
 }
 
-// explainSuite names the suites if --suite is unknown or missing.
+// explainSuite lists the policy's suites if --suite is unknown or missing. If it has no
+// helpful list, it names the command that shows one.
 func (c Command) explainSuite(err error) error {
 	suite := c.Flags["suite"]
 	unknown := suite != "" && reason.OfError(err) == bus.CodeUnknownSuite
