@@ -79,10 +79,10 @@ func (a Address) servers() []Address {
 // DSN returns the connection string for login. It selects the server that accepts writes,
 // because a disconnected standby would serve stale data.
 func (a Address) DSN(login, caFile, passfile string) string {
-	return a.dsn(database, login, caFile) + writable + keyword("passfile", passfile)
+	return a.dsn(database, login, caFile) + requireWritable + keyword("passfile", passfile)
 }
 
-const writable = " target_session_attrs=read-write"
+const requireWritable = " target_session_attrs=read-write"
 
 func (a Address) dsn(db, login, caFile string) string {
 	dsn := keyword("host", a.Host) + keyword("port", a.Port) + keyword("dbname", db) + keyword("user", login) + keyword("sslmode", a.SSLMode)

@@ -101,5 +101,5 @@ func (a *Admin) readCA() (err error) {
 // dsnActingAs returns a connection string, without the password, that logs in as the admin
 // and then assumes role.
 func (a Admin) dsnActingAs(role string) string {
-	return a.Address.dsn(database, a.user, a.caFile) + writable + keyword("options", "-c role="+role)
+	return a.Address.dsn(database, a.user, a.caFile) + requireWritable + keyword("options", "-c role="+role)
 }

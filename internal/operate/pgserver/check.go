@@ -69,8 +69,8 @@ func (a Admin) check(ctx context.Context, p Passwords) (serverState, error) {
 	case !s.usable:
 		return s, failure.Advise(fmt.Errorf("the server has a database %s that does not belong to %s, or whose encoding is not UTF8", database, a.user), "rename it, or use another server")
 	}
-	filled, err := a.HasTables(ctx)
-	if filled {
+	hasTables, err := a.HasTables(ctx)
+	if hasTables {
 		err = failure.Advise(fmt.Errorf("%w: its database %s has tables", ErrOccupied, database), "rename that database, or use another server")
 	}
 	return s, err

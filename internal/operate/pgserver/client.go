@@ -47,7 +47,7 @@ func NewClient(dsn string) (Client, error) {
 			c.dsn += keyword(name, values[name])
 		}
 	}
-	c.dsn += writable
+	c.dsn += requireWritable
 	return c, err
 }
 
@@ -76,7 +76,7 @@ func (a Admin) Owner() Client { return Client{a.dsnActingAs(owner), a.password} 
 
 // Coordinator returns a client with the coordinator's login on the admin's server.
 func (a Admin) Coordinator(p Passwords) Client {
-	return Client{a.Address.dsn(database, CoordinatorLogin, a.caFile) + writable, p.Coordinator}
+	return Client{a.Address.dsn(database, CoordinatorLogin, a.caFile) + requireWritable, p.Coordinator}
 }
 
 // Run runs program with args, followed by the connection options. The password is passed in

@@ -40,7 +40,7 @@ func (a Admin) loginTo(db string) login { return login{a.Address, a.CA, db, a.us
 // session connects to the server that accepts writes, calls work, and closes the
 // connection. It is bounded by sessionTimeout.
 func (l login) session(ctx context.Context, work func(context.Context, *pgx.Conn) error) error {
-	return l.connect(ctx, writable, work)
+	return l.connect(ctx, requireWritable, work)
 }
 
 // checkAllServers logs in to each server separately, so that a misconfigured standby is

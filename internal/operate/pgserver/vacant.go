@@ -18,21 +18,21 @@ func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
 	if err := a.Check(ctx, Passwords{}); err != nil && !errors.Is(err, ErrOccupied) {
 		return 0, err
 	}
-	filled, err := a.HasTables(ctx)
+	hasTables, err := a.HasTables(ctx)
 	if err != nil {
 		return 0, err
 	}
-	var granted, connected bool
+	var hasGrants, connected bool
 	err = a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `
 			SELECT current_setting('server_version_num')::int / 10000,
 			       EXISTS (SELECT FROM pg_shdepend WHERE dbid <> 0 AND refobjid = to_regrole('reprosign_coordinator')),
-			       EXISTS (SELECT FROM pg_stat_activity WHERE usename = $1)`, CoordinatorLogin).Scan(&major, &granted, &connected)
+			       EXISTS (SELECT FROM pg_stat_activity WHERE usename = $1)`, CoordinatorLogin).Scan(&major, &hasGrants, &connected)
 	})
 	switch {
 	case err != nil:
 		return 0, err
-	case filled || granted:
+	case hasTables || hasGrants:
 		return 0, fmt.Errorf("%w, or a copy of this one: it has tables", ErrOccupied)
 	case connected: // a new password would not end its session
 		return 0, failure.Advise(errors.New("a coordinator is connected to the PostgreSQL server"), "stop all coordinators")

@@ -21,12 +21,12 @@ func newAbsenceWarnings(before, after *policy.Policy) []string {
 // absenceWarnings returns a warning for each way in which the absence of one organization stops
 // releases. It ignores the log's own operator, without whose machines nothing is signed anyway.
 func absenceWarnings(p *policy.Policy) []string {
-	own := cmp.Or(p.Log.Operator, OperatorOf(p.Log.Origin))
+	logOperator := cmp.Or(p.Log.Operator, OperatorOf(p.Log.Origin))
 	var warnings []string
 	for i := range p.Suites {
-		warnings = append(warnings, absentOperatorWarnings(p, &p.Suites[i], own)...)
+		warnings = append(warnings, absentOperatorWarnings(p, &p.Suites[i], logOperator)...)
 	}
-	return append(warnings, absentWitnessWarnings(p.Witnesses, own)...)
+	return append(warnings, absentWitnessWarnings(p.Witnesses, logOperator)...)
 }
 
 // contributions counts how many votes or cosignatures each organization contributes.
