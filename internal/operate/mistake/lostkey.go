@@ -21,15 +21,15 @@ import (
 
 const lostKeyPage = "docs/operate/lost-key.md"
 
-// These precede the advice for a lost key. Following that advice would put a key that was
-// removed on purpose back on the server.
+// These lines come before the advice for a lost key. The key may have been removed from the
+// server on purpose, and recovering it from a backup would put it back.
 const (
 	movedKeyAdvice   = "if you have moved the admin key to another computer, run this command on that computer"
 	deletedKeyAdvice = "if you have deleted this key on purpose, run this command on a machine that has a publisher key, such as CI or your own computer"
 )
 
-// explainMissingKey recognizes a missing key file, and advises how to recover or replace
-// the key.
+// explainMissingKey recognizes a missing file for an admin's key or the configured party's
+// key, and advises how to recover or replace the key. It returns nil for other errors.
 func (c Command) explainMissingKey(err error) error {
 	missing, ok := errors.AsType[*config.MissingKeyError](err)
 	if !ok {
@@ -73,9 +73,9 @@ func (c Command) explainForeignAdminKey(err error) error {
 	return withAdvice(err, slices.Concat([]string{movedKeyAdvice}, advice, c.lostAdminKeyAdvice(c.adminOf(""))))
 }
 
-// unusedAdminKey returns the key file that belongs to the configuration, if it contains the
-// key of one of the policy's admins. It returns "" if there is no such file, or if the
-// command line already names that file.
+// unusedAdminKey returns the only key file in private/admin beside the configuration file,
+// if it contains the key of one of the policy's admins. It returns "" if there is no such
+// file, or if the command line already names that file.
 func (c Command) unusedAdminKey() string {
 	p := c.policy()
 	if p == nil || c.Config == "" {
@@ -126,7 +126,9 @@ func (c Command) place() setup.Place {
 	return setup.Place{Dir: c.Owner.Dir}
 }
 
-// adminOf returns the name of the admin whose key a file should be, or "" if that is not known.
+// adminOf guesses the name of the admin whose key should be in file, from the policy, the
+// file's name and the configured party's name. file may be empty. It returns "" if it has
+// no guess.
 func (c Command) adminOf(file string) string {
 	p := c.policy()
 	if p == nil {

@@ -13,8 +13,8 @@ import (
 // directory name.
 var bucketAddress = regexp.MustCompile(`^[\w.-]+:`)
 
-// missingDirectory returns the directory of the repository that the command names, if it does not exist.
-// Otherwise it returns "".
+// missingDirectory returns the repository directory that publish or rollback was given, if
+// it does not exist. Otherwise it returns "".
 func (c Command) missingDirectory() string {
 	dir := ""
 	switch {

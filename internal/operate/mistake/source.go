@@ -11,11 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// explainSourceDirectory recognizes a directory that build or submit was given in place of a .dsc:
-// the unpacked source package, or the directory that has the .dsc.
+// explainSourceDirectory recognizes a directory that build or submit was given in place of
+// a .dsc: the unpacked source package, or the directory that has the .dsc. It returns an
+// improved error, or nil if it does not recognize the mistake.
 func (c Command) explainSourceDirectory(err error) error {
 	submits := errors.Is(err, publisher.ErrOtherDirectory)
-	// With --init, the person wants a project in Git.
+	// With --init, the user wants a build file for a Git project, so advice about a .dsc
+	// would mislead.
 	builds := c.Path == "reprosign build" && c.Flags["init"] == "" && errors.Is(err, gitsource.ErrNoRepository)
 	if !submits && !builds {
 		return nil
@@ -27,7 +29,7 @@ func (c Command) explainSourceDirectory(err error) error {
 	if dsc := dscOfUnpacked(dir); dsc != "" {
 		return adviseDSC(replaceMessage(err, "%q is an unpacked Debian source package, but %s takes its .dsc", dir, c.Path), dir, dsc)
 	}
-	sources, _ := filepath.Glob(filepath.Join(dir, "*.dsc")) // a name that is no pattern matches nothing
+	sources, _ := filepath.Glob(filepath.Join(dir, "*.dsc")) // A malformed pattern matches nothing.
 	if len(sources) > 0 {
 		return failure.Advise(err, "name the source package in it: %s", words.Shell(sources[0]))
 	}
@@ -39,7 +41,8 @@ func (c Command) explainSourceDirectory(err error) error {
 
 // explainBuiltFile recognizes a package that build was given in place of its source.
 func (c Command) explainBuiltFile(err error) error {
-	// With --compare, the arguments may include further packages.
+	// With --compare, the arguments may include further packages. "[]" is the value of that
+	// flag if it is not set.
 	if c.Path != "reprosign build" || c.Flags["compare"] != "[]" || len(c.Args) == 0 || !isBinary(c.Args[0]) {
 		return nil
 	}
@@ -66,8 +69,8 @@ var changelogHead = regexp.MustCompile(`^([a-z0-9][a-z0-9+.-]+) \((?:\d+:)?([A-Z
 // maxChangelogHead is the number of bytes of a changelog in which dscOfUnpacked looks for the version.
 const maxChangelogHead = 512
 
-// dscOfUnpacked returns the file that dpkg-source writes for a directory, or "" if the directory is
-// no Debian source package. The file need not exist.
+// dscOfUnpacked returns the path of the .dsc that dpkg-source writes for dir, or "" if dir
+// has no valid debian/changelog. The file need not exist.
 func dscOfUnpacked(dir string) string {
 	head := changelogHead.FindSubmatch(readStart(filepath.Join(dir, "debian", "changelog"), maxChangelogHead))
 	if head == nil {

@@ -41,7 +41,8 @@ func Guesses() []Guess {
 	}
 }
 
-// explainGuess names the command for a task in place of a command that does not exist.
+// explainGuess recognizes a command in [Guesses], and returns an error that names the real
+// command. Otherwise it returns nil.
 func (c Command) explainGuess(err error) error {
 	if len(c.Args) == 0 {
 		return nil
@@ -74,8 +75,9 @@ func (c Command) explainDirFlag(err error) error {
 		words.Shell(file), config.FileVariable)
 }
 
-// AdviseSeveralValues explains an unexpected argument that follows the value of a flag, as when the
-// shell has expanded a pattern. repeatable lists the flags that may be given several times, with their dashes.
+// AdviseSeveralValues adds advice to err if an unexpected argument follows the value of a
+// repeatable flag, as when the shell has expanded a pattern. repeatable lists the flags
+// that may be given several times, with their dashes.
 func (c Command) AdviseSeveralValues(err error, repeatable []string) error {
 	for line := c.splitLine(); len(line) >= 3; line = line[1:] {
 		flag, value, next := line[0], line[1], line[2]

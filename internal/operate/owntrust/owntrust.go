@@ -1,10 +1,11 @@
-// Package owntrust keeps an admin's own trust file current.
+// Package owntrust keeps an admin's own trust file current. A trust file contains the
+// policy that a verifier trusts from the start, the pinned policy.
 //
 // A verifier follows later policies by itself, but it takes the insecure flag, the
-// witnesses and the stolen keys from the policy in its trust file. So only a person may
-// decide to replace that policy. An admin who has reviewed a policy has already made that
-// decision, so the file advances as soon as the coordinator accepts the policy. The review
-// is recorded beside the file, because another admin may submit the policy later.
+// witnesses and the stolen keys from the pinned policy. So only a person may decide to
+// replace that policy. An admin who has reviewed a policy has already made that decision,
+// so the file can advance once the coordinator has accepted the policy. The review is
+// recorded beside the file, because another admin may submit the policy later.
 package owntrust
 
 import (
@@ -64,7 +65,7 @@ func Open(settingsFile, path string) *File {
 	return &File{Path: path, Pinned: pinned, trust: trust}
 }
 
-// HasReview reports whether a reviewed policy waits for acceptance beside the trust file at path.
+// HasReview reports whether a review is recorded beside the trust file at path.
 func HasReview(path string) bool {
 	_, err := os.Stat(reviewPath(path))
 	return err == nil
@@ -83,13 +84,13 @@ func (f *File) RecordReview(serial uint64, e *attest.Envelope) error {
 	return durable.Replace(reviewPath(f.Path), append(data, '\n'), 0o644)
 }
 
-// Advance updates the file to the reviewed policy if that policy is among policies, and
-// returns it. policies are the policies that the coordinator has accepted, oldest first.
-// They need not be trusted, because Advance verifies them. If it returns no policy, the
-// file is unchanged.
+// Advance updates the file to the reviewed policy, and returns that policy, if it is among
+// policies and newer than f.Pinned. Otherwise it returns nil. policies are the policies
+// that the coordinator has accepted, oldest first. They need not be trusted, because
+// Advance verifies them before it updates the file.
 //
-// The record of the review is deleted as soon as any policy with its serial, or a higher
-// serial, is accepted.
+// Advance deletes the record of the review if it is unreadable, or if policies include one
+// with its serial or a higher one.
 func (f *File) Advance(policies []*attest.Envelope) (*policy.Version, error) {
 	reviewed, err := f.readReview()
 	if errors.Is(err, os.ErrNotExist) {

@@ -66,7 +66,7 @@ func (a Address) Local() bool {
 	})
 }
 
-// servers returns an address for each host.
+// servers returns an address for each host. A single port applies to all hosts.
 func (a Address) servers() []Address {
 	ports := strings.Split(a.Port, ",")
 	var list []Address
@@ -82,6 +82,8 @@ func (a Address) DSN(login, caFile, passfile string) string {
 	return a.dsn(database, login, caFile) + requireWritable + keyword("passfile", passfile)
 }
 
+// requireWritable is appended to a connection string to select the server that accepts
+// writes.
 const requireWritable = " target_session_attrs=read-write"
 
 func (a Address) dsn(db, login, caFile string) string {

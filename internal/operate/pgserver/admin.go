@@ -70,6 +70,8 @@ func ReadAddress(dsn string) (Address, []byte, error) {
 	return a.Address, a.CA, err
 }
 
+// adminOf returns the Admin that the keywords v describe. sslmode defaults to verify-full,
+// or to disable for a local server without sslrootcert.
 func adminOf(v map[string]string) (Admin, error) {
 	if v["host"] == "" || v["user"] == "" {
 		return Admin{}, errSyntax

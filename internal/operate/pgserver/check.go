@@ -23,7 +23,7 @@ type serverState struct {
 	major     int
 	mayCreate bool     // the admin may create roles and databases
 	roles     []string // the installation's roles that already exist
-	marker    string   // the comment on the owner role; see Passwords.marker
+	marker    string   // the comment on the owner role, which identifies the installation
 	usable    bool     // the database is absent, or belongs to the admin and is in UTF8
 }
 
@@ -52,6 +52,7 @@ func (a Admin) Check(ctx context.Context, p Passwords) error {
 	return err
 }
 
+// check returns the server's state, and an error if [Admin.Create] must not use the server.
 func (a Admin) check(ctx context.Context, p Passwords) (serverState, error) {
 	s, err := a.inspect(ctx)
 	switch {
@@ -61,6 +62,7 @@ func (a Admin) check(ctx context.Context, p Passwords) (serverState, error) {
 		return s, fmt.Errorf("the server runs PostgreSQL %d; reprosign requires %d or newer", s.major, oldestMajor)
 	case !s.mayCreate:
 		return s, failure.Advise(fmt.Errorf("user %s may not create roles and databases", a.user), "name a superuser, or a user with CREATEROLE and CREATEDB")
+	// An earlier call with the same passwords has created the roles.
 	case s.marker == p.marker():
 		return s, nil
 	case len(s.roles) > 0:

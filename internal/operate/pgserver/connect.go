@@ -58,6 +58,8 @@ func (l login) checkAllServers(ctx context.Context) error {
 
 func ping(ctx context.Context, conn *pgx.Conn) error { return conn.Ping(ctx) }
 
+// connect opens a connection, calls work, and closes the connection. keywords is appended
+// to the connection string.
 func (l login) connect(ctx context.Context, keywords string, work func(context.Context, *pgx.Conn) error) error {
 	config, err := l.config(keywords)
 	if err != nil {
@@ -69,7 +71,7 @@ func (l login) connect(ctx context.Context, keywords string, work func(context.C
 	if err != nil {
 		return l.explain(err)
 	}
-	defer func() { _ = conn.Close(ctx) }() // all work is committed
+	defer func() { _ = conn.Close(ctx) }() // work has committed or failed by now
 	// Like the coordinator, these sessions must not depend on the default of the server or the login.
 	if _, err := conn.Exec(ctx, "SET default_transaction_isolation = 'read committed'"); err != nil {
 		return err

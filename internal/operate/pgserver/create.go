@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/deploy/postgresql"
 )
 
-// Create creates the roles and an empty database. Store p before calling it, because it can
-// be repeated only with the same passwords. It never changes the password of an existing
-// role.
+// Create creates the installation's roles, with the passwords p, and an empty database.
+// Store p before calling it, because it can be repeated only with the same passwords. It
+// never changes the password of an existing role.
 func (a Admin) Create(ctx context.Context, p Passwords) error {
 	s, err := a.check(ctx, p)
 	if err != nil {
@@ -41,8 +41,9 @@ func createRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
 	return claimRoles(ctx, conn, p)
 }
 
-// claimRoles creates the missing roles, sets the passwords of the logins to p, and puts the
-// installation's marker on the owner role.
+// claimRoles creates the missing roles, and sets the passwords of the logins to p. It also
+// puts a marker that is derived from p into the comment of the owner role, so that a later
+// call recognizes the roles as this installation's.
 func claimRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
 	var script strings.Builder
 	script.WriteString(postgresql.Roles)
@@ -64,7 +65,8 @@ var (
 	statement   = regexp.MustCompile(`([^;\\]+)(;|\\gexec)`)
 )
 
-// runScript runs a script as psql does.
+// runScript runs a psql script that consists of SQL statements, comments, \set lines, which
+// it ignores, and \gexec, which runs each row of a query's result as a statement.
 func runScript(ctx context.Context, conn *pgx.Conn, script string) error {
 	for _, m := range statement.FindAllStringSubmatch(ignoredLine.ReplaceAllString(script, ""), -1) {
 		rows, _ := conn.Query(ctx, m[1], pgx.QueryExecModeExec) // CollectRows returns the error

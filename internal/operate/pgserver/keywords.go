@@ -24,6 +24,7 @@ func parseKeywords(text string) (map[string]string, error) {
 		if m == nil {
 			return nil, errSyntax
 		}
+		// m[2] is a quoted value and m[3] a bare one. Only one of them matches.
 		values[m[1]] = escapeForm.ReplaceAllString(m[2]+m[3], "$1")
 		text = text[len(m[0]):]
 	}

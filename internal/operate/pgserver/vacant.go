@@ -15,6 +15,8 @@ import (
 // [Admin.Check], it accepts existing roles that have no tables in any database, as are left
 // behind when a database is lost.
 func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
+	// Passwords{} matches no installation, so Check reports any existing role as
+	// ErrOccupied. The checks below decide about that case.
 	if err := a.Check(ctx, Passwords{}); err != nil && !errors.Is(err, ErrOccupied) {
 		return 0, err
 	}
@@ -22,6 +24,8 @@ func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	// hasGrants is true if the coordinator's role has privileges in any database, which
+	// reveals tables in a database of another name.
 	var hasGrants, connected bool
 	err = a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `
@@ -40,9 +44,9 @@ func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
 	return major, nil
 }
 
-// TakeOver sets the passwords of the existing roles on a vacant server to p. [Admin.Create]
-// then accepts p, and no process of the earlier installation can log in. It changes nothing
-// if the server has none of the roles.
+// TakeOver sets the passwords of the logins to p, on a server that passes
+// [Admin.CheckVacant]. [Admin.Create] then accepts p, and the passwords of the earlier
+// installation no longer work. It changes nothing if the server has none of the roles.
 func (a Admin) TakeOver(ctx context.Context, p Passwords) error {
 	if _, err := a.CheckVacant(ctx); err != nil {
 		return err

@@ -48,7 +48,8 @@ func (s contributions) indispensable(needed int, own string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == own || s[name] <= spare })
 }
 
-// absentOperatorWarnings returns a warning for each architecture for which suite has no operator to spare.
+// absentOperatorWarnings returns a warning for each architecture for which suite reaches
+// its threshold, but would miss it without one of the operators other than own.
 func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, own string) (warnings []string) {
 	remedy := "add another operator"
 	if lower := suite.Threshold - 1; lower >= majority(p.Operators(suite)) {
@@ -66,9 +67,9 @@ func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, own string) (
 	return warnings
 }
 
-// absentWitnessWarnings returns a warning if the log depends on the witnesses of a single
-// organization other than own. It also considers a restart: a starting coordinator needs
-// more witnesses than the quorum, unless the quorum is a majority.
+// absentWitnessWarnings returns a warning if the log cannot do without the witnesses of
+// some organization other than own. It also considers a restart: a starting coordinator
+// needs more witnesses than the quorum, unless the quorum is a majority.
 func absentWitnessWarnings(w policy.Witnesses, own string) []string {
 	cosignatures := contributions{}
 	for _, k := range w.Keys {
@@ -84,8 +85,7 @@ func absentWitnessWarnings(w policy.Witnesses, own string) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	// A simple majority is the quorum that lets a coordinator start with the fewest
-	// witnesses.
+	// No quorum lets a coordinator start with fewer witnesses than a simple majority does.
 	best := majority(len(w.Keys))
 	remedy := fmt.Sprintf("pass --witness-quorum %d", best)
 	if len(cosignatures.indispensable(best, own)) > 0 {
