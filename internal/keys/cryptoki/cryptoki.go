@@ -81,7 +81,8 @@ type Attribute struct {
 	Value []byte `json:"value"`
 }
 
-// Token is a part of a CK_TOKEN_INFO, without the padding of its texts.
+// Token describes the token in a slot. It has some fields of its CK_TOKEN_INFO, without the
+// padding of the texts.
 type Token struct {
 	Slot         uint   `json:"slot"`
 	Label        string `json:"label"`

@@ -23,7 +23,7 @@ const (
 	maxDescription = 1 << 20
 )
 
-// Backup is a backup of a device.
+// Backup is a backup of a NetHSM, the device that holds the signing keys.
 type Backup struct {
 	Description
 
@@ -36,7 +36,7 @@ type Backup struct {
 type Description struct {
 	Time   time.Time `json:"time"` // zero if the backup has no description
 	URL    string    `json:"url"`
-	Trust  string    `json:"trust"`           // as in the signer's settings
+	Trust  string    `json:"trust"`           // how the device's TLS certificate is checked, as in the signer's settings
 	Device string    `json:"device,omitzero"` // the device's id
 	// Firmware is the device's version. It is known only if an administrator was logged in.
 	Firmware string `json:"firmware,omitzero"`
@@ -51,8 +51,9 @@ type document struct {
 	Description
 
 	SHA256 attest.Digest `json:"sha256"` // of the backup
-	// Entries is the result of [countEntries]. It is stored here because the user that runs
-	// the backup timer cannot read root's backups.
+	// Entries is the number of keys, users and settings in the backup, or 0 if it is
+	// unknown. It is stored here because the user that runs the scheduled backups cannot
+	// read root's backups.
 	Entries int `json:"entries,omitzero"`
 }
 
@@ -69,8 +70,8 @@ func (b Backup) describe() ([]byte, error) {
 }
 
 // Read reads the backup in file, and its description if there is one beside it. It rejects
-// a backup that is incomplete or has changed, because a device would restore the first part
-// before it detected the damage.
+// a backup that is visibly incomplete or does not have the digest in its description,
+// because a device would restore the first part before it detected the damage.
 func Read(file string) (Backup, error) { return read(file, userfile.ReadFile) }
 
 func read(file string, readFile func(file string, limit int64) ([]byte, error)) (Backup, error) {
@@ -83,7 +84,7 @@ func read(file string, readFile func(file string, limit int64) ([]byte, error)) 
 		return Backup{}, failure.Advise(failure.Usagef("%s: %w", file, err), advice)
 	}
 	text, err := readFile(descriptionPath(file), maxDescription)
-	if errors.Is(err, fs.ErrNotExist) { // another tool made it
+	if errors.Is(err, fs.ErrNotExist) { // another tool may have made the backup
 		return Backup{Data: data}, nil
 	}
 	var d document

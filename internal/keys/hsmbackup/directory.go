@@ -43,7 +43,8 @@ const (
 )
 
 // backupFileName matches the files of a backup, and the temporary files that an interrupted
-// backup by an earlier version may have left.
+// backup by an earlier version may have left. Its groups are the number, the time,
+// changeMark, the extension, and the suffix of a temporary file.
 var backupFileName = regexp.MustCompile(`^(\d{6,9})-(\d{8}T\d{6}Z)(-change)?(\.bkp|\.json)(\.new)?$`)
 
 // Dir is a directory with the backups of one signer's device. Other files may be in it.
@@ -54,6 +55,8 @@ type Stored struct {
 	File string    // path
 	Time time.Time // when it was made, to the second
 
+	// afterChange is true if the backup was made at the end of a change to the device, such
+	// as a new key.
 	afterChange bool
 	number      int
 	isBackup    bool // File is a finished .bkp file, not a description or a temporary file
@@ -62,7 +65,8 @@ type Stored struct {
 // Files returns the paths of the backup's description and of the backup.
 func (s Stored) Files() []string { return []string{descriptionPath(s.File), s.File} }
 
-// list returns the files of all backups, newest first.
+// list returns the files of all backups, including descriptions and temporary files,
+// highest number first.
 func (d Dir) list() ([]Stored, error) {
 	entries, err := os.ReadDir(string(d))
 	var list []Stored
@@ -128,7 +132,8 @@ func (s Stored) Check() error {
 }
 
 // Store writes b durably to the directory, or fails if b is incomplete. afterChange marks a
-// backup that was made at the end of a change, as opposed to a routine backup.
+// backup that was made at the end of a change to the device, such as a new key, as opposed
+// to a routine backup from the systemd timer.
 //
 // It then deletes all but the newest keep backups of the same kind; zero keeps all. Because
 // the kinds are counted separately, the daily backups of a device that has lost a key never
@@ -205,7 +210,7 @@ func (d Dir) lock(ctx context.Context) (*durable.Locked, error) {
 	if err := durable.SyncDirectory(filepath.Dir(string(d))); err != nil {
 		return nil, err
 	}
-	// A backup holds the lock only while it writes two small files.
+	// A backup holds the lock only briefly, to write and delete a few small files.
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	lock, err := durable.Lock(ctx, string(d), durable.Directory, nil)
@@ -218,9 +223,9 @@ func (d Dir) lock(ctx context.Context) (*durable.Locked, error) {
 // ShrunkAdvice is the advice that accompanies a warning from [Dir.Shrunk].
 const ShrunkAdvice = "unless a restore or the deletion of a key or a user explains this, read the device's log, and keep a copy of the earlier backup"
 
-// Shrunk returns a warning if the newest backup has fewer entries than the previous backup,
-// and otherwise "". A device omits entries that it cannot read from its store, and still
-// marks the backup as complete.
+// Shrunk returns a warning if the descriptions show that the newest backup has fewer
+// entries (keys, users and settings) than the previous backup, and otherwise "". A device
+// omits entries that it cannot read from its store, and still marks the backup as complete.
 func (d Dir) Shrunk() string {
 	list, _ := d.list() // Newest reports that error
 	list = slices.DeleteFunc(list, func(s Stored) bool { return !s.isBackup })

@@ -9,14 +9,16 @@ import (
 // maxSize is the largest size of a backup, in bytes.
 const maxSize = 256 << 20
 
-// A backup consists of the header, a version byte, and length-prefixed fields. The first
-// few fields describe the backup, and each later field is a key, a user or a setting.
+// A NetHSM backup consists of the header, a version byte, length-prefixed fields and, from
+// version 1, an end mark. The first few fields describe the backup, and each later field is
+// a key, a user or a setting.
 const (
 	header     = "_NETHSM_BACKUP_"
 	lengthSize = 3
 )
 
-// formats are the known versions. Firmware before 4.0 writes version 0, whose end is not marked.
+// formats are the known formats, indexed by the version byte. Firmware before 4.0 writes
+// version 0, whose end is not marked.
 var formats = []struct {
 	metadataFields int
 	end            string
@@ -41,6 +43,7 @@ func countEntries(data []byte) (int, error) {
 	switch {
 	case len(data) > maxSize:
 		return 0, fmt.Errorf("the backup has more than %d bytes", maxSize)
+	// Data that ends within the header is a truncated backup, which the next case reports.
 	case !ok && !bytes.HasPrefix([]byte(header), data):
 		return 0, errors.New("not a backup of a NetHSM")
 	case !ok || len(rest) == 0:

@@ -67,6 +67,13 @@ func Pack(p Package) []byte {
 	release = cmp.Or(release, "1")
 	payload := payloadOf(p.Files)
 	provided := version + "-" + release
+	// The numbers are those of rpm's rpmtag.h. By line:
+	//
+	//   - languages, name, version, release, summary, description
+	//   - build time, size, license, operating system, architecture
+	//   - source rpm
+	//   - payload format, payload compression, algorithm of the file digests
+	//   - payload digest and its algorithm
 	tags := map[uint32]any{
 		100: []string{"C"}, 1000: p.Name, 1001: version, 1002: release, 1004: "Greets", 1005: "Prints a greeting.",
 		1006: []uint32{1_700_000_000}, 1009: []uint32{1}, 1014: "Apache-2.0", 1021: "linux", 1022: cmp.Or(p.Architecture, "noarch"),
@@ -77,6 +84,7 @@ func Pack(p Package) []byte {
 	if epoch != "" {
 		var number uint32
 		testkit.Must(fmt.Sscan(epoch, &number))
+		// epoch
 		tags[1003] = []uint32{number}
 		provided = epoch + ":" + provided
 	}
@@ -87,9 +95,14 @@ func Pack(p Package) []byte {
 	maps.Copy(tags, fileTags(p.Files))
 	maps.Copy(tags, p.Tags)
 	maps.DeleteFunc(tags, func(_ uint32, value any) bool { return value == nil })
+	// 63 and 62 are the region tags of the main header and the signature header. The latter
+	// holds the SHA-256 of the main header (273) and the size of that header and the
+	// payload (1000).
 	header := encodeHeader(63, tags)
 	signatures := encodeHeader(62, map[uint32]any{273: attest.SHA256(header).String(), 1000: []uint32{uint32(len(header) + len(payload))}})
 
+	// The lead is the fixed start of the file. It begins with the magic number and the
+	// format version.
 	lead := make([]byte, 96)
 	copy(lead, "\xed\xab\xee\xdb\x03")
 	lead[77] = 1 // Linux
@@ -102,6 +115,7 @@ const (
 	regularFile     = 0o100644
 )
 
+// fileTags returns the header tags that list files, all regular and owned by root.
 func fileTags(files map[string]string) map[uint32]any {
 	if len(files) == 0 {
 		return nil
@@ -118,16 +132,20 @@ func fileTags(files map[string]string) map[uint32]any {
 	}
 	zeros := make([]uint32, len(files))
 	root := slices.Repeat([]string{"root"}, len(files))
+	// The tags are, in order: sizes, modes, devices, modification times, digests, link
+	// targets, flags, users, groups, directory indexes, base names and directory names.
 	return map[uint32]any{
 		1028: sizes, 1030: slices.Repeat([]uint16{regularFile}, len(files)), 1033: make([]uint16, len(files)), 1034: zeros, 1035: digests,
 		1036: make([]string, len(files)), 1037: zeros, 1039: root, 1040: root, 1116: numbers, 1117: names, 1118: directories,
 	}
 }
 
-// payloadOf returns a packed cpio archive in the format newc.
+// payloadOf returns a gzipped cpio archive of files in the format newc.
 func payloadOf(files map[string]string) []byte {
 	var archive []byte
 	add := func(name string, mode int, content string) {
+		// The fields are: magic, inode, mode, user and group, number of links, modification
+		// time, size, four device numbers, length of the name, checksum and name.
 		archive = fmt.Appendf(archive, "070701%08x%08x%016x%08x%08x%08x%032x%08x%08x%s\x00", len(archive)+1, mode, 0, 1, 0, len(content), 0, len(name)+1, 0, name)
 		archive = padded(append(padded(archive, 4), content...), 4)
 	}
@@ -142,6 +160,8 @@ func payloadOf(files map[string]string) []byte {
 	return packed.Bytes()
 }
 
+// encodeHeader returns an rpm header with tags. Its first entry and the trailer of its data
+// have the tag region, and mark the whole header as one unit.
 func encodeHeader(region uint32, tags map[uint32]any) []byte {
 	var index, data []byte
 	for _, tag := range slices.Sorted(maps.Keys(tags)) {
@@ -156,6 +176,8 @@ func encodeHeader(region uint32, tags map[uint32]any) []byte {
 	return appendNumbers(slices.Concat(header, index, data), region, typeBytes, -entries*entrySize, entrySize)
 }
 
+// encodeValue returns rpm's type number for value, its number of elements, its alignment in
+// bytes, and its encoding.
 func encodeValue(value any) (kind, count uint32, alignment int, data []byte) {
 	switch value := value.(type) {
 	case string:
