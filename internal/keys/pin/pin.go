@@ -109,7 +109,7 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, triesLeft int) (*Try, err
 func (t *Try) End(outcome Outcome) error {
 	defer t.release()
 	g := t.guard
-	known := samePIN(g.accepted, t.pin)
+	wasAccepted := samePIN(g.accepted, t.pin)
 	g.lastUnanswered = nil
 	switch outcome {
 	case Accepted:
@@ -119,7 +119,7 @@ func (t *Try) End(outcome Outcome) error {
 		return g.refuse(t.pin)
 	case Unknown:
 		g.accepted = nil
-		if !known {
+		if !wasAccepted {
 			return g.checkNoMark()
 		}
 		g.lastUnanswered = t

@@ -141,7 +141,7 @@ func (s *Search) certificate(fingerprint string) *openpgp.Published {
 // must not fill the log.
 func (s *Search) revocationsOf(c *openpgp.Published) (all []Revocation) {
 	for _, found := range s.signatures {
-		says, isRevoked := c.WithRevocations(openpgp.Revocations{found.packet}).Revocation()
+		details, isRevoked := c.WithRevocations(openpgp.Revocations{found.packet}).Revocation()
 		if !isRevoked {
 			continue
 		}
@@ -149,7 +149,7 @@ func (s *Search) revocationsOf(c *openpgp.Published) (all []Revocation) {
 		if err != nil {
 			continue
 		}
-		r := Revocation{Revocation: says, Certificate: c.Certificate(), Key: key, Signature: found.packet, Source: found.source}
+		r := Revocation{Revocation: details, Certificate: c.Certificate(), Key: key, Signature: found.packet, Source: found.source}
 		if r.fitsLogEntry() && !slices.ContainsFunc(all, r.isEquivalent) {
 			all = append(all, r)
 		}

@@ -112,9 +112,9 @@ func Parse(data []byte) (*File, error) {
 
 // check validates a file that was parsed from data. reading is the parser's error, if any,
 // and checksum is the stated SHA-256 of the content.
-func (f *File) check(reading error, checksum, data []byte) error {
-	if reading != nil {
-		return reading
+func (f *File) check(parseErr error, checksum, data []byte) error {
+	if parseErr != nil {
+		return parseErr
 	}
 	if err := checkLabel(f.Label); err != nil {
 		return err

@@ -31,7 +31,7 @@ type PrivateKey struct {
 // ReadPrivateKey reads a holder's key file. path has the syntax of [config.ReadSecretFile].
 // If the file is an encrypted SSH key, it calls passphrase once.
 func ReadPrivateKey(path string, passphrase func() ([]byte, error)) (*PrivateKey, error) {
-	if isPrivate(path) {
+	if looksLikePrivateKey(path) {
 		return nil, failure.Usagef("a private key was given in place of its file; replace that key, because others can see arguments")
 	}
 	if strings.HasSuffix(path, ".pub") { // check this first, or the error would be about the file's permissions

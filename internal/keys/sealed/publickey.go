@@ -33,7 +33,7 @@ type unusableError struct{ error }
 // as in authorized_keys. SSH keys that cannot decrypt are left out with a warning, if others remain.
 // Errors never quote the file, which may be a private key.
 func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Holder, error) {
-	if isPrivate(keyFile) || isPrivate(name) {
+	if looksLikePrivateKey(keyFile) || looksLikePrivateKey(name) {
 		return Holder{}, failure.Usagef("a private key was given in place of a holder's file; replace that key, because others can see arguments")
 	}
 	if _, err := parseKey(keyFile); err == nil {
@@ -84,7 +84,7 @@ func EncryptTo(key string, plain []byte) ([]byte, error) {
 	return Holder{Keys: keys}.Encrypt(plain)
 }
 
-func isPrivate(text string) bool {
+func looksLikePrivateKey(text string) bool {
 	return slices.ContainsFunc([]string{"AGE-SECRET-KEY-", "AGE-PLUGIN-", "PRIVATE KEY", "PuTTY-User-Key-File"},
 		func(mark string) bool { return strings.Contains(text, mark) })
 }
@@ -93,7 +93,7 @@ func parseKeys(text string) (keys []string, unusable []error, err error) {
 	switch {
 	case strings.Contains(text, "-----BEGIN PGP"):
 		return nil, nil, failure.Advise(errors.New("it is an OpenPGP key"), keyAdvice)
-	case isPrivate(text):
+	case looksLikePrivateKey(text):
 		return nil, nil, failure.Advise(errors.New("it is a private key, which must stay with its holder"),
 			"ask for the public key: the file that ends in .pub, or the output of age-keygen -y")
 	case strings.Contains(text, "BEGIN SSH2 PUBLIC KEY"):
