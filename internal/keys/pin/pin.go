@@ -52,8 +52,8 @@ const (
 type Guard struct {
 	directory      string
 	turn           chan struct{} // semaphore, held during a try; guards the fields below
-	mark           string        // replaces the mark file if there is no directory
-	accepted       []byte        // the PIN of the last try that was checked, if it was right
+	mark           string        // the content of the mark, if there is no directory for its file
+	accepted       []byte        // the last accepted PIN; nil after a refusal or a try without an answer
 	wrong          []byte        // the last PIN that was refused
 	lastUnanswered *Try          // the last try, if it got no answer and left no mark
 }
@@ -74,8 +74,8 @@ type Try struct {
 
 // Begin waits until no other try is running, and stores the mark. After an error the PIN
 // must not be sent. The error wraps [ErrWithheld] in the same cases as in [Guard.Check],
-// and in one more: the last try of this PIN got no answer, and the device has counted a
-// wrong PIN since.
+// and in one more: this guard's last try had the same PIN and got no answer, and the device
+// has counted a wrong PIN since that try began.
 //
 // triesLeft is a counter that decreases when the device counts a wrong PIN. For a device
 // that reports no such counter, pass a constant.
@@ -103,9 +103,9 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, triesLeft int) (*Try, err
 // sent again.
 //
 // The error wraps [ErrWithheld] after [Refused]. It also does after [Unknown], unless the
-// device accepted the same PIN at this guard's previous try, so that pulling out a card
-// while it checks a known PIN needs no manual step. If the PIN was changed meanwhile,
-// [Guard.Begin] detects that from the device's counter.
+// device accepted the same PIN at this guard's previous try, not counting [Unchecked]
+// tries. So pulling out a card while it checks a known PIN needs no manual step. If the PIN
+// was changed meanwhile, [Guard.Begin] detects that from the device's counter.
 func (t *Try) End(outcome Outcome) error {
 	defer t.release()
 	g := t.guard
@@ -120,6 +120,7 @@ func (t *Try) End(outcome Outcome) error {
 	case Unknown:
 		g.accepted = nil
 		if !wasAccepted {
+			// Leave the mark that Begin stored, and return the error that describes it.
 			return g.checkNoMark()
 		}
 		g.lastUnanswered = t
@@ -128,9 +129,10 @@ func (t *Try) End(outcome Outcome) error {
 }
 
 // Check returns an error that wraps [ErrWithheld] if an earlier try has left its mark, or
-// if the device has already refused pin during this guard's lifetime. The second case
-// exists because under systemd, a corrected PIN file takes effect only at a restart. pin is
-// nil if it is not known.
+// if pin is the last PIN that the device has refused during this guard's lifetime. The
+// second case matters under systemd, where a corrected PIN file takes effect only at a
+// restart: removing the mark would otherwise send the wrong PIN again. pin is nil if it is
+// not known.
 func (g *Guard) Check(ctx context.Context, pin []byte) error {
 	release, err := g.lock(ctx)
 	if err != nil {

@@ -42,7 +42,10 @@ func (s *Search) AddCarried(directory string) error {
 	return nil
 }
 
-// Carry adds revocations to the keyring [signingkey.CarriedFile] in a directory.
+// Carry adds revocations to the keyring [signingkey.CarriedFile] in directory. After an
+// installation is restored from a backup, its log may lack the latest revocations of
+// signing keys. The keyring carries them over, so that a revoked key does not become valid
+// again.
 func Carry(directory string, revocations []Revocation) error {
 	if len(revocations) == 0 {
 		return nil

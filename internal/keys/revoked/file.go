@@ -14,8 +14,8 @@ import (
 // rewrite it safely.
 var ErrNotOneCertificate = errors.New("cannot be read as one certificate")
 
-// AddToFile updates the armored certificate at path with those of revocations that apply to
-// it.
+// AddToFile adds to the OpenPGP certificate at path those of revocations that apply to it.
+// If that changes the certificate, it rewrites the file in armored form.
 func AddToFile(path string, revocations []Revocation) error {
 	for _, r := range revocations {
 		if err := addToFile(path, r); err != nil {
@@ -35,6 +35,7 @@ func addToFile(path string, r Revocation) error {
 		return fmt.Errorf("%s %w: %w", path, ErrNotOneCertificate, err)
 	}
 	fingerprint := r.Certificate.Fingerprint()
+	// The file does not have the revoked certificate's signing key.
 	if len(s.certificates[fingerprint]) == 0 {
 		return nil
 	}
@@ -42,7 +43,8 @@ func addToFile(path string, r Revocation) error {
 	if err != nil {
 		return fmt.Errorf("%s %w: %w", path, ErrNotOneCertificate, err)
 	}
-	if len(openpgp.ListKeys(before.Binary())) != len(s.certificates) { // Writing the file would lose a key.
+	// The file has keys that parsing dropped, which rewriting it would lose.
+	if len(openpgp.ListKeys(before.Binary())) != len(s.certificates) {
 		return fmt.Errorf("%s %w", path, ErrNotOneCertificate)
 	}
 	after := before.WithRevocations(openpgp.Revocations{r.Signature})

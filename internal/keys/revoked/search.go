@@ -3,8 +3,8 @@
 //
 // Only the holder of a primary key can make a revocation, so no file has to be trusted. But
 // admins also prepare revocations that they may never use, and a revocation cannot be
-// undone. So a standalone revocation certificate is ignored: the revocation must be part of
-// its certificate.
+// undone. So a file that has only a revocation certificate is ignored: a revocation counts
+// only if it is stored together with its certificate.
 package revoked
 
 import (
@@ -33,8 +33,9 @@ type Revocation struct {
 
 // Search collects certificates and revocations. Its zero value has none.
 type Search struct {
-	certificates map[string][][]byte // each copy, by the fingerprint of each key in it
-	signatures   []signature
+	certificates map[string][][]byte // the binary certificates, by the fingerprint of each of their keys
+	// signatures are the revocations found so far, not yet verified.
+	signatures []signature
 }
 
 type signature struct {
@@ -57,16 +58,18 @@ func IsKeyFile(path string) bool {
 	return slices.Contains([]string{".asc", ".pgp", ".gpg", ".keyring"}, extension)
 }
 
-// ReadFile adds the certificates in a file, with their revocations. A file of another kind, such as
-// a signature, is no error.
+// ReadFile adds the certificates in a file, with their revocations. It ignores a text file
+// without an armored certificate, such as an armored signature.
 func (s *Search) ReadFile(path string) error {
 	data, err := userfile.ReadSaved(path, openpgp.MaxKeyring)
 	if err != nil {
 		return err
 	}
+	// The first byte of binary OpenPGP data has its high bit set, unlike that of ASCII
+	// text.
 	if start := bytes.Index(data, []byte(beginBlock)); start >= 0 && data[0]&0x80 == 0 {
-		data = data[start:] // An export describes each key before its certificate.
-	} else if len(data) == 0 || data[0]&0x80 == 0 { // Every binary packet begins with this bit.
+		data = data[start:] // Skip the description that an export puts before the certificate.
+	} else if len(data) == 0 || data[0]&0x80 == 0 { // The file is empty, or text of another kind.
 		return nil
 	}
 	return s.AddKeyring(data, path)
@@ -101,7 +104,8 @@ func (s *Search) AddCertificate(certificate []byte, source string) {
 	s.AddSignatures(signatures, source)
 }
 
-// AddSignatures adds revocations without their certificates. The caller must know that they are in force.
+// AddSignatures adds revocations without their certificates. The caller must know that they
+// were put into force, and not merely prepared.
 func (s *Search) AddSignatures(signatures openpgp.Revocations, source string) {
 	for _, packet := range signatures {
 		s.signatures = append(s.signatures, signature{packet, source})
@@ -161,8 +165,9 @@ func (r Revocation) isEquivalent(other Revocation) bool {
 	return r.Key == other.Key && r.Reason == other.Reason && r.Created.Equal(other.Created)
 }
 
-// fitsLogEntry reports whether r is valid as a log entry. A copy that was padded is not,
-// and a coordinator would reject it at each start.
+// fitsLogEntry reports whether r is valid as a log entry. A signature that somebody has
+// padded beyond the size limit is not, and a coordinator would reject it at each start. The
+// coordinator's name in the trial entry is a placeholder.
 func (r Revocation) fitsLogEntry() bool {
 	return attest.Revocation{Coordinator: "any", Certificate: r.Certificate.Binary(), Signature: r.Signature}.Check() == nil
 }

@@ -34,9 +34,13 @@ const (
 
 var validID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// File is a sealed file. Nothing in it is secret. Anyone can write such a file, so its
-// fields are untrusted until [File.Open] has succeeded with the shares of trusted holders,
-// or its fingerprint has been compared.
+// File is a sealed file: encrypted content, whose key is split into one share for each
+// holder. Any Threshold of the shares recover the key. The file has each share, encrypted
+// to its holder, so nothing in it is secret.
+//
+// Anyone can write such a file, so its fields are untrusted until [File.Open] has succeeded
+// with the shares of trusted holders, or its fingerprint has been compared with a trusted
+// one.
 type File struct {
 	// ID is random, and the same in all generations.
 	ID string
@@ -89,6 +93,7 @@ func Parse(data []byte) (*File, error) {
 	r := reader{rest: data[len(format)+1:]}
 	f := &File{Label: r.value("label"), ID: r.value("id"), Generation: r.number("generation")}
 	f.Threshold = r.number("threshold")
+	// The loops read one item beyond each limit, so that check reports the excess.
 	for r.at("holder") && len(f.Holders) <= MaxHolders {
 		h := Holder{Name: r.value("holder")}
 		f.digests = append(f.digests, r.digest("digest"))
@@ -99,18 +104,21 @@ func Parse(data []byte) (*File, error) {
 	}
 	r.rest = bytes.TrimPrefix(r.rest, []byte("\n"))
 	for range f.Holders {
+		// The name is ignored here. check compares it by encoding the file again.
 		r.value("share")
 		f.shares = append(f.shares, r.armored())
 	}
 	checksum := r.digest("content")
 	f.content = r.armored()
 	if err := f.check(r.err, checksum, data); err != nil {
+		// The error uses %v, because the cause's exit status and advice are meant for a
+		// person who creates a file.
 		return nil, fmt.Errorf("the sealed file is damaged: %v", err) //nolint:errorlint // status and advice of the cause are for who makes a file
 	}
 	return f, nil
 }
 
-// check validates a file that was parsed from data. reading is the parser's error, if any,
+// check validates a file that was parsed from data. parseErr is the parser's error, if any,
 // and checksum is the stated SHA-256 of the content.
 func (f *File) check(parseErr error, checksum, data []byte) error {
 	if parseErr != nil {

@@ -19,7 +19,8 @@ const (
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
-// Holder is a person who has one share.
+// Holder is a person who has one share: a part of the key of a sealed file, which is
+// encrypted to that person's public keys.
 type Holder struct {
 	Name string
 	// Keys are public keys in the syntax of age recipients, without comments. Any one of
@@ -33,7 +34,8 @@ type Group struct {
 	Holders   []Holder
 }
 
-// Check returns a usage error if no file can be sealed for the group.
+// Check returns a usage error if the threshold or a holder is invalid, or if a name or a
+// key occurs twice. It does not parse the keys.
 func (g Group) Check() error {
 	if len(g.Holders) == 0 || len(g.Holders) > MaxHolders {
 		return failure.Usagef("a sealed file requires 1 to %d holders, not %d", MaxHolders, len(g.Holders))

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// EncryptedShare returns the share of holder as an armored age file. Its content is
-// unauthenticated until it is decrypted and passes [File.CheckShare].
+// EncryptedShare returns the share of holder (their part of the file's key) as an armored
+// age file. Its content is unauthenticated until it is decrypted and passes
+// [File.CheckShare].
 func (f *File) EncryptedShare(holder string) ([]byte, error) {
 	if _, err := f.Holder(holder); err != nil {
 		return nil, err
@@ -19,9 +20,11 @@ func (f *File) EncryptedShare(holder string) ([]byte, error) {
 	return f.shares[slices.Index(f.Names(), holder)], nil
 }
 
-// DecryptShare returns the name of the holder whose key this is, and that holder's share as a line
-// of text. The share is verified, and with it the header: nobody can get a holder to decrypt the
-// share of one file by putting it into another. The caller should overwrite the line after use.
+// DecryptShare returns the name of the holder who has key, and that holder's share as a
+// line of text. The caller should overwrite the line after use.
+//
+// It verifies that the share was made for this file's header. So an attacker cannot get a
+// holder to decrypt the share of another file by copying it into this one.
 func (f *File) DecryptShare(key *PrivateKey) (holder string, line []byte, err error) {
 	i := slices.IndexFunc(f.Holders, key.belongsTo)
 	if i < 0 {

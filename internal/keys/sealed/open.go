@@ -17,7 +17,8 @@ import (
 // ErrTooFewShares means that fewer valid shares were given than the threshold requires.
 var ErrTooFewShares = errors.New("too few shares")
 
-// Shares specifies the sources of the shares for [File.Open].
+// Shares specifies the sources of the shares for [File.Open]. A share is one holder's part
+// of the key of a sealed file, as a line of text. A file opens with a threshold of shares.
 type Shares struct {
 	// Files are paths in the syntax of [config.ReadSecretFile]. Each file has one or more
 	// shares, one per line.
@@ -28,14 +29,14 @@ type Shares struct {
 	// Warn is called for each invalid share that no prompt or error reports. It may be nil.
 	Warn func(format string, args ...any)
 	// Opened is called with the file once the shares have opened it. It should show the
-	// fingerprint and threshold, because a single holder can write another file that their
-	// share alone opens. It may be nil.
+	// fingerprint and threshold, because a dishonest holder can substitute a file that
+	// needs only their own share. It may be nil.
 	Opened func(*File)
 }
 
-// Open decrypts the file. Bad shares do no harm if there are enough good ones. Otherwise the error is
-// [ErrTooFewShares], and names each bad share and the holders who have not given one. The caller must
-// close the result.
+// Open decrypts the file. Bad shares do no harm if there are enough good ones. Otherwise
+// the error wraps [ErrTooFewShares], and names the holders whose share is missing, and the
+// bad shares that no answered prompt has reported. The caller must close the result.
 func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 	if err := forbidCoreDumps(); err != nil {
 		return nil, err
@@ -79,6 +80,7 @@ func newCollection(f *File) *collection {
 	return &collection{file: f, good: map[int][]byte{}}
 }
 
+// read adds the shares in the file at path, and records problems in c.bad.
 func (c *collection) read(path string) {
 	if strings.Contains(path, sharePrefix) {
 		c.bad = append(c.bad, errors.New("a share was given in place of a file's name and is not used; others can see arguments, so replace the shares"))

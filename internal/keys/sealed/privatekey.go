@@ -22,7 +22,8 @@ import (
 
 const ageAdvice = "let age decrypt the share: reprosign share export SEALED HOLDER | age -d -i KEY"
 
-// PrivateKey is the content of a holder's key file: an SSH key, or one or more age keys.
+// PrivateKey is the key with which a holder decrypts their share of a sealed file's key. It
+// is an SSH key, or one or more age keys.
 type PrivateKey struct {
 	identities []age.Identity
 	public     []string // of each identity, as in [Holder.Keys]
@@ -108,6 +109,8 @@ func parseSSHKey(text []byte, passphrase func() ([]byte, error)) (*PrivateKey, e
 			return nil, err
 		}
 		defer clear(secret)
+		// Try the passphrase in each form that it may have had before it was saved or
+		// typed.
 		err = secrettext.Try(secret, x509.IncorrectPasswordError, func(passphrase []byte) (err error) {
 			private, err = ssh.ParseRawPrivateKeyWithPassphrase(text, passphrase)
 			return err
@@ -141,7 +144,7 @@ func parseSSHKey(text []byte, passphrase func() ([]byte, error)) (*PrivateKey, e
 	return &PrivateKey{[]age.Identity{identity}, []string{sshLine(signer.PublicKey())}}, nil
 }
 
-// IsEncrypted reports whether data is an age file, armored or not.
+// IsEncrypted reports whether data begins like an age file, armored or not.
 func IsEncrypted(data []byte) bool {
 	return bytes.HasPrefix(data, []byte(armor.Header)) || bytes.HasPrefix(data, []byte("age-encryption.org/"))
 }

@@ -29,9 +29,10 @@ var keyStart = regexp.MustCompile(`(^|\s)age1\w{50}|ssh-(ed25519|rsa) AAAA`)
 // share.
 type unusableError struct{ error }
 
-// ReadHolder reads a holder's public keys from a file, one on each line: age recipients, and SSH keys
-// as in authorized_keys. SSH keys that cannot decrypt are left out with a warning, if others remain.
-// Errors never quote the file, which may be a private key.
+// ReadHolder reads the public keys of a holder, a person to whom a share of a sealed file's
+// key is encrypted. keyFile has one key on each line: age recipients, and SSH keys as in
+// authorized_keys. SSH keys that cannot decrypt are left out with a warning, if others
+// remain. Errors do not quote the file's lines, because it may be a private key.
 func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Holder, error) {
 	if looksLikePrivateKey(keyFile) || looksLikePrivateKey(name) {
 		return Holder{}, failure.Usagef("a private key was given in place of a holder's file; replace that key, because others can see arguments")
@@ -75,7 +76,8 @@ func (h Holder) Encrypt(plain []byte) ([]byte, error) {
 	return encrypt(plain, recipients...)
 }
 
-// EncryptTo returns an armored age file for one public key, as a person has typed it. Errors never quote the key.
+// EncryptTo encrypts plain to key, a public key in a form that [ReadHolder] accepts, and
+// returns an armored age file. An error about a malformed key does not quote it.
 func EncryptTo(key string, plain []byte) ([]byte, error) {
 	keys, _, err := parseKeys(key)
 	if err != nil {
@@ -89,6 +91,8 @@ func looksLikePrivateKey(text string) bool {
 		func(mark string) bool { return strings.Contains(text, mark) })
 }
 
+// parseKeys returns the distinct public keys in text, and an error in unusable for each SSH
+// key that it skips.
 func parseKeys(text string) (keys []string, unusable []error, err error) {
 	switch {
 	case strings.Contains(text, "-----BEGIN PGP"):
@@ -169,6 +173,8 @@ func recipient(key string) (age.Recipient, error) {
 		return age.ParseHybridRecipient(key)
 	case strings.HasPrefix(key, "age1tag1"), strings.HasPrefix(key, "age1tagpq1"):
 		return tag.ParseRecipient(key)
+	// A plugin's key has the form age1NAME1DATA. In a native key, 1 occurs only once, as
+	// Bech32's separator.
 	case strings.Count(key, "1") > 1:
 		return plugin.NewRecipient(key, &plugin.ClientUI{})
 	}

@@ -58,9 +58,9 @@ func Seal(label string, content []byte, g Group) (*Opened, error) {
 // Reseal seals content with a new key for g, as the file's next generation. Earlier shares
 // do not open the result, but they still open earlier copies of the file.
 //
-// To keep existing holders, take them from o.File, never from another read of the file.
-// Their keys can decrypt the shares and determine which age plugins run, and only o.File is
-// authenticated.
+// To keep existing holders, take them from o.File, never from another read of the file:
+// only o.File is authenticated. Whoever could change the holders' public keys would receive
+// the new shares, and could choose which age plugins run.
 func (o *Opened) Reseal(content []byte, g Group) error {
 	if err := g.Check(); err != nil {
 		return err
@@ -143,9 +143,9 @@ func (f *File) decryptContent(key group.Scalar) ([]byte, error) {
 	return decrypt(f.content, identity)
 }
 
-// passphrase derives the age passphrase of the content from key and the header. Unlike a
-// public key, a passphrase is also needed to encrypt, so nobody can change the content or
-// the holders without key.
+// passphrase derives the age passphrase of the content from key and the header. The content
+// uses a passphrase instead of a public key, because then encrypting also needs the secret.
+// So nobody can change the content or the holders without key.
 func (f *File) passphrase(key group.Scalar) (string, error) {
 	secret, err := key.MarshalBinary()
 	if err != nil {
