@@ -84,8 +84,8 @@ func (c Certificate) checkValid(now time.Time) error {
 }
 
 func (c Certificate) expired(now time.Time) (end time.Time, expired bool) {
-	end, ever := c.Certificate().Expires()
-	return end, ever && !now.Before(end)
+	end, hasExpiry := c.Certificate().Expires()
+	return end, hasExpiry && !now.Before(end)
 }
 
 // primaryFingerprint returns the fingerprint by which gpg knows the certificate.
@@ -129,7 +129,7 @@ func (c Certificate) Validity() string {
 	if r, revoked := c.Revocation(); revoked {
 		return fmt.Sprintf("revoked (%v, %s)", r.Reason, date(r.Created))
 	}
-	if end, ever := c.Certificate().Expires(); ever {
+	if end, hasExpiry := c.Certificate().Expires(); hasExpiry {
 		return "valid until " + date(end)
 	}
 	return "valid without end"

@@ -21,21 +21,21 @@ type CertifyOptions struct {
 
 // Certify creates a self-signed certificate and a revocation certificate for a key in the
 // device, writes both to new files, and returns the certificate's fingerprint.
-func (y Ceremony) Certify(ctx context.Context, n CertifyOptions) (string, error) {
-	if filepath.Clean(n.Out) == filepath.Clean(n.Revocation) {
-		return "", fmt.Errorf("%s cannot hold both the certificate and its revocation; name two files", n.Out)
+func (y Ceremony) Certify(ctx context.Context, opts CertifyOptions) (string, error) {
+	if filepath.Clean(opts.Out) == filepath.Clean(opts.Revocation) {
+		return "", fmt.Errorf("%s cannot hold both the certificate and its revocation; name two files", opts.Out)
 	}
-	for _, file := range []string{n.Out, n.Revocation} {
+	for _, file := range []string{opts.Out, opts.Revocation} {
 		if err := checkNew(file); err != nil {
 			return "", err
 		}
 	}
-	signer, err := y.Open(ctx, n.ID)
+	signer, err := y.Open(ctx, opts.ID)
 	if err != nil {
 		return "", err
 	}
-	k := deviceKey{signer, n.ID}
-	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: n.UserID, Created: y.Now, Lifetime: n.Lifetime}, y.recordingKey(k, "certificate"))
+	k := deviceKey{signer, opts.ID}
+	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: opts.UserID, Created: y.Now, Lifetime: opts.Lifetime}, y.recordingKey(k, "certificate"))
 	if err != nil {
 		return "", err
 	}
@@ -43,12 +43,12 @@ func (y Ceremony) Certify(ctx context.Context, n CertifyOptions) (string, error)
 	if err != nil {
 		return "", err
 	}
-	err = write(durable.File{Path: n.Out, Data: c.Armor(), Mode: public}, durable.File{Path: n.Revocation, Data: revocation, Mode: private})
+	err = write(durable.File{Path: opts.Out, Data: c.Armor(), Mode: public}, durable.File{Path: opts.Revocation, Data: revocation, Mode: private})
 	if err != nil {
 		return "", err
 	}
-	y.notef("%s contains the certificate; add the fingerprint on standard output to the policy", n.Out)
-	y.notef("%s revokes the key if it is stolen or lost; keep it private, and store a copy elsewhere", n.Revocation)
+	y.notef("%s contains the certificate; add the fingerprint on standard output to the policy", opts.Out)
+	y.notef("%s revokes the key if it is stolen or lost; keep it private, and store a copy elsewhere", opts.Revocation)
 	return c.Fingerprint(), nil
 }
 

@@ -138,7 +138,7 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, error) {
 	wanted := normalizeFingerprint(fingerprint)
 	var fit []openpgp.SecretKey
-	var good, reasons []string
+	var fitFingerprints, reasons []string
 	for _, k := range keys {
 		switch {
 		case wanted != "" && k.Fingerprint != wanted:
@@ -146,14 +146,14 @@ func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, er
 			reasons = append(reasons, fmt.Sprintf("\n  %s: %v", k.Fingerprint, k.Unfit))
 		default:
 			fit = append(fit, k)
-			good = append(good, k.Fingerprint)
+			fitFingerprints = append(fitFingerprints, k.Fingerprint)
 		}
 	}
 	switch {
 	case len(fit) == 1:
 		return fit[0], nil
 	case len(fit) > 1:
-		return openpgp.SecretKey{}, errSeveral(good)
+		return openpgp.SecretKey{}, errSeveral(fitFingerprints)
 	case len(reasons) == 0:
 		return openpgp.SecretKey{}, fmt.Errorf("no key has the fingerprint %s", wanted)
 	default:
@@ -211,7 +211,7 @@ func signingSubkeys(certificate []byte) (fingerprints []string) {
 }
 
 func checkValid(c Certificate) error {
-	if end, ever := c.Certificate().Expires(); ever && !time.Now().Before(end) && !c.Revoked() {
+	if end, hasExpiry := c.Certificate().Expires(); hasExpiry && !time.Now().Before(end) && !c.Revoked() {
 		return fmt.Errorf("%s: the certificate expired on %s", c.File, end.Format(time.DateOnly))
 	}
 	return c.CheckNotRevoked()

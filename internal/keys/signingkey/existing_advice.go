@@ -36,7 +36,7 @@ func (k *Existing) Describe(w io.Writer) {
 func (k *Existing) Advise(w io.Writer) {
 	c := k.Certificate()
 	end := "The certificate does not expire"
-	if expires, ever := c.Expires(); ever {
+	if expires, hasExpiry := c.Expires(); hasExpiry {
 		end = "The certificate expires on " + expires.Format("2006-01-02")
 	}
 	how := "reprosign-signer key extend and key revoke work with the HSM alone"

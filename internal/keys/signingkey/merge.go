@@ -58,14 +58,14 @@ func (y Ceremony) Merge(m MergeOptions) error {
 		}
 	}
 	y.notef("%s: certificate %s is %s.", merged.File, c.displayName(), merged.Validity())
-	kept, err := y.keepSubkeys(merged, additions)
+	subkeysChanged, err := y.keepSubkeys(merged, additions)
 	if err != nil {
 		return err
 	}
 	y.reportAttestations(merged, admins)
 	y.warnOfLapse(merged, c)
 	y.reportOtherRevokedKeys(merged, additions...)
-	if changed || kept {
+	if changed || subkeysChanged {
 		y.advisePublishing(merged)
 	} else if len(m.Additions) > 0 {
 		y.notef("It has everything in the other files already, and is unchanged.")
@@ -106,8 +106,8 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 			return err
 		}
 	}
-	was, _ := before.Revocation()
-	if is, revoked := merged.Revocation(); revoked && is != was {
+	oldRevocation, _ := before.Revocation()
+	if revocation, revoked := merged.Revocation(); revoked && revocation != oldRevocation {
 		return nil
 	}
 	if end, expired := merged.expired(y.Now); expired && merged.hasOfflinePrimary() {
