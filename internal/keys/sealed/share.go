@@ -22,8 +22,8 @@ const (
 	checksumSize = 4   // bytes
 )
 
-// share is a holder's part of the key, with the fields that identify its file and its
-// holder.
+// share is a holder's part of the key of a sealed file, from Shamir's secret sharing. id,
+// generation and fingerprint are those of the [File] for which it was made.
 type share struct {
 	id          string
 	generation  int
@@ -32,7 +32,11 @@ type share struct {
 	value       []byte
 }
 
-// line returns the share as text, without a line end.
+// line returns the share as text, without a line end:
+//
+//	reprosign-share-v1:ID:GENERATION:FINGERPRINT:HOLDER:VALUE:CHECKSUM
+//
+// The checksum detects typing errors.
 func (s share) line() []byte {
 	b := fmt.Appendf(make([]byte, 0, maxShare), "%s%s:%d:%s:%s:", sharePrefix, s.id, s.generation, s.fingerprint, s.holder)
 	b = append(hex.AppendEncode(b, s.value), ':')

@@ -27,8 +27,9 @@ func Read(path string) (*File, error) {
 }
 
 // Save writes the sealed file atomically and durably. It replaces only the version that was
-// opened or last saved, so two commands cannot undo each other's changes. A new file has
-// mode 0600, and a replaced file keeps its owner and mode.
+// opened or last saved, so that two commands do not undo each other's changes. A new file
+// has mode 0600. A replaced file keeps its mode, and its owner as far as the user is
+// permitted.
 func (o *Opened) Save(path string) error {
 	if err := o.save(path); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
@@ -39,8 +40,9 @@ func (o *Opened) Save(path string) error {
 
 func (o *Opened) save(path string) error {
 	path = durable.Target(path) // resolve a symlink, or its target would keep the old generation
-	// The lock is on the directory, because the file is replaced. Some file systems have no locks.
-	// The comparison then still finds all but simultaneous changes.
+	// Lock the directory, because the file itself is replaced. Some file systems have no
+	// locks, so other errors are ignored. The comparison below then still detects all but
+	// simultaneous changes.
 	lock, err := durable.TryLock(filepath.Dir(path), durable.Directory)
 	if errors.Is(err, durable.ErrInUse) {
 		return failure.Advise(errors.New("another command is writing in its directory"), "retry")

@@ -15,29 +15,34 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Key is a table [[certificate]] or [[secure_boot]] of the signer's settings.
+// Key pairs a certificate file with its private key in the signing device. It is one
+// [[certificate]] or [[secure_boot]] table of the signer's settings.
 type Key struct {
 	File string // of the certificate
 	ID   string // in the device
 }
 
-// Ceremony changes the certificates of one signer.
+// Ceremony carries out the commands with which a person creates, extends, revokes or
+// replaces the certificates of one signer. The private keys stay in the signer's device,
+// such as an HSM.
 type Ceremony struct {
 	// Settings is the file with the signer's settings, and Keys and State are from it. All are
 	// empty if the signer is not on this machine.
 	Settings string
 	Keys     []Key
 	State    State
-	// KeyID is the key in the device for a certificate that the settings do not list, or empty.
+	// KeyID, if not empty, names the key in the device, and overrides the settings. It is
+	// needed for a certificate that they do not list.
 	KeyID string
-	// Open opens a key in the signer's device. It is called only if Settings is not empty.
+	// Open opens a key in the signer's device.
 	Open func(ctx context.Context, id string) (crypto.Signer, error)
 	// OpenSecureBoot is Open for a key that signs over SHA-256.
 	OpenSecureBoot func(ctx context.Context, id string) (crypto.Signer, error)
 	// Policy returns the newest policy that the signer knows, or an empty policy. It is
 	// used only for advice.
 	Policy func() *policy.Policy
-	// Facts calls take for each entry in the signer's copy of the log, oldest first.
+	// Facts reads the signer's copy of the log, and calls take with what each entry states,
+	// oldest first.
 	Facts func(take func(translog.Fact) error) error
 
 	Now   time.Time // whole seconds
@@ -58,7 +63,8 @@ func Find(keys []Key, fingerprint string) (Key, Certificate, bool) {
 	return Key{}, Certificate{}, false
 }
 
-// versions returns the versions of a certificate that the signer has.
+// versions returns the signer's versions of the certificate c, as far as they exist: the
+// one in its configured file, and the one that it used last.
 func (y Ceremony) versions(c Certificate) ([]Certificate, error) {
 	var list []Certificate
 	if _, listed, ok := Find(y.Keys, c.Fingerprint()); ok {
@@ -122,8 +128,10 @@ func (y Ceremony) openKey(ctx context.Context, c Certificate) (deviceKey, error)
 	return deviceKey{signer, k.ID}, nil
 }
 
-// Record is like [State.Record], but prints a warning instead of returning [ErrNoState],
-// which means that the signer has never run, or runs elsewhere.
+// Record records that the key id is about to make a signature that will not be in the log,
+// so that monitors, which count the device's signatures, can account for it. Unlike
+// [State.Record], it prints a warning instead of returning [ErrNoState], which means that
+// the signer has never run, or runs elsewhere.
 func (y Ceremony) Record(id, purpose string) error {
 	err := y.State.Record(id, purpose, y.Now)
 	if errors.Is(err, ErrNoState) {
@@ -181,6 +189,8 @@ func (y Ceremony) advisePublishing(c Certificate) {
 		y.notef("The signer loads it within seconds.")
 	}
 	y.notef("Then publish it to your users (docs/operate/trust-files.md):\n  %s", exportCommand)
+	// A tag key is a key that may sign Git tags for release. The policy has its own copy of
+	// each.
 	if copies := TagKeys(y.Policy(), c.Fingerprint()); len(copies) > 0 {
 		y.notef("The policy has a copy of it as a tag key, which is all that rebuilders see. Have the admins replace it:\n  %s --key KEY", copies[0].RenewCommand(c.File))
 	}

@@ -73,6 +73,7 @@ func (c Certificate) CheckNotRevoked() error {
 		c.File, r.Reason, date(r.Created), AfterRevocation(c.Fingerprint()))
 }
 
+// checkValid returns an error if the certificate is revoked, or has expired at now.
 func (c Certificate) checkValid(now time.Time) error {
 	if err := c.CheckNotRevoked(); err != nil {
 		return err
@@ -91,7 +92,8 @@ func (c Certificate) expired(now time.Time) (end time.Time, expired bool) {
 // primaryFingerprint returns the fingerprint by which gpg knows the certificate.
 func (c Certificate) primaryFingerprint() string { return c.Certificate().PrimaryFingerprint() }
 
-// hasOfflinePrimary reports whether the device has only a subkey of the certificate.
+// hasOfflinePrimary reports whether the signing key is a subkey. The primary key, which
+// alone can extend or revoke the certificate, is then kept outside the signing device.
 func (c Certificate) hasOfflinePrimary() bool { return c.Fingerprint() != c.primaryFingerprint() }
 
 // displayName names the certificate for people, by the fingerprint that gpg shows. If a subkey signs,
@@ -159,8 +161,8 @@ func Fingerprint(file string) (string, error) {
 // ReplacementPage is the part of the manual that explains how to replace a revoked key.
 const ReplacementPage = "docs/operate/stolen-key.md#an-openpgp-signing-key"
 
-// ReplaceCommand returns the command that replaces the certificate with the fingerprint
-// revoked by the certificate in file, in the policy.
+// ReplaceCommand returns the command that edits the policy to name the certificate in file
+// instead of an old one. revoked is the fingerprint of the old certificate.
 func ReplaceCommand(file, revoked string) string {
 	return fmt.Sprintf("reprosign policy edit --add-certificate %s --beside %s --remove-certificate %[2]s --key KEY", file, revoked)
 }

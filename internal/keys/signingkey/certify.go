@@ -13,6 +13,8 @@ import (
 
 // CertifyOptions describes the first certificate of a key in the device.
 type CertifyOptions struct {
+	// ID names the key in the signing device. UserID is the certificate's OpenPGP user id,
+	// such as "Example <packages@example.org>".
 	ID, UserID string
 	Lifetime   time.Duration // zero means that it never expires
 	// Out and Revocation are new files, for the certificate and its revocation certificate.
@@ -53,7 +55,8 @@ func (y Ceremony) Certify(ctx context.Context, opts CertifyOptions) (string, err
 }
 
 // RevocationCertificate creates the revocation of c that is stored in advance, in case the
-// key is stolen or lost. It states no reason, and so invalidates all signatures of the key.
+// key is stolen or lost. It states no reason, which OpenPGP treats as a compromise, so it
+// invalidates all signatures of the key.
 func RevocationCertificate(c *openpgp.Certificate, key crypto.Signer) ([]byte, error) {
 	return openpgp.Revoke(c, key, openpgp.Revocation{Created: c.KeyCreated(), Reason: openpgp.Unspecified})
 }
@@ -69,6 +72,7 @@ func CheckRevocationCertificate(c *openpgp.Certificate, file string) error {
 	if err != nil {
 		return err
 	}
+	// The file revokes c if merging it into c yields a revoked certificate.
 	if merged, err := parsed.merge(file, data); err != nil || merged.CheckNotRevoked() == nil {
 		return fmt.Errorf("%s does not revoke key %s; move it away", file, c.Fingerprint())
 	}

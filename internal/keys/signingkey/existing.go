@@ -29,7 +29,7 @@ type ExistingSource struct {
 type Existing struct {
 	source ExistingSource
 	chosen openpgp.SecretKey
-	all    []openpgp.SecretKey // in the file
+	all    []openpgp.SecretKey // all keys in the exported file; nil if there is no secret key
 }
 
 // ReadExisting reads an exported secret key, and selects the key that signs. If none or
@@ -96,9 +96,8 @@ func (k *Existing) Forget() {
 }
 
 // parseSecret reads the exported secret key at path, passes it to parse, and then wipes the
-// buffers. path may be a pipe; a regular file must be accessible only to its owner. Unlike
-// other secrets, the key may be binary, in which case a final line-feed byte is part of the
-// data.
+// buffers. path may be a pipe; a regular file must be accessible only to its owner. It
+// normalizes the white space of a text key, and passes a binary key unchanged.
 func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 	var none T
 	f, err := os.Open(path)
@@ -201,6 +200,8 @@ func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
 	return &Existing{chosen: openpgp.SecretKey{Certificate: c.Certificate(), Public: data}}, nil
 }
 
+// signingSubkeys returns the fingerprints of the subkeys that may sign. It skips the first
+// key, which is the primary key.
 func signingSubkeys(certificate []byte) (fingerprints []string) {
 	for i, k := range openpgp.ListKeys(certificate) {
 		if i > 0 && k.Signs {
@@ -210,6 +211,8 @@ func signingSubkeys(certificate []byte) (fingerprints []string) {
 	return fingerprints
 }
 
+// checkValid returns an error if c is revoked or has expired. If both apply, it reports the
+// revocation.
 func checkValid(c Certificate) error {
 	if end, hasExpiry := c.Certificate().Expires(); hasExpiry && !time.Now().Before(end) && !c.Revoked() {
 		return fmt.Errorf("%s: the certificate expired on %s", c.File, end.Format(time.DateOnly))

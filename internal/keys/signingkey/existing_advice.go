@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Describe writes to w which key will sign and which keys are not imported, with any
-// warnings about the key.
+// Describe writes to w which key will sign, which other keys of the exported file are not
+// imported into the signing device, and any warnings about the key.
 func (k *Existing) Describe(w io.Writer) {
 	c := k.Certificate()
 	what := "the primary key"

@@ -34,9 +34,10 @@ func (e *RepairError) Error() string {
 // Unwrap returns why the key was refused.
 func (e *RepairError) Unwrap() error { return e.refusal }
 
-// withRepair adds repair instructions to refusal, the error for which certificate was
-// rejected, if it has any to give. wanted is the fingerprint of the key that is to sign. If
-// it is empty, the last key that could sign is repaired.
+// withRepair adds advice to refusal, the error with which certificate was rejected, if it
+// has any to give. If gpg can repair the certificate, the result is a [*RepairError].
+// wanted is the fingerprint of the key that is to sign. If it is empty, the last key that
+// could sign is repaired.
 func withRepair(refusal error, certificate []byte, wanted string) error {
 	keys := openpgp.ListKeys(certificate)
 	if keys == nil {
@@ -60,7 +61,7 @@ type repair struct {
 }
 
 // commands returns the shell commands that make the key wanted usable, or nil if none would
-// help.
+// help. If the certificate has no supported, unrevoked signing key, they add a new subkey.
 func (r repair) commands(keys []openpgp.ListedKey, wanted string) []string {
 	usable := slices.DeleteFunc(slices.Clone(keys), func(k openpgp.ListedKey) bool { return !k.Signs || !k.Supported || k.Revoked })
 	i := len(usable) - 1
@@ -82,7 +83,7 @@ func (r repair) commands(keys []openpgp.ListedKey, wanted string) []string {
 	}
 	saved := r.primary.Fingerprint + ".before.pgp"
 	if r.hasExpired(r.primary) && !r.primary.SHA1 {
-		lines = append(lines, "gpg --import "+saved) // gpg has removed self-signatures that sqv may need
+		lines = append(lines, "gpg --import "+saved) // restore the old self-signatures, which gpg has removed and sqv may need
 	}
 	// First save a copy of the certificate. Append to the file, so that a second attempt
 	// does not overwrite the first copy.
@@ -90,8 +91,8 @@ func (r repair) commands(keys []openpgp.ListedKey, wanted string) []string {
 }
 
 // renew returns the commands that replace the self-signatures of k, if they use SHA-1 or k
-// has expired. The new signatures are dated one second after the old ones, because sqv
-// rejects signatures that predate a key's self-signature.
+// has expired. The new signatures are dated one second after the old ones, because
+// Sequoia's verifier sqv rejects signatures that predate a key's self-signature.
 func (r repair) renew(k openpgp.ListedKey) []string {
 	if !k.SHA1 && !k.SHA1Back && !r.hasExpired(k) {
 		return nil
@@ -106,12 +107,16 @@ func (r repair) renew(k openpgp.ListedKey) []string {
 	return []string{command}
 }
 
-// bindAgain returns the commands that remove a subkey and add it again, at the time of its creation so
-// that it keeps its fingerprint. Only then does gpg make a new back-signature.
+// bindAgain returns the commands that remove a subkey and add it again. Only then does gpg
+// make a new back-signature, by which the subkey confirms that it belongs to the primary
+// key. The commands run at the time of the subkey's creation, so that it keeps its
+// fingerprint.
 func (r repair) bindAgain(k openpgp.ListedKey) []string {
 	answers := k.Fingerprint + ".answers"
 	return []string{
 		fmt.Sprintf("grip=$(gpg --with-colons --with-keygrip --list-keys %[1]s | grep -A1 %[1]s | grep ^grp | cut -d: -f10)", k.Fingerprint),
+		// Answer gpg's prompts: delete the subkey, add it back by its keygrip, for signing
+		// only and without expiry.
 		fmt.Sprintf(`printf '%%s\n' 'key %s' delkey y addkey keygrip "$grip" '=s' 0 save >%s`, k.Fingerprint, answers),
 		fmt.Sprintf("%s --expert --command-file %s --edit-key %s", gpgAt(k.Created), answers, r.primary.Fingerprint),
 	}
@@ -135,6 +140,8 @@ func (r repair) hasExpired(k openpgp.ListedKey) bool {
 // gpgTime is the layout of a time in UTC for gpg.
 const gpgTime = "20060102T150405"
 
+// gpgAt returns the start of a gpg command that signs with SHA-512, with the clock frozen
+// at t.
 func gpgAt(t time.Time) string {
 	return "gpg --cert-digest-algo SHA512 --faked-system-time '" + t.Format(gpgTime) + "!'"
 }

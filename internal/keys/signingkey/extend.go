@@ -61,7 +61,9 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 // expire before until, because gpg would shorten their validity.
 func (y Ceremony) errExtendOffline(c Certificate, until time.Time) error {
 	gpg := "gpg"
-	if end, expired := c.expired(y.Now); expired { // see [openpgp.Published.Extend]
+	// Backdate the extension, or the verifier sqv would reject signatures dated between the
+	// expiry and now.
+	if end, expired := c.expired(y.Now); expired {
 		gpg += fmt.Sprintf(" --faked-system-time '%d!'", end.Unix()-1)
 	}
 	var commands []string

@@ -17,11 +17,12 @@ import (
 const JoinedEnding = ".all.asc"
 
 // KeepSubkeys stores the other subkeys of c's primary key that keyrings contain, in a
-// [JoinedEnding] file beside c.File. It returns the path of that file if it has changed,
-// and otherwise "". It never removes anything from that file.
+// [JoinedEnding] file beside c.File. Users need them to verify what these subkeys have
+// signed. Valid subkeys that the file already has stay in it. KeepSubkeys returns the path
+// of the file if it writes it, and otherwise "".
 //
-// The certificate's own file must have only the key that signs, because people give it to
-// apt or make it a tag key, and every subkey in it is then accepted.
+// The certificate's own file must have no other subkey, because people give it to apt, or
+// let the policy accept it for Git tags, and every subkey in it is then trusted.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
 	file := filepath.Join(filepath.Dir(c.File), c.primaryFingerprint()+JoinedEnding)
 	before, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
@@ -40,6 +41,7 @@ func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error)
 	for _, keyring := range keyrings {
 		joined.AddSubkeys(keyring)
 	}
+	// Write nothing if there are no other subkeys, or if the file is up to date.
 	if len(joined.Binary()) == len(c.Binary()) || bytes.Equal(joined.Armor(), before) {
 		return "", nil
 	}

@@ -13,16 +13,16 @@ import (
 // MergeOptions names the files of a merge.
 type MergeOptions struct {
 	Certificate string
-	// Additions are other versions of the certificate, or revocation certificates. Without any,
-	// the certificate is only checked.
+	// Additions are other versions of the certificate, or revocation certificates. Without
+	// any, the certificate is only checked, and copied if Out is set.
 	Additions []string
-	Admins    []string // OpenPGP certificates of all administrators, or none
+	Admins    []string // files with the OpenPGP certificates of all administrators, or none
 	Out       string   // new file; empty means that Certificate is replaced
 }
 
 // Merge adds extensions, certifications and revocations that were made elsewhere to a
-// certificate, and reports which administrators have certified it. It does not need the
-// device.
+// certificate. It also reports which administrators have certified it; the output calls
+// that attesting. It does not need the signing device.
 func (y Ceremony) Merge(m MergeOptions) error {
 	c, err := Read(m.Certificate)
 	if err != nil {
@@ -73,9 +73,10 @@ func (y Ceremony) Merge(m MergeOptions) error {
 	return nil
 }
 
-// keepSubkeys stores the other subkeys in additions, and reports whether anything changed.
-// It does so only if c.File is the signer's own file, because working on a copy must not
-// pass a revocation to the signer.
+// keepSubkeys stores the other subkeys in additions beside the certificate, and reports
+// whether anything changed. It does so only if c.File is the signer's own file, for which
+// installCommand is empty. The signer takes revocations from the stored file, so a merge
+// into a mere copy must not write it.
 func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
 	if len(additions) == 0 || y.installCommand(c) != "" {
 		return false, nil
@@ -90,9 +91,9 @@ func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
 	return true, nil
 }
 
-// checkMerged returns an error if merged must not replace before or any version that the
-// signer has. It also rejects an expired or revoked result, unless the merge has added the
-// revocation.
+// checkMerged returns an error if merged would invalidate signatures that are valid under
+// before, or under a version that the signer has. It also rejects an expired or revoked
+// result, unless the merge has changed the revocation in effect.
 func (y Ceremony) checkMerged(merged, before Certificate) error {
 	if err := merged.Published.CheckReplaces(before.Published); err != nil {
 		return fmt.Errorf("merging into %s: %w; extend the certificate to a later date, or revoke it to end its use", before.File, err)
@@ -117,7 +118,8 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 	return merged.checkValid(y.Now)
 }
 
-// warnOfLapse warns if gpg extended a certificate only after it had expired.
+// warnOfLapse warns if gpg extended a certificate only after it had expired: that is, if
+// before had expired by the time of merged's newest self-signature.
 func (y Ceremony) warnOfLapse(merged, before Certificate) {
 	end, expired := before.expired(merged.Certificate().Renewed())
 	if expired && !merged.Revoked() {
@@ -140,7 +142,7 @@ func (y Ceremony) readAdmins(files []string) ([]openpgp.Certifier, error) {
 			i := slices.IndexFunc(admins, func(a openpgp.Certifier) bool { return a.Fingerprint == admin.Fingerprint })
 			if i < 0 {
 				admins = append(admins, admin)
-			} else if !admin.Valid { // the other copy may be from before a revocation
+			} else if !admin.Valid { // an expired or revoked copy wins, because the other may predate a revocation
 				admins[i] = admin
 			}
 		}

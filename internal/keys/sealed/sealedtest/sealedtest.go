@@ -34,7 +34,8 @@ func NewHolders(tb testing.TB, threshold int, names ...string) *Holders {
 	return h
 }
 
-// Shares lets the named holders decrypt their shares of a sealed file, each into a new file.
+// Shares decrypts the named holders' shares (their parts of the key) of the sealed file at
+// path. It writes each to a new file, and returns these files for [sealed.File.Open].
 func (h *Holders) Shares(tb testing.TB, path string, names ...string) sealed.Shares {
 	tb.Helper()
 	f, err := sealed.Read(path)
