@@ -10,13 +10,15 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// approvedDir contains all files with keys that sign on an approval. Keeping them apart
-// prevents a pattern such as *.pgp or keys/* from adding them to a keyring by accident.
+// approvedDir is the directory of an export for the keys that sign on an approval: people's
+// permission to sign a file or tag that nobody rebuilt. Keeping these keys apart prevents a
+// pattern such as *.pgp or keys/* from adding them to a keyring by accident.
 const approvedDir = "approved/"
 
 // purpose identifies the objects that a key signs: the files, an index or the approvals of
-// a suite.
+// a suite (a group of releases with its own keys, such as stable).
 type purpose struct {
+	// use is the kind of object. index is empty unless use is [policy.UseIndex].
 	use          policy.Use
 	suite, index string
 }
