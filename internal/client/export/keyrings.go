@@ -118,7 +118,7 @@ func (h history) split() (approved, others history) {
 	return approved, others
 }
 
-// keyFile returns the file that describes a key.
+// keyFile returns the name of the exported file that describes a key.
 func (h history) keyFile(fingerprint string) string {
 	file := "keys/" + fingerprint + ".txt"
 	if approved, _ := h.split(); slices.Contains(approved.fingerprints(), fingerprint) {
@@ -135,6 +135,7 @@ type keyring struct {
 	current, retired []string
 }
 
+// keyrings groups the keys of h by purpose.
 func (h history) keyrings() []keyring {
 	var all []keyring
 	for _, p := range h {
@@ -160,8 +161,8 @@ func appendOnce(list []string, s string) []string {
 }
 
 // addKeyrings adds, for each purpose, a keyring of the current keys and a separate keyring
-// of the retired keys. It returns the file name of the first keyring for a suite's files,
-// or "" if there is none.
+// of the retired keys, unless it would be empty. It returns the file name of the first
+// current keyring for a suite's files, or "" if there is none.
 func (k *keys) addKeyrings(to *collection) (first string) {
 	for _, r := range k.history.keyrings() {
 		current := k.keyringOf(r.current)
@@ -204,9 +205,9 @@ func validity(c *openpgp.Published) string {
 	return fmt.Sprintf("from %v, does not expire", from)
 }
 
-// withoutApproved returns a copy of k without the keys for approvals. It is used where
-// clients get keys without choosing them individually: from a keyring package, or by a
-// lookup of an address.
+// withoutApproved returns a copy of k without the keys that have only been used for
+// approvals. It is used where clients get keys without choosing them individually: from a
+// keyring package, or by a Web Key Directory lookup.
 func (k *keys) withoutApproved() *keys {
 	rest := *k
 	_, rest.history = k.history.split()

@@ -11,20 +11,27 @@ import (
 	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
-// Offer is a repository on the installation page. Install, Zypper and OldApt end with one line for
-// each of Products.
+// Offer is a repository on the installation page, the web page with the shell commands
+// ("lines") that add the repository to a user's machine. The lines can also install a
+// keyring package, which later brings new keys as an ordinary upgrade.
+//
+// Install, Zypper and OldApt, if set, end with one line for each of Products.
 type Offer struct {
 	enrol.Repository
 
-	URL      string
-	Source   string   // the product after which Name was chosen; empty if it is the log's name
-	Products []string // the project's own packages; empty if they are unknown
+	URL string
+	// Source is the source package from which Name is derived. If it is empty, Name is the
+	// installation's default prefix.
+	Source   string
+	Products []string // the project's packages that users can install; empty if unknown
 	Name     string   // the prefix of the names of the keyring package and the downloads
 	Keyring  string   // the keyring package that the lines install; empty if the suite cannot release it
-	Install  []string // the lines for a shell of root; for an index of rpm packages, they use dnf
+	Install  []string // the lines that root runs; for an rpm index, they use dnf
 	Zypper   []string // the lines for zypper; nil for other indexes
-	OwnKeys  []string // the fingerprints from [ownRPMKeysFile]; nil for other indexes
-	Check    []string // the further lines that enable the install-time check
+	// OwnKeys are the fingerprints of the keys with which the admins have signed rpm
+	// packages without reprosign. It is nil for other indexes.
+	OwnKeys []string
+	Check   []string // the lines that enable reprosign-verify; nil for an rpm index
 
 	OldApt     []string // the lines for an apt that cannot read a key in a .sources file; nil for other indexes
 	Unattended string   // the line that lets unattended-upgrades use the repository; empty for other indexes
@@ -41,9 +48,11 @@ func (o Offer) KeyFile() string {
 	return o.stem + ".asc"
 }
 
-// offersAt returns an offer for each location of s whose index is in the policy.
+// offersAt returns an offer for each location of s whose index is in p.repositories.
 func (p *packages) offersAt(s *site) (offers []Offer) {
-	// The downloads for rpm have other endings than the downloads of all other formats, so they can have the same name.
+	// If two offers would have downloads of the same name, the later one gets its index as
+	// a suffix. Downloads for rpm cannot collide with those of other formats, because their
+	// file names have another form.
 	type download struct {
 		name  string
 		isRPM bool
@@ -57,7 +66,8 @@ func (p *packages) offersAt(s *site) (offers []Offer) {
 		if taken[name] {
 			o.stem += "-" + l.Index
 		}
-		// An index that has left the policy keeps its name, so that no other index gets its users.
+		// Reserve the name even if the index is no longer offered, so that no other index
+		// inherits its users.
 		taken[name] = true
 		i := slices.IndexFunc(p.repositories, func(r enrol.Repository) bool { return r.ID == l.Index })
 		if i < 0 {
@@ -84,8 +94,10 @@ func (p *packages) offersAt(s *site) (offers []Offer) {
 	return offers
 }
 
-// keyringPackage returns the name of the package that updates the keys of o, or "" if the suite cannot
-// release such a package. Only a tag builds the rpm, and no tag builds the PKGBUILD for pacman.
+// keyringPackage returns the name of the package that updates the keys of o, or "" if the
+// suite cannot release such a package. Any suite can release the deb. The rpm is built only
+// from a Git tag, and the pacman package only from a PKGBUILD, which a Git suite does not
+// build.
 func (p *packages) keyringPackage(o Offer) string {
 	switch {
 	case o.IsApt(), o.IsRPM() && o.FromGit:

@@ -13,25 +13,26 @@ import (
 
 const aptSourcesDir = "/etc/apt/sources.list.d/"
 
-// IsApt reports whether the repository is for apt.
+// IsApt reports whether the offer, a repository on the installation page, is for apt.
 func (o Offer) IsApt() bool { return o.Format == policy.IndexApt }
 
 // SourcesFile returns the name of apt's .sources file, which contains the repository's
 // address and its keys.
 func (o Offer) SourcesFile() string { return o.stem + ".sources" }
 
-// ListFile returns the name of the file that takes the place of [Offer.SourcesFile] for an old apt.
+// ListFile returns the name of the one-line .list file that replaces [Offer.SourcesFile]
+// for apt before 2.3.10.
 func (o Offer) ListFile() string { return o.stem + ".list" }
 
-// UnattendedFile returns the path of the file that [Offer.Unattended] writes. apt ignores a file
-// there whose name has a dot, unless the name ends in .conf.
+// UnattendedFile returns the path of the file that the command in Offer.Unattended writes.
+// The name ends in .conf, because apt otherwise ignores a file there whose name has a dot.
 func (o Offer) UnattendedFile() string { return "/etc/apt/apt.conf.d/51" + o.stem + ".conf" }
 
 // binaryKeyFile returns the name of the download that has the keys for [Offer.ListFile].
 func (o Offer) binaryKeyFile() string { return o.stem + ".pgp" }
 
-// completeForApt returns o with its lines. downloads is the URL of the page's files. The lines change
-// apt's configuration only after a complete download.
+// completeForApt returns o with the shell commands for apt's users. downloads is the URL of
+// the page's files. The commands add a source only after a complete download.
 func (p *packages) completeForApt(o Offer, downloads string) Offer {
 	installPackages := o.installLines("apt update && apt install")
 	o.Install = []string{
@@ -50,6 +51,8 @@ func (p *packages) completeForApt(o Offer, downloads string) Offer {
 		allOf(
 			downloadCommand(downloads+o.binaryKeyFile()),
 			"install -D -m644 "+o.binaryKeyFile()+" "+o.AptKeyring,
+			// Record the version of the keys, so that an older keyring package does not
+			// replace them.
 			writeLine("# Keys: "+p.leastVersion().String(), o.AptKeyring+".version"),
 			writeLine(entry, aptSourcesDir+o.ListFile()),
 			removeIfUnreadable(aptSourcesDir+o.ListFile()),
@@ -67,7 +70,8 @@ func removeIfUnreadable(file string) string {
 	return "{ apt-get indextargets >/dev/null || rm -v " + file + "; }"
 }
 
-// patternSyntax matches the characters that have a meaning in apt.conf or in a pattern of unattended-upgrades.
+// patternSyntax matches the characters that might have a meaning in apt.conf or in a
+// pattern of unattended-upgrades.
 var patternSyntax = regexp.MustCompile(`[^\w.:/+~-]`)
 
 // originPattern returns the pattern by which unattended-upgrades recognizes the repository. It uses the
@@ -81,7 +85,7 @@ func (o Offer) originPattern() string {
 	return "site=" + host + ",n=" + patternSyntax.ReplaceAllString(o.PublishedAs, "?")
 }
 
-// addAptFiles adds the downloads of the lines for apt to dir.
+// addAptFiles adds to dir the files that the commands for apt download.
 func (p *packages) addAptFiles(to *collection, dir string, o Offer) {
 	p.addSourcesFile(to, dir, o)
 	to.add(dir+o.binaryKeyFile(), p.keyringOf(o.Keys).binary())

@@ -14,7 +14,8 @@ import (
 // rpmKeysDir is where distributions keep the keys that .repo files name.
 const rpmKeysDir = "/etc/pki/rpm-gpg/"
 
-// IsRPM reports whether the repository is for dnf and zypper.
+// IsRPM reports whether the offer, a repository on the installation page, is for dnf and
+// zypper.
 func (o Offer) IsRPM() bool { return o.Format == policy.IndexRPM }
 
 // indexForDNF matches the ID of an index that is named like the packages of Fedora or RHEL, such as rpms.fc41 or rpms.el9.
@@ -33,11 +34,12 @@ func (o Offer) RepoFile() string { return o.stem + ".repo" }
 // URL, because dnf would take each new key that the repository's server offers.
 func (o Offer) InstalledKeyFile() string { return rpmKeysDir + o.KeyFile() }
 
-// completeForRPM returns o with the keys of the packages, and with the lines for both clients. downloads
-// is the URL of the page's files.
+// completeForRPM returns o with the shell commands for dnf and zypper, and adds the keys
+// that sign packages to o.Keys. downloads is the URL of the page's files.
 func (p *packages) completeForRPM(o Offer, downloads string) Offer {
 	indexKeys, packageKeys := p.rpmKeyrings(o.Repository)
 	o.Keys = p.keysForRPM(o.Keys, packageKeys)
+	// The own keys are those with which the admins have signed packages without reprosign.
 	o.OwnKeys = p.ownRPMKeys.fingerprints
 	everUsed := slices.Concat(p.primaryKeys(append(packageKeys, indexKeys)), p.ownRPMKeys.fingerprints, p.ownRPMKeys.revoked)
 	o.ForgetKeys = o.removeKeysLines(everUsed)
@@ -45,7 +47,8 @@ func (p *packages) completeForRPM(o Offer, downloads string) Offer {
 	download := allOf(downloadCommand(downloads+o.RepoFile()), downloadCommand(downloads+o.KeyFile()))
 	installKeys := "install -D -m644 " + o.KeyFile() + " " + o.InstalledKeyFile()
 	o.Install = []string{download, allOf(installKeys, "install -D -m644 -t /etc/yum.repos.d "+o.RepoFile())}
-	// zypper would offer to trust the keys, but never does so in a script.
+	// Import the keys explicitly, because zypper does not accept new keys when it runs in a
+	// script.
 	o.Zypper = []string{download, allOf(installKeys, "rpm --import "+o.KeyFile(), "install -D -m644 -t /etc/zypp/repos.d "+o.RepoFile())}
 	o.Install = append(o.Install, o.installLines("dnf install")...)
 	o.Zypper = append(o.Zypper, o.installLines("zypper install")...)
@@ -73,9 +76,10 @@ func (k *keys) rpmKeyrings(r enrol.Repository) (ofIndex keyring, ofPackages []ke
 	return ofIndex, ofPackages
 }
 
-// keysForRPM returns the fingerprints of the keys that dnf and zypper must trust. An rpm keeps its signature when
-// its key is retired, so the result has the retired keys of packages too. It has no revoked key, because rpm can
-// ignore the revocation.
+// keysForRPM returns the fingerprints of the keys that dnf and zypper must trust. An rpm
+// keeps its signature when its key is retired, so the result has the retired keys of
+// packages too. It omits keys whose certificate is missing, and revoked keys, because rpm
+// can ignore a revocation.
 func (k *keys) keysForRPM(ofIndex []string, ofPackages []keyring) []string {
 	candidates := slices.Clone(ofIndex)
 	for _, ring := range ofPackages {
@@ -90,7 +94,8 @@ func (k *keys) keysForRPM(ofIndex []string, ofPackages []keyring) []string {
 	return trusted
 }
 
-// primaryKeys returns the fingerprints of the primary keys that have ever been in one of the keyrings.
+// primaryKeys returns the fingerprints of the primary keys of the current and retired keys
+// in rings. It skips keys whose certificate is missing.
 func (k *keys) primaryKeys(rings []keyring) []string {
 	var primaries []string
 	for _, ring := range rings {

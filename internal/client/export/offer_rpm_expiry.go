@@ -9,19 +9,24 @@ import (
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
 
-// A retired key must outlast the installation page, which may stay on the web for years without another export.
+// A retired key, which the newest policy no longer names, is still needed to install older
+// rpm packages. It must not expire while the installation page offers it, and that page may
+// stay on the web for years without another export.
 const (
 	retiredKeyNotice    = 10 // years before the key's expiry at which the export warns
 	retiredKeyExtension = 25 // years from now to which the warning advises extending the key
 )
 
+// isUsedByDNF reports whether the newest policy has the key sign an rpm index, or packages
+// that such an index may list.
 func (k *keys) isUsedByDNF(fingerprint string) bool {
 	_, found := keyhealth.FindDNFKey(&k.policy.Policy, fingerprint)
 	return found
 }
 
-// warnOfRetiredRPMKeys warns of each retired key that expires while it is in a key file for rpm. The file keeps
-// such a key for older packages, but rpm warns of an expired key, and Fedora's rpm refuses to import it.
+// warnOfRetiredRPMKeys warns of each retired key in a key file for rpm that has expired, or
+// expires within retiredKeyNotice years. rpm warns of an expired key, and Fedora's rpm
+// refuses to import it.
 func (p *packages) warnOfRetiredRPMKeys(o Options) {
 	var retired []string
 	for _, offer := range p.offers {

@@ -11,20 +11,24 @@ import (
 	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
-// packageName matches the names that both dpkg and pacman accept, and that need no quotes.
+// packageName matches the allowed prefixes of package names. They are valid for dpkg and
+// pacman, and need no shell quotes.
 var packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
 
-// packages are the keyring packages. Their names begin with name.
+// packages generates the sources of the keyring packages, which bring new signing keys to
+// users as an ordinary upgrade.
 type packages struct {
 	*keys
+	// name is the prefix of the package names.
 	name         string
 	repositories []enrol.Repository
 	offers       []Offer
 	version      version // set by add
 }
 
-// version is the version of the keyring packages. It is derived from their content, so that
-// exports on different machines agree. A new policy, an extension, a revocation and a
+// version is the version of the keyring packages, written as SERIAL.SIGNED.REVISION. It is
+// derived from the policy and the certificates, so that exports on different machines agree
+// unless [packages.add] has to raise it. A new policy, an extension, a revocation and a
 // certification each raise it.
 type version struct {
 	Serial   int64       `json:"serial"`   // of the policy
@@ -60,7 +64,7 @@ func (v version) after(other version) bool {
 type edition struct {
 	Name    string        `json:"name"`
 	Version version       `json:"version"`
-	Content attest.Digest `json:"content"` // of the sources without their version, and of the vendor's own keys for rpm
+	Content attest.Digest `json:"content"` // Content is the result of [packages.contentDigest].
 }
 
 // add adds the sources of the keyring packages, and returns their edition. Their version is
@@ -98,6 +102,8 @@ func (p *packages) leastVersion() version {
 	return v
 }
 
+// contentDigest returns a digest of the package sources at a fixed version, to detect
+// changes between exports.
 func (p *packages) contentDigest() attest.Digest {
 	var c collection
 	p.addSources(&c, version{})
@@ -105,7 +111,8 @@ func (p *packages) contentDigest() attest.Digest {
 	for _, f := range c.files {
 		fmt.Fprintf(h, "%v %s\n", attest.SHA256(f.Data), f.Name)
 	}
-	// The vendor's own keys are in no source package, but a change must raise the version of the key file for rpm.
+	// Keys with which the admins have signed rpms without reprosign are in no source
+	// package, but a change to them must raise the version of the key file for rpm.
 	h.Write(p.ownRPMKeys.armored)
 	return attest.Digest(h.Sum(nil))
 }

@@ -13,8 +13,10 @@ import (
 // signatures count. But keys that it certifies must not become valid through it.
 const neverIntroduces = ":3:"
 
-// addPacman adds the sources of the keyring packages for pacman. pacman accepts each key that it
-// trusts for all repositories, so each purpose has a package of its own.
+// addPacman adds the sources of the keyring packages for pacman, which bring new keys to
+// users as an ordinary upgrade. pacman accepts each key that it trusts for all
+// repositories, so each purpose (the files of one suite, or one index) has a package of its
+// own.
 func (p *packages) addPacman(to *collection, v version) {
 	for _, r := range p.history.keyrings() {
 		if !p.isForPacman(r.purpose) {
@@ -42,8 +44,9 @@ func (p *packages) addPacman(to *collection, v version) {
 }
 
 // pacmanKeys returns the certificates for the keyring package of r. For a suite's files it
-// includes subkeys that no policy names, because packages from before a key import keep
-// their old signatures. An index does not need them, because it is signed again.
+// includes subkeys that no policy names, because packages that were signed before the key
+// was imported into reprosign keep their signatures. An index does not need them, because
+// it is signed anew with each update.
 func (p *packages) pacmanKeys(r keyring) joined {
 	named := slices.Concat(r.current, r.retired)
 	if r.index == "" {
@@ -72,10 +75,13 @@ func (p *packages) isForPacman(of purpose) bool {
 func (p *packages) pacmanTrust(r keyring) (trusted, disabled []string) {
 	for _, fingerprint := range slices.Concat(r.current, r.retired) {
 		c := p.certificates[fingerprint]
-		// A package keeps its signature for as long as it is in the repository. An index is signed again.
+		// A retired key is still needed for the packages that it has signed, but not for an
+		// index, which is signed anew.
 		stillNeeded := r.index == "" || slices.Contains(r.current, fingerprint)
 		switch {
 		case c == nil:
+			// Without the certificate, the primary key is unknown. Disable the key itself,
+			// unless that could disable a subkey in use.
 			if !stillNeeded && !p.subkeysInUse() {
 				disabled = appendOnce(disabled, fingerprint)
 			}
@@ -88,8 +94,9 @@ func (p *packages) pacmanTrust(r keyring) (trusted, disabled []string) {
 	return trusted, disabled
 }
 
-// hasKeyInUse reports whether a key of the certificate with this primary key still signs for any
-// purpose. pacman can disable only whole certificates, and only for all repositories.
+// hasKeyInUse reports whether an unrevoked key of the certificate with this primary key
+// still signs files or an index. pacman can disable only whole certificates, and only for
+// all repositories.
 func (p *packages) hasKeyInUse(primary string) bool {
 	return slices.ContainsFunc(p.inUse(), func(c *openpgp.Published) bool { return primaryOf(c) == primary && !isRevoked(c) })
 }

@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	// the page at the top of WebDir that redirects to the installation page
 	forwarderFile = "index.html"
 	maxPageFile   = evidence.MaxTrust // bytes; the trust file is the largest
 )
@@ -30,7 +31,8 @@ var (
 	keysComment = regexp.MustCompile(`(?m)^(?:#|Comment:) Keys: ([\d.]+)$`)
 )
 
-// Page is an installation page with its downloads.
+// Page is an installation page with its downloads. It is the web page that [Trust] exports,
+// which tells users how to add the repositories and gives them the keys.
 type Page struct {
 	URL    string // where the export expects the content of [WebDir]
 	Policy uint64 // the serial number of the newest policy in the page's trust file
@@ -88,12 +90,13 @@ func (p *Page) read(dir, name string) error {
 	return nil
 }
 
-// CopyTo replaces the installation page in site, which is a copy of a web server's directory, and
-// deletes the downloads that p does not have. It leaves an index.html alone that no export wrote, and
-// reports whether there is such a file.
+// CopyTo replaces the installation page in site, which is a copy of a web server's
+// directory, and deletes the old page's downloads that p does not have. If site has a
+// top-level index.html that no export wrote, CopyTo keeps it and reports true.
 //
-// Unless force is set, CopyTo changes nothing if the page in site is newer than p, or is not from an
-// export. An older page would give new users keys that have since been replaced or revoked.
+// Unless force is set, CopyTo changes nothing if the page in site is newer than p, or is
+// not from an export. An older page would give new users keys that have since been replaced
+// or revoked.
 func (p *Page) CopyTo(site string, force bool) (hasOwnIndex bool, err error) {
 	served, err := listPageFiles(site)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 )
 
 // policies collects policies from untrusted sources, and follows those that form a valid
-// chain from the trusted policy.
+// chain from the trusted policy. A later policy must be signed by the admins of its
+// predecessor, and an earlier one must be named by its successor.
 type policies struct {
 	trust evidence.Trust     // pins the newest verified policy
 	seen  []*attest.Envelope // candidates for the predecessors of the pinned policy
@@ -75,9 +76,9 @@ func (p *policies) followServer(ctx context.Context, o Options) error {
 	return nil
 }
 
-// followExport follows the trust file of the previous export in dir, so that the directory
-// never goes back to an older policy. It returns an error if that file has a different
-// history.
+// followExport follows the trust file of the previous export in dir, if there is one, so
+// that the directory does not go back to an older policy. It returns an error if that file
+// is unreadable or contradicts the known policies.
 func (p *policies) followExport(dir string) error {
 	before, err := verify.ReadTrust(filepath.Join(dir, trustFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -107,12 +108,13 @@ func (p *policies) followExport(dir string) error {
 type savedPolicy struct {
 	file   string
 	serial uint64
-	chain  []*attest.Envelope
+	// chain is the policy with its predecessors, oldest first.
+	chain []*attest.Envelope
 }
 
 // readSaved adds the policies that the admins' commands have saved in dirs to p.seen. It
-// returns the newest one that belongs to this installation, or the zero value. It does not
-// follow that policy, which may never have been submitted.
+// returns the one with the highest serial that [verify.Follow] accepts, or the zero value.
+// It does not advance p.trust to that policy, which may never have been submitted.
 func (p *policies) readSaved(dirs ...string) savedPolicy {
 	var all []savedPolicy
 	for _, dir := range dirs {

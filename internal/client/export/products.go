@@ -7,7 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Step is a line of the installation page.
+// Step is a shell command on the installation page, which tells users how to add a
+// repository and install its products (the project's own packages).
 type Step struct {
 	Line    string
 	Product string // the product that Line installs, if users choose among several; otherwise empty
@@ -32,8 +33,9 @@ func (o Offer) Steps(lines []string) []Step {
 // HasChoice reports whether users choose among several products.
 func (o Offer) HasChoice() bool { return len(o.Products) > 1 }
 
-// installLines returns a line for each product, in which command installs the product. Every line also
-// installs the keyring package, so that new keys reach the users of any product.
+// installLines returns a line for each product, in which command installs the product
+// together with the keyring package, if there is one. So new keys reach the users of any
+// product. If no product is known, the only line installs the keyring package.
 func (o Offer) installLines(command string) []string {
 	if len(o.Products) == 0 && o.Keyring != "" {
 		return []string{command + " " + o.Keyring}
@@ -57,8 +59,13 @@ func (o Offer) owner() string {
 	return ""
 }
 
-// productsAt returns the products that users get from l, beginning with l.Source. A later suite copies the
-// tag keys of the first suite, so a source is left out if an earlier location is named after it.
+// productsAt returns the products that users get from l. They are the sources for which the
+// suite has tag keys, the maintainers' keys that must have signed a Git tag.
+//
+// l.Source, after which l is named, comes first, unless it has lost its tag keys and there
+// are other products. Another source is left out if an earlier location for the same
+// clients is named after it, because a new suite starts with a copy of the first suite's
+// tag keys.
 func (s *site) productsAt(l location, suite *policy.Suite) []string {
 	earlier := s.Locations[:slices.Index(s.Locations, l)]
 	var others []string
@@ -75,7 +82,8 @@ func (s *site) productsAt(l location, suite *policy.Suite) []string {
 	return slices.Insert(others, 0, l.Source)
 }
 
-// namedSources returns the sources that have tag keys of their own in suite, as their packages are named.
+// namedSources returns, in lower case, the sources that the suite's tag rules name. It
+// skips patterns, and names that a package cannot have.
 func namedSources(suite *policy.Suite) []string {
 	var sources []string
 	for _, rule := range suite.Tags {

@@ -13,10 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// ownRPMKeysFile is where the admins put the keys with which they have signed packages without reprosign.
+// ownRPMKeysFile is the file in the export's directory where the admins put the keys with
+// which they have signed rpm packages without reprosign. The export offers them to users
+// together with the policy's keys.
 const ownRPMKeysFile = "rpm-keys.asc"
 
-// ownRPMKeys are the content of [ownRPMKeysFile]. No policy names them.
+// ownRPMKeys is the content of [ownRPMKeysFile]. No policy needs to name these keys.
 type ownRPMKeys struct {
 	armored      []byte   // the certificates that are not revoked, each in a block of its own
 	fingerprints []string // of these certificates

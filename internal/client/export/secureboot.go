@@ -25,8 +25,8 @@ const (
 	secureBootRetired = secureBootDir + "retired/"
 )
 
-// bootCertificates has an entry for each X.509 fingerprint in a policy. The value is nil
-// until the certificate is found.
+// bootCertificates has an entry for the fingerprint of each X.509 certificate that a policy
+// names for Secure Boot. The value is nil until the certificate is found.
 type bootCertificates map[string]*signingkey.X509
 
 func bootCertificatesOf(policies ...*policy.Version) bootCertificates {
@@ -109,9 +109,9 @@ func (k *keys) downloadX509(ctx context.Context, o Options, fingerprint string) 
 	return k.importX509("the dashboard's answer", data)
 }
 
-// addSecureBoot adds each certificate under its fingerprint, and the last certificate of
-// each suite also under the suite's name. New machines should enroll that last certificate,
-// because it remains when a key is replaced.
+// addSecureBoot adds each certificate that was found under its fingerprint, and the last
+// certificate that each suite lists also under the suite's name. New machines should enroll
+// that last certificate, because it remains when a key is replaced.
 func (k *keys) addSecureBoot(to *collection) {
 	add := func(name, fingerprint string) {
 		if c := k.boot[fingerprint]; c != nil {
@@ -148,7 +148,7 @@ func signatureList(der []byte) []byte {
 	const header = len(certX509GUID) + 3*4
 	entry := append([]byte(ownerGUID), der...)
 	list := []byte(certX509GUID)
-	for _, size := range []int{header + len(entry), 0, len(entry)} { // of the list, a further header, and each entry
+	for _, size := range []int{header + len(entry), 0, len(entry)} { // SignatureListSize, SignatureHeaderSize, SignatureSize
 		list = binary.LittleEndian.AppendUint32(list, uint32(size))
 	}
 	return append(list, entry...)
