@@ -91,18 +91,18 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if err != nil {
 		return nil, err
 	}
-	var now manifest
+	var next manifest
 	if !k.foreign {
-		now = manifest{Packages: before.Packages, Site: before.Site}
+		next = manifest{Packages: before.Packages, Site: before.Site}
 	}
-	result, err := k.render(o, &now)
+	result, err := k.render(o, &next)
 	if err != nil {
 		return nil, err
 	}
 	if result.Web != nil {
 		previousExport(o.Dir).markChanges(result)
 	}
-	if err := update(o, result.Files, now, before); err != nil {
+	if err := update(o, result.Files, next, before); err != nil {
 		return nil, err
 	}
 	if result.Web != nil {
@@ -223,9 +223,9 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 // newKeys adds the policies that are on disk, and returns keys without certificates.
 func newKeys(p *policies, o Options) (*keys, error) {
 	saved := p.readSaved(o.Installation, ".")
-	foreign := p.followExport(o.Dir)
-	if foreign != nil && !o.Force {
-		return nil, failure.Advise(failure.Newf(failure.Failed, "%s and the trust file of --trust do not belong to the same installation: %w", filepath.Join(o.Dir, trustFile), foreign),
+	foreignErr := p.followExport(o.Dir)
+	if foreignErr != nil && !o.Force {
+		return nil, failure.Advise(failure.Newf(failure.Failed, "%s and the trust file of --trust do not belong to the same installation: %w", filepath.Join(o.Dir, trustFile), foreignErr),
 			"check that --trust or the setting trust names a policy of the installation that you mean; "+
 				"export another installation into another directory, and use --force only if nobody relies on the files in this directory")
 	}
@@ -233,7 +233,7 @@ func newKeys(p *policies, o Options) (*keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &keys{trust: p.trust, policies: all, policy: all[len(all)-1], history: historyOf(all), certificates: certificates{}, foreign: foreign != nil}
+	k := &keys{trust: p.trust, policies: all, policy: all[len(all)-1], history: historyOf(all), certificates: certificates{}, foreign: foreignErr != nil}
 	k.fromFile = map[string]bool{}
 	k.fromEvidence = map[string]bool{}
 	k.boot = bootCertificatesOf(all...)

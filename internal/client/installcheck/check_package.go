@@ -282,16 +282,16 @@ func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 // compareEntry compares the index's entry with the package itself. The signer has done so too. But an attacker
 // with the signer's key could offer a genuine package under another name or a higher version, or make it
 // remove other packages.
-func (c *listingVerdict) compareEntry(manager policy.IndexFormat, relations bool) error {
-	if manager == policy.IndexPacman && !relations {
+func (c *listingVerdict) compareEntry(manager policy.IndexFormat, checkRelations bool) error {
+	if manager == policy.IndexPacman && !checkRelations {
 		return nil // pacman has compared name and version
 	}
-	return c.compareWithPackage(manager, relations)
+	return c.compareWithPackage(manager, checkRelations)
 }
 
 // compareWithPackage reads the package, and compares its name, version and architecture
 // with the entry. If relations is true, its relations must match too.
-func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, relations bool) error {
+func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, checkRelations bool) error {
 	format, err := indexformat.Lookup(manager)
 	if err != nil {
 		return err
@@ -316,7 +316,7 @@ func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, relation
 		return err
 	case d.Name != e.Name || d.Version != e.Version || d.Architecture != e.Architecture:
 		return fmt.Errorf("the index gives this name and version to the package %s %s (%s)", d.Name, d.Version, d.Architecture)
-	case relations:
+	case checkRelations:
 		return errOtherRelations
 	}
 	return nil
