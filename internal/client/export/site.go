@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// site contains the URLs of the repositories and the installation page. No policy has these
-// addresses, so each export passes them on to the next export in its manifest.
+// site contains the URLs of the repositories and of the installation page, which tells
+// users how to add them. No policy has these addresses, so each export passes them on to
+// the next export in its manifest.
 type site struct {
 	Web       string     `json:"web,omitzero"` // where web/ is served; empty means at the first location
 	Locations []location `json:"locations"`
@@ -23,14 +24,16 @@ type site struct {
 type location struct {
 	Index string `json:"index"` // SUITE.INDEX
 	URL   string `json:"url"`
-	// Source is the project after which files and packages are named; it may be empty. It is chosen
-	// once, because users would get no further keys if a later tag key renamed their keyring package.
+	// Source is the source package after which the downloads and the keyring package are
+	// named; it may be empty. It is chosen once, because users would get no further keys if
+	// a later policy renamed their keyring package.
 	Source string `json:"source,omitzero"`
 	IsRPM  bool   `json:"rpm,omitzero"`
 }
 
 var (
-	// plainURL matches the URLs that mean the same to a shell, to apt and to pacman.
+	// plainURL matches HTTP and HTTPS URLs without credentials, query, quotes or spaces,
+	// which are safe to put into scripts and into the configuration of package managers.
 	plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,260}(/[\w.~%+/-]{0,700})?$`)
 	// plainSource matches the sources after which a package can be named.
 	plainSource = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
@@ -41,7 +44,8 @@ func (s *site) downloads() string { return s.web() + "/" + installDir }
 
 func (s *site) web() string { return cmp.Or(s.Web, s.Locations[0].URL) }
 
-// isValid reports whether the values from a manifest are safe in scripts and in apt's sources.
+// isValid reports whether the URLs and sources, which come from a manifest, match
+// [plainURL] and [plainSource].
 func (s *site) isValid() bool {
 	for _, l := range s.Locations {
 		if !plainURL.MatchString(l.URL) {
@@ -58,6 +62,8 @@ func (s *site) isValid() bool {
 func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Repository) (err error) {
 	for _, given := range o.URLs {
 		index, address := "", given
+		// The form is URL or SUITE.INDEX=URL. An equals sign after a slash belongs to the
+		// URL.
 		if before, after, found := strings.Cut(given, "="); found && !strings.Contains(before, "/") {
 			index, address = before, after
 		}
@@ -99,7 +105,8 @@ func cleanURL(flag, address string) (string, error) {
 }
 
 // choose returns the repositories that address applies to. name is the ID of an index. It
-// may be empty if there is only one index, or two that can share a directory.
+// may be empty if there is only one index, or if there are two that can share a directory
+// and [site.mayShare] agrees.
 func (s *site) choose(name, address string, all []enrol.Repository) ([]enrol.Repository, error) {
 	shareDirectory := len(all) == 2 && all[0].Suite == all[1].Suite && indexformat.CanShareDirectory(all[0].Format, all[1].Format)
 	switch {
@@ -120,8 +127,9 @@ func (s *site) choose(name, address string, all []enrol.Repository) ([]enrol.Rep
 		"pass one or more of: %s", strings.Join(choices, ", "))
 }
 
-// mayShare reports whether an address is meant for both indexes of a suite. If only one index is known to be
-// elsewhere, the address may be for the other index, and the customers of the first index must not be sent there.
+// mayShare reports whether address, given without an index, may be applied to both indexes
+// of a suite. It may if both already share one URL, or if no index has a different URL.
+// Otherwise the user may mean only one index, and the other must not be moved.
 func (s *site) mayShare(address string) bool {
 	areTogether := len(s.Locations) == 2 && s.Locations[0].URL == s.Locations[1].URL
 	return areTogether || !slices.ContainsFunc(s.Locations, func(l location) bool { return l.URL != address })
@@ -148,9 +156,10 @@ func (s *site) setLocation(l location) {
 	s.Locations[i].URL = l.URL
 }
 
-// sourceOf returns the source after which the suite's downloads are named, or "" if no
-// source has tag keys of its own. A later suite copies the tag keys of the first suite, so
-// a source that no other location offers to the same clients is preferred.
+// sourceOf returns the source after which the suite's downloads are named. It chooses among
+// the sources that have tag keys (the maintainers' keys that must have signed a Git tag),
+// and returns "" if there are none. A new suite starts with a copy of the first suite's tag
+// keys, so sourceOf prefers a source after which no location for the same clients is named.
 func (s *site) sourceOf(suite *policy.Suite, isRPM bool) string {
 	first := ""
 	for _, source := range namedSources(suite) {

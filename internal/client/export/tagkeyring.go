@@ -10,15 +10,18 @@ import (
 // keyringSpec is the file from which a tag builds the keyring rpm.
 const keyringSpec = "keyring.spec"
 
-// TagKeyring is a directory of the export from which a project's signed tags build a keyring package.
+// TagKeyring is a directory of the export that a project commits to its Git repository.
+// Each signed tag then builds a keyring package from it, which brings new keys to users as
+// an ordinary upgrade. Several products (source packages) can share one such package.
 type TagKeyring struct {
 	Dir, Package string
 	// Owner is the only product whose tags build the package. It is empty if every project's tags do.
 	Owner string
 	// Others are the further products that commit the directory, and whose users get the package too.
 	Others []string
-	// HasNewOwner reports whether Others could build the package from the previous export's directory.
-	// They may then have published a version that is higher than Owner's.
+	// HasNewOwner reports whether there are Others, and the previous export's build script
+	// did not name Owner. Others may then have published the package with a higher version
+	// than Owner's.
 	HasNewOwner bool
 	// HasRPM reports whether the directory can build the package as an rpm. It does so only if the
 	// project's build file asks for that, because older build files do not install rpmbuild.
@@ -33,7 +36,8 @@ type TagKeyring struct {
 // addTagKeyrings adds a directory for each keyring package of a Git suite. Such a suite
 // accepts no .dsc, so the project commits the directory and builds the package with each tag.
 func (p *packages) addTagKeyrings(to *collection) []TagKeyring {
-	// The projects with debs come first, so that an index for rpm never takes keyring/ from such a project.
+	// Only the first project gets the plain directory keyring/. Projects with debs come
+	// first, so that adding an rpm index does not move their directory.
 	withDeb := p.projects(Offer.IsApt)
 	names := slices.Clone(withDeb)
 	for _, name := range p.projects(Offer.IsRPM) {
@@ -54,7 +58,8 @@ func (p *packages) addTagKeyrings(to *collection) []TagKeyring {
 	return added
 }
 
-// projects returns the names of the offers that come from Git suites and for which hasFormat is true.
+// projects returns the distinct names of the offers (the repositories on the installation
+// page) that come from Git suites and for which hasFormat is true.
 func (p *packages) projects(hasFormat func(Offer) bool) []string {
 	var names []string
 	for _, o := range p.offers {
@@ -103,7 +108,8 @@ func (p *packages) addTagKeyring(to *collection, k TagKeyring, name string, hasD
 		}
 	}
 
-	// CI's build job has no secret, so it learns the suite's package archives from these files.
+	// CI's build job has no credentials to query the coordinator, so it learns the suite's
+	// package archives from these files.
 	to.copyInto(dir, trustFile, archive.KeyringFile)
 	// Many projects ignore files that are named build, and Git on Windows may change line ends.
 	to.add(dir+".gitignore", []byte("!*\n"))
@@ -135,7 +141,8 @@ func (p *packages) addKeyringRPM(to *collection, dir, name string) *keyringRPM {
 		return nil
 	}
 	to.render(dir+keyringSpec, "tag-spec", spec)
-	// No policy names these keys, so submit needs this file to tell them from a stranger's keys.
+	// The admins have signed rpms with these keys without reprosign. No policy names them,
+	// so reprosign submit needs this file to tell them from a stranger's keys.
 	if p.ownRPMKeys.armored != nil {
 		to.add(dir+ownRPMKeysFile, p.ownRPMKeys.armored)
 	}

@@ -7,20 +7,20 @@ import (
 	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
-// takeover lists the files that users have installed by hand, and that a keyring package
-// for apt keeps up to date. They are not conffiles, because dpkg would prompt about them,
-// and unattended-upgrades would then hold the package back. The package's postinst replaces
-// them.
+// takeover is the input of the maintainer scripts of a keyring package for apt, which
+// brings new keys to users. It lists the files that users have installed by hand, and that
+// the package's postinst keeps up to date. They are not conffiles, because dpkg would
+// prompt about them, and unattended-upgrades would then hold the package back.
 type takeover struct {
 	Package    string
 	Maintainer string
 	Version    version            // of the keys
 	Sources    []string           // the names of the .sources files
-	Keyrings   []enrol.Repository // whose lines install a keyring file
+	Keyrings   []enrol.Repository // the repositories whose AptKeyring files are updated
 }
 
-// addTakeover adds the files of the package NAME-keyring: its scripts to one directory, and the
-// files that the scripts install to another directory.
+// addTakeover adds the files of the package NAME-keyring: postinst and postrm to scriptDir,
+// and the .sources files and keyrings that postinst installs to dataDir.
 func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) takeover {
 	t := takeover{Package: name + "-keyring", Maintainer: p.maintainer(), Version: p.leastVersion()}
 	for _, o := range p.offers {
@@ -31,7 +31,9 @@ func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) 
 	}
 	for _, r := range p.repositories {
 		isOffered := slices.ContainsFunc(p.offers, func(o Offer) bool { return o.ID == r.ID && o.Name == name })
-		// A project's package leaves the keys of other projects alone. The installation's package has them all.
+		// A package that is named after one project has only the keys of that project's
+		// repositories. The package with the default name has those of all apt
+		// repositories.
 		if r.Format == policy.IndexApt && (isOffered || name == p.name) {
 			to.add(dataDir+r.ID+".pgp", p.keyringOf(r.Keys).binary())
 			t.Keyrings = append(t.Keyrings, r)

@@ -22,11 +22,15 @@ import (
 const trustFile = "trust.json"
 
 // Options configure [Trust]: where it writes, and where it finds the data that a trust file
-// lacks. That data is the other policies, and the certificates, of which a policy has only
-// the fingerprints. None of these sources is trusted. Dir, Now and Warn are required.
+// (the file with the policy that the user trusts) lacks. That data is the other policies,
+// and the certificates, of which a policy has only the fingerprints. Policies and
+// certificates from these sources are verified against the trust file. Dir, Now and Warn
+// are required.
 type Options struct {
-	Dir   string
-	Force bool // replace files that no earlier export wrote
+	Dir string
+	// Force permits replacing files that no earlier export wrote, replacing another
+	// installation's export, and renaming the keyring packages.
+	Force bool
 
 	// Installation is the directory of the trust file. It may hold policy*.json, certificates/*.asc and certificates/*.crt.
 	Installation string
@@ -36,7 +40,8 @@ type Options struct {
 	Certificates []string
 	// Dashboard, if not nil, is queried for policies and certificates.
 	Dashboard *query.Dashboard
-	// Coordinator returns all policies, oldest first. It is called if there is no dashboard.
+	// Coordinator, if not nil, returns all policies, oldest first. It is called if there is
+	// no dashboard.
 	Coordinator func(context.Context) ([]*attest.Envelope, error)
 	// RequireServer makes it an error if the policies cannot be fetched from Dashboard or
 	// Coordinator. Otherwise that is a warning.
@@ -45,13 +50,15 @@ type Options struct {
 	// dashboard and Coordinator has not failed.
 	Revocations func(context.Context) ([][]byte, error)
 
-	// Keyring is the prefix of the names of the keyring packages and their files. The default is the
-	// prefix of the previous export, or else the origin of the first policy's log.
+	// Keyring is the prefix of the names of the keyring packages, which bring new keys to
+	// users as an ordinary upgrade. The default is the prefix of the previous export, or
+	// else the origin (the name) of the first policy's log.
 	Keyring string
-	// LogURL goes into the tlog-policy.
+	// LogURL is the log's URL for the exported file tlog-policy.
 	LogURL string
-	// URLs are the addresses of repositories, each as URL or SUITE.INDEX=URL. They add to the
-	// addresses of the previous export. The installation page has each repository with an address.
+	// URLs are the addresses of repositories, each as URL or SUITE.INDEX=URL. They add to
+	// or replace the addresses of the previous export. The installation page, which tells
+	// users how to add the repositories, shows only those with an address.
 	URLs []string
 	// WebURL is where the content of [WebDir] is served. The default is the value of the previous
 	// export, or else the first repository's address.
@@ -69,12 +76,13 @@ type Exported struct {
 	Policy  *policy.Version // the newest one
 	Version string          // of the keyring packages; empty if there are none
 	Files   []File
-	Users   enrol.Instructions // as in the README
+	Users   enrol.Instructions // the commands with which users add the repositories
 	Web     *Web               // nil if there is no installation page
 }
 
-// Trust writes the newest policy that follows from a trust file, and the keys of all policies, to a
-// directory. It replaces the export that is there. If an input is refused, nothing is written.
+// Trust writes the newest policy that follows from a trust file, and the keys of all
+// policies that it finds, to o.Dir. It replaces the export that is there. If an input is
+// refused, nothing is written.
 func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, error) {
 	if o.Keyring != "" && !packageName.MatchString(o.Keyring) {
 		return nil, failure.Usagef("--keyring is %q, must be lower-case letters, digits, and inner dots and hyphens", o.Keyring)
@@ -92,6 +100,8 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 		return nil, err
 	}
 	var next manifest
+	// Keep the package versions and URLs of the previous export, unless it belongs to
+	// another installation.
 	if !k.foreign {
 		next = manifest{Packages: before.Packages, Site: before.Site}
 	}
@@ -151,7 +161,7 @@ type keys struct {
 	witnesses    policy.Witnesses
 	history      history
 	certificates certificates
-	found        [][]byte // all certificates that were read, not verified
+	found        [][]byte // the raw certificates and revocations that were read; not verified
 	boot         bootCertificates
 	ownRPMKeys   ownRPMKeys
 	// fromFile and fromEvidence record, by fingerprint, where certificates were found. A
@@ -220,7 +230,8 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	return k, nil
 }
 
-// newKeys adds the policies that are on disk, and returns keys without certificates.
+// newKeys extends p with the policies that are on disk, and returns keys without
+// certificates.
 func newKeys(p *policies, o Options) (*keys, error) {
 	saved := p.readSaved(o.Installation, ".")
 	foreignErr := p.followExport(o.Dir)
@@ -337,7 +348,8 @@ func (k *keys) addReadme(to *collection, signer, keyring string, users enrol.Ins
 	})
 }
 
-// hasSharedKey reports whether a certificate signs both files and an index.
+// hasSharedKey reports whether a certificate of the newest policy signs both files and an
+// index.
 func (k *keys) hasSharedKey() bool {
 	for i := range k.policy.Suites {
 		for _, c := range k.policy.Suites[i].Certificates {

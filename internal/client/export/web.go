@@ -20,18 +20,23 @@ const (
 	installDir = "install/"
 )
 
-// Web describes the installation page, and what the admins must do with the exported files.
+// Web describes the installation page, the web page that tells users how to add the
+// repositories, and what the admins must do with the exported files.
 type Web struct {
-	URL    string // where the content of [WebDir] belongs
-	Page   string // the page's URL; it names index.html, because an object store serves no directory
-	Files  string // the URL of the page's directory, with a final slash
+	URL   string // where the content of [WebDir] belongs
+	Page  string // the page's URL; it names index.html, because an object store serves no directory
+	Files string // the URL of the page's directory, with a final slash
+	// the repositories on the page
 	Offers []Offer
+	// the directories that projects must commit to Git to build keyring packages
 	Commit []TagKeyring
-	// HasNewLines reports whether users must run a line that the previous export's page does not have.
+	// HasNewLines reports whether an offer's Install or Zypper has a command that the
+	// previous export's page does not have.
 	HasNewLines bool
 }
 
-// HasRival reports whether the page offers another repository to the same clients, so that its heading must name the index.
+// HasRival reports whether the page offers another repository of the same format as o, so
+// that the heading of o must name the index.
 func (w *Web) HasRival(o Offer) bool {
 	return slices.ContainsFunc(w.Offers, func(other Offer) bool { return other.Format == o.Format && other.ID != o.ID })
 }
@@ -49,8 +54,8 @@ func (w *Web) IDSuffix(o Offer) string {
 	return ""
 }
 
-// addWeb adds the installation page with its downloads, and the keyring packages that tags build.
-// It returns nil if no repository has a location.
+// addWeb adds the installation page with its downloads, and the directories from which Git
+// tags build keyring packages. It returns nil if there are no offers.
 func (p *packages) addWeb(to *collection, s *site, checksum, dashboard string) *Web {
 	if len(p.offers) == 0 {
 		return nil

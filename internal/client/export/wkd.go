@@ -15,7 +15,8 @@ var zBase32 = base32.NewEncoding("ybndrfg8ejkmcpqxot1uwisza345h769").WithPadding
 // the name of a directory, so it must be a host name.
 var mailbox = regexp.MustCompile(`(?:^|<)([^\s<>@]+)@((?:[A-Za-z0-9][A-Za-z0-9-]*\.)*[A-Za-z0-9][A-Za-z0-9-]*)(?:>|$)`)
 
-// addWebKeyDirectory adds all certificates under the addresses in their user ids, in the
+// addWebKeyDirectory adds a Web Key Directory, in which OpenPGP clients look up keys by
+// e-mail address. It lists the certificates under the addresses in their user ids, in the
 // layout of gpg-wks-client (draft-koch-openpgp-webkey-service). It includes retired
 // certificates, so that clients still get their revocations.
 func (k *keys) addWebKeyDirectory(to *collection) {
@@ -34,6 +35,7 @@ func (k *keys) addWebKeyDirectory(to *collection) {
 		}
 	}
 	for _, domain := range domains {
+		// The protocol requires a policy file, which may be empty.
 		to.add(domain+"/policy", nil)
 	}
 	for _, path := range slices.Sorted(maps.Keys(files)) {
@@ -41,6 +43,8 @@ func (k *keys) addWebKeyDirectory(to *collection) {
 	}
 }
 
+// hashOfLocalPart returns the file name for the part of an address before the @. The
+// protocol prescribes SHA-1 and z-base-32; security does not depend on the hash.
 func hashOfLocalPart(local string) string {
 	lower := strings.Map(func(r rune) rune {
 		if r >= 'A' && r <= 'Z' { // other letters stay as they are

@@ -13,12 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// Verdict says whether a package may be installed, and why.
+// Verdict says whether a package may be installed, and why. The package manager's hook gets
+// one from [Machine.Check] for each package that it checks.
 type Verdict struct {
-	Package    *Package
-	Repository string // the name under which it is enabled; empty if no enabled repository lists the package
+	Package *Package
+	// Repository is the name of the enabled repository that lists or allows the package, or
+	// "".
+	Repository string
 
-	// Exactly one of these four is set.
+	// Exactly one of these four is set. Rebuilt is set if the package has valid evidence,
+	// and Exempt if the admins permit it without evidence.
 	Rebuilt *Rebuilt
 	Exempt  *repoevidence.Exemption
 	Allowed bool  // the user has allowed this file
@@ -36,14 +40,14 @@ func (v *Verdict) Refused() bool { return v.Err != nil && !v.Warn }
 type Rebuilt struct {
 	Operators             int  // how many operators built exactly this file
 	Reproduced            bool // two builds agree on it
-	Unwitnessed, Insecure bool // as in an evidence.Report
+	Unwitnessed, Insecure bool // the log lacks independent witnesses; the policy allows weaker rules
 }
 
 // ErrOnlyWarn is wrapped by an error of [Machine.Check] that must not stop the transaction.
 var ErrOnlyWarn = errors.New("the packages were not checked")
 
-// RefusedIndexes is an error of [Machine.Check]: the package manager has planned its transaction with
-// indexes that do not verify. It has one error for each of them.
+// RefusedIndexes is an error of [Machine.Check]: the package manager has planned its
+// transaction with indexes or lists that do not verify. It has one error for each of them.
 type RefusedIndexes []error
 
 // Error implements error.
@@ -52,9 +56,10 @@ func (r RefusedIndexes) Error() string { return errors.Join(r...).Error() }
 // errNotJudged is the initial verdict on every package, so that a package that the code overlooks is refused.
 var errNotJudged = errors.New("it was not checked")
 
-// Check reads the input of a hook, and returns a verdict on each package that is about to be installed. It
-// returns no verdict on the user's own files, or on packages from other sources. The caller must stop the
-// transaction if a package is refused, or if Check returns an error that does not wrap [ErrOnlyWarn].
+// Check reads the input of a hook, and returns verdicts on the packages that are about to
+// be installed. It returns no verdict on the user's own files, or on packages that it finds
+// to come from sources that are not checked. The caller must stop the transaction if a
+// package is refused, or if Check returns an error that does not wrap [ErrOnlyWarn].
 func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input io.Reader) ([]Verdict, error) {
 	verdicts, err := m.checkIfEnabled(ctx, manager, input)
 	m.recordOutcome(manager, verdicts, err)
@@ -103,6 +108,7 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 	s := newSurvey(t, enabled)
 	defer s.saveKeys()
 	refusals := s.verifyIndexes(ctx)
+	// A stray list is a package list that its Release file does not vouch for.
 	refusals = append(refusals, s.strays...)
 	if len(refusals) > 0 {
 		return nil, errOfRefusals(t, refusals)
@@ -151,8 +157,8 @@ type listingVerdict struct {
 	Verdict
 }
 
-// judge returns one verdict for each package: the worst verdict among its listings in the
-// verified indexes.
+// judge returns one verdict for each package: the worst verdict among its listings, which
+// are its entries in the verified indexes.
 func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
 	byIndex := map[*Index][]*listingVerdict{}
 	byPackage := map[*Package][]*listingVerdict{}
@@ -184,7 +190,9 @@ func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
 	return verdicts
 }
 
-// isSettled reports whether judging a listing again would change nothing.
+// isSettled reports whether a listing needs no second attempt. It needs one if it failed
+// because a server was unavailable, and the machine now has evidence or an exemption for
+// its file.
 func (x *source) isSettled(c *listingVerdict) bool {
 	return failure.StatusOf(c.Err) != failure.Unavailable || x.needsServer(c.Package.SHA256)
 }
@@ -199,7 +207,8 @@ func (s *survey) allowedBy(p *Package) *repository {
 	return nil
 }
 
-// worstVerdict returns the worst verdict among the listings of a package.
+// worstVerdict returns the worst verdict among the listings of a package. A package that
+// the user has allowed passes, and any other package without listings fails.
 func (s *survey) worstVerdict(p *Package, listings []*listingVerdict) Verdict {
 	if r := s.allowedBy(p); r != nil {
 		return Verdict{Package: p, Repository: r.name, Allowed: true}
@@ -236,8 +245,8 @@ func (v *Verdict) severity() int {
 	return 3
 }
 
-// dropOtherSources removes the verdicts on packages that do not verify, but turn out to come from a source
-// that is not checked.
+// dropOtherSources removes the verdicts on packages that do not verify, but turn out to
+// come from a source that is not checked. Final refusals stay.
 func (s *survey) dropOtherSources(ctx context.Context, t Transaction, sources Sources, verdicts []Verdict) []Verdict {
 	reasons := map[*Package]error{}
 	for _, v := range verdicts {

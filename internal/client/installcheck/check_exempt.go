@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// RefuseExempt selects the admins' exemptions that a user does not accept. The zero value
-// accepts all.
+// RefuseExempt selects the exemptions that a user does not accept. An exemption is the
+// admins' temporary permission to install a package that was not rebuilt. It names either
+// the digest of a file, or a package name in any version. The zero value accepts all.
 type RefuseExempt string
 
 // The exemptions that a user can refuse.
@@ -20,8 +21,10 @@ const (
 	RefuseAll   RefuseExempt = "all"
 )
 
-// exemptionOf returns the exemption for the file of an entry, or else the exemption for the entry's name. For
-// an exemption by name, the caller must still compare the entry with the package.
+// exemptionOf returns the exemption for the file of an index entry. Failing that, it
+// returns the exemption for the entry's name, if the index's rules allow those and the
+// entry is regular. For an exemption by name, the caller must still compare the entry with
+// the package.
 func (x *source) exemptionOf(e repoindex.Entry) (repoevidence.Exemption, error) {
 	ofFile, fileErr := x.exemption(e.SHA256)
 	if fileErr == nil {
@@ -45,7 +48,8 @@ func (x *source) checkExempt(c *listingVerdict, e repoevidence.Exemption) error 
 	var err error
 	if e.ByName {
 		// The admins have signed only the name. So the package file itself must have that
-		// name, whichever package manager is used.
+		// name, whichever package manager is used. Neither branch requires matching
+		// relations (dependencies), hence false.
 		err = c.compareWithPackage(x.rules.Format, false)
 	} else {
 		err = c.compareEntry(x.rules.Format, false)

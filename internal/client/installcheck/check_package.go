@@ -23,7 +23,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// offlineTimeout is how long the hook waits for the newest withdrawals if it needs nothing else from the server.
+// offlineTimeout is how long the hook waits for the newest withdrawals (signed statements
+// that stop a file) if it needs nothing else from the server.
 const offlineTimeout = 15 * time.Second
 
 var (
@@ -31,15 +32,18 @@ var (
 	errOtherRelations = errors.New(coverage.OtherRelations)
 )
 
-// judge sets the verdict of each listing in a verified index.
+// judge sets the verdict of each listing: the entry, in the verified index x, of a package
+// that is about to be installed.
 func (x *source) judge(ctx context.Context, listings []*listingVerdict) {
 	x.judgeByEvidence(ctx, listings)
 	if x.rules.Rule != attest.IndexAll || !x.rules.Relations {
 		return
 	}
-	// A refused file can still pass later if another source has it. But the package manager may have followed
-	// the relations in this index's entry for the file. Under these rules, an honest entry has the same
-	// relations as its file, so a difference makes the refusal final.
+	// A refused file can still pass later if another source has it. But the package manager
+	// may have followed the relations (dependencies, conflicts and the like) in this
+	// index's entry for the file. If the index must cover all packages and the signer
+	// checks relations, an honest entry has the same relations as its file, so a difference
+	// makes the refusal final.
 	for _, c := range listings {
 		if c.Err == nil || c.Package.Err != nil {
 			continue
@@ -51,8 +55,9 @@ func (x *source) judge(ctx context.Context, listings []*listingVerdict) {
 	}
 }
 
-// judgeByEvidence sets the verdict of each listing from the evidence of its file. If the file has no valid
-// evidence, it looks for an exemption.
+// judgeByEvidence sets the verdict of each listing from the evidence of its file. If the
+// file has no valid evidence, it looks for an exemption, the admins' permission to install
+// the file without evidence.
 func (x *source) judgeByEvidence(ctx context.Context, listings []*listingVerdict) {
 	r := x.owner
 	byFile := map[attest.Digest][]*listingVerdict{}
@@ -89,8 +94,9 @@ func (x *source) judgeByEvidence(ctx context.Context, listings []*listingVerdict
 	}
 }
 
-// updateTrust downloads the newest trust file and withdrawals before files are installed. It returns an error
-// if no package of the index may be installed.
+// updateTrust tries to download the newest trust file and withdrawals before files are
+// installed. It returns an error if no package of the index may be installed. An
+// unreachable server causes only a warning.
 func (x *source) updateTrust(ctx context.Context, files []attest.Digest) error {
 	r := x.owner
 	updateCtx := ctx
@@ -119,7 +125,8 @@ func (x *source) updateTrust(ctx context.Context, files []attest.Digest) error {
 	return nil
 }
 
-// needsServer reports whether the machine has stored neither evidence nor an exemption for a file.
+// needsServer reports whether the machine has neither stored evidence nor a valid exemption
+// for the file's digest.
 func (x *source) needsServer(file attest.Digest) bool {
 	if osfile.Exists(x.owner.evidencePath(file)) {
 		return false
@@ -138,7 +145,8 @@ func (x *source) exemption(file attest.Digest) (repoevidence.Exemption, error) {
 	return r.seen.Notices.Exemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
 }
 
-// warnOfStaleTrust warns, once per command, that the trust file and the withdrawals could not be updated.
+// warnOfStaleTrust warns, once per repository and command, that the trust file and the
+// withdrawals could not be updated.
 func (r *repository) warnOfStaleTrust(reason error) {
 	if r.warned {
 		return
@@ -194,7 +202,9 @@ func decidedName(report *evidence.Report, file attest.Digest) string {
 	return ""
 }
 
-// checkThreshold refuses a release that was decided under an earlier policy with a lower threshold.
+// checkThreshold refuses a release that fewer operators have built than the newest policy
+// requires. Otherwise the keys of an earlier, weaker policy would be enough for an
+// attacker.
 func (r *repository) checkThreshold(report *evidence.Report) error {
 	newest := newerPolicy(report.Pinned, report.Policy)
 	required := repoevidence.RequiredOperators(&newest.Policy, r.Suite, report.Request.Suite)
@@ -279,8 +289,9 @@ func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 	return failure.Advise(unverified, "under its rule %s, the repository may list packages that were not rebuilt, and these cannot be distinguished from forgeries", x.rules.Rule)
 }
 
-// compareEntry compares the index's entry with the package itself. The signer has done so too. But an attacker
-// with the signer's key could offer a genuine package under another name or a higher version, or make it
+// compareEntry is [listingVerdict.compareWithPackage], but skips what pacman checks itself.
+// The hook does not rely on the signer's comparison, because an attacker with the signer's
+// key could offer a genuine package under another name or a higher version, or make it
 // remove other packages.
 func (c *listingVerdict) compareEntry(manager policy.IndexFormat, checkRelations bool) error {
 	if manager == policy.IndexPacman && !checkRelations {
@@ -290,7 +301,7 @@ func (c *listingVerdict) compareEntry(manager policy.IndexFormat, checkRelations
 }
 
 // compareWithPackage reads the package, and compares its name, version and architecture
-// with the entry. If relations is true, its relations must match too.
+// with the index's entry. If checkRelations is true, its relations must match too.
 func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, checkRelations bool) error {
 	format, err := indexformat.Lookup(manager)
 	if err != nil {
@@ -307,6 +318,8 @@ func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, checkRel
 	}
 	e := c.Entry
 	own, err := packaging.Relations(f, info.Size(), format.PackageKind)
+	// The relations include name, version and architecture, so equal relations settle
+	// everything.
 	if err == nil && string(own) == e.Relations {
 		return nil
 	}
