@@ -41,8 +41,8 @@ type Ceremony struct {
 	// Policy returns the newest policy that the signer knows, or an empty policy. It is
 	// used only for advice.
 	Policy func() *policy.Policy
-	// Facts reads the signer's copy of the log, and calls take with what each entry states,
-	// oldest first.
+	// Facts calls take for each [translog.Fact] in the signer's copy of the log, oldest
+	// first.
 	Facts func(take func(translog.Fact) error) error
 
 	Now   time.Time // whole seconds

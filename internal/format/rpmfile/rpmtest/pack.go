@@ -84,7 +84,7 @@ func Pack(p Package) []byte {
 	if epoch != "" {
 		var number uint32
 		testkit.Must(fmt.Sscan(epoch, &number))
-		// epoch
+		// Tag 1003 is the epoch.
 		tags[1003] = []uint32{number}
 		provided = epoch + ":" + provided
 	}
