@@ -83,8 +83,8 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 // isSuspicious reports whether a reason to refuse an index points to a misuse of the key.
 func isSuspicious(reason error) bool {
 	harmless := []error{policy.ErrUnreadable, errOtherSuite, evidence.ErrNeedsProof}
-	isReason := func(err error) bool { return errors.Is(reason, err) }
-	return failure.StatusOf(reason) != failure.Unavailable && !IsDiskFault(reason) && !slices.ContainsFunc(harmless, isReason)
+	reasonIs := func(err error) bool { return errors.Is(reason, err) }
+	return failure.StatusOf(reason) != failure.Unavailable && !IsDiskFault(reason) && !slices.ContainsFunc(harmless, reasonIs)
 }
 
 // adviseOnHarmlessCauses adds advice to the refusal of an index, for each cause other than a stolen key that
@@ -113,9 +113,9 @@ func (x *source) adviseOnHarmlessCauses(refusal, reason error) error {
 
 // isSignedOnlyByKeysOfKeyrings reports whether the index is signed, but with no key that a policy has named.
 func (x *source) isSignedOnlyByKeysOfKeyrings() bool {
-	signers, err := x.readSigners()
+	signerKeys, err := x.readSigners()
 	isInPolicy := func(id issuer.KeyID) bool { return x.candidates[0].policyKeys[id] }
-	return err == nil && !slices.ContainsFunc(signers, isInPolicy)
+	return err == nil && !slices.ContainsFunc(signerKeys, isInPolicy)
 }
 
 // adviseOfTheft adds the advice to tell the admins that the key may be stolen. Their names come from the trust

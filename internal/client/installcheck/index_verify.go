@@ -138,15 +138,15 @@ func (r *repository) verifyStoredIndexEvidence(signed *signedIndex) (*policy.Ind
 
 func (r *repository) downloadIndexEvidence(ctx context.Context, x *Index, signed *signedIndex) (*policy.Index, error) {
 	// A new index may have been decided under a new policy.
-	conflict := r.update(ctx, x.Location, x.Mirror)
+	updateErr := r.update(ctx, x.Location, x.Mirror)
 	var rules *policy.Index
 	failures := r.downloadEvidence(ctx, x, []attest.Digest{signed.digest}, func(_ attest.Digest, data []byte) (err error) {
 		rules, err = r.verifyIndexEvidence(data, signed, r.Suite)
 		return err
 	})
 	err := failures[signed.digest]
-	if err != nil && isConflict(conflict) {
-		return nil, conflict
+	if err != nil && isConflict(updateErr) {
+		return nil, updateErr
 	}
 	return rules, err
 }
