@@ -19,8 +19,9 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, ErrNoRoom) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// adviseOnDisk adds advice on repairing the state directory if err is a fault of that disk.
-// Otherwise it returns err unchanged.
+// adviseOnDisk adds advice on repairing the state directory if err is a disk fault. It
+// returns other errors unchanged, and also [ErrNoRoom], which concerns temporary files and
+// has its own advice.
 func (m *Machine) adviseOnDisk(err error) error {
 	if !IsDiskFault(err) || errors.Is(err, ErrNoRoom) {
 		return err
@@ -28,13 +29,15 @@ func (m *Machine) adviseOnDisk(err error) error {
 	return failure.Advise(err, "give %s free space on a writable file system, and retry; you can still remove packages", m.State)
 }
 
-// checkStateHasRoom returns an error if not even root can store a file in the state directory. The check then
-// cannot record its refusals, so the status has no other sign of them.
+// checkStateHasRoom returns an error if not even root can store a file in the state
+// directory. On such a disk the hook cannot record why it refused a transaction, so the
+// status has to test for this itself.
 func (m *Machine) checkStateHasRoom() error {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(m.State, &disk); err != nil {
 		return fmt.Errorf("looking for free space in %s: %w", m.State, err)
 	}
+	// A file system that reports zero blocks or inodes in total has no such limit.
 	lacksBlocks := disk.Blocks > 0 && disk.Bfree*uint64(disk.Bsize) < probeBytes
 	lacksInodes := disk.Files > 0 && disk.Ffree == 0
 	if lacksBlocks || lacksInodes {
@@ -43,16 +46,18 @@ func (m *Machine) checkStateHasRoom() error {
 	return nil
 }
 
-// Plan describes a transaction, based on the input of a hook.
+// Plan describes what a package manager is about to do, based on the input that it gives to
+// its hook.
 type Plan interface {
 	// IsRemoval reports whether the user wants to remove packages, and the transaction unpacks nothing.
 	IsRemoval() bool
 }
 
 // ExcuseRemoval returns the error for a check that could not run because of damage, which
-// is a disk fault or a damaged state directory. If p is a removal or nil, the error wraps
-// [ErrOnlyWarn], because users remove packages in order to repair such a machine. Callers
-// must not pass an error that a server can provoke.
+// is a disk fault or a damaged state directory. If p is a removal, or is nil because there
+// is nothing to check, the error wraps [ErrOnlyWarn] and does not stop the transaction.
+// Users remove packages in order to repair such a machine. Callers must not pass an error
+// that a server can provoke.
 func ExcuseRemoval(p Plan, damage error) error {
 	if p == nil || p.IsRemoval() {
 		return fmt.Errorf("%w: %w", ErrOnlyWarn, damage)

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Disable ends the checks of a repository and deletes its state, even if its files are damaged. If it was the
-// last repository of its package manager, Disable also removes the hooks.
+// Disable stops checking the packages of the named repository and deletes its state, even
+// if its files are damaged. It also removes the hooks of its package manager, unless
+// another enabled repository may need them.
 func (m *Machine) Disable(ctx context.Context, name string) error {
 	if err := m.checkEnabled(name); err != nil {
 		return err
@@ -42,6 +43,8 @@ func (m *Machine) Disable(ctx context.Context, name string) error {
 		}
 	}
 	if len(others) == 0 {
+		// The record of the last refused transaction is shared, so it goes with the last
+		// repository.
 		err := m.forgetRefusal()
 		if err != nil {
 			return err

@@ -24,7 +24,7 @@ type download struct {
 }
 
 // download fetches files and sets their data and err. It uses a single call of the mirror,
-// because each call starts programs.
+// because each call may start the package manager's download programs.
 func (r *repository) download(ctx context.Context, mirror Mirror, files ...*download) {
 	var paths []string
 	byPath := map[string]*download{}
@@ -49,7 +49,9 @@ func (r *repository) fetch(ctx context.Context, mirror Mirror, paths []string, e
 	mirror.Fetch(ctx, paths, maxDownload, each)
 }
 
-// explainFetch adds the purpose of a file to the error from downloading it. It returns nil if err is nil.
+// explainFetch returns the error to report for a failed download of the file that what
+// describes, or nil if err is nil. A missing or oversized file counts as a failed
+// verification. Any other error, except a disk fault, counts as an unavailable server.
 func explainFetch(what string, err error) error {
 	switch {
 	case err == nil:

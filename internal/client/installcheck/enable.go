@@ -14,12 +14,17 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Enable turns on the checks for a repository's packages. It fails without changing anything if the
-// repository's policy can never meet the settings. It also fails if the repository serves no evidence, unless
-// the settings only warn. The settings may omit the suite if only one suite fits.
+// Enable installs hooks in the package manager that verify a repository's packages before
+// they are unpacked. trust has the policy that the user trusts. The settings may omit the
+// suite if only one suite fits.
 //
-// If the name is already enabled, Enable replaces its settings, including the allowed files. The machine keeps
-// the policies, notices and keys that it has, so passing an older trust file does not roll them back.
+// Enable fails before it stores any settings if the newest policy cannot meet them. It also
+// fails if it cannot get the repository's trust file and notices (the withdrawals and
+// exemptions of files), unless the settings only warn.
+//
+// If the name is already enabled, Enable replaces its settings, including the allowed
+// files. The machine keeps the policies, notices and keys that it has, so passing an older
+// trust file does not roll them back.
 func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evidence.Trust) (*Status, error) {
 	if attest.CheckName(name) != nil {
 		return nil, failure.Usagef("%.80q cannot name a repository; choose a short name of lower-case letters, digits and hyphens", name)
@@ -122,9 +127,10 @@ func (r *repository) entryWarnings(store Store) (warnings []string) {
 	return warnings
 }
 
-// keepStoredIndexes verifies and copies the indexes that the package manager already has from the repository,
-// so that the hook has a version to roll back to. A failure is only a warning and raises no alarm, because
-// these indexes may be from before the repository used reprosign.
+// keepStoredIndexes verifies and copies the indexes that the package manager already has
+// from the repository, so that the hook has a version to roll back to. A failure is only a
+// warning and is not recorded for the status, because these indexes may be from before the
+// repository used reprosign.
 func (s *survey) keepStoredIndexes(ctx context.Context, r *repository) (warnings []string) {
 	for _, x := range s.checked {
 		if !slices.Contains(x.candidates, r) {
@@ -139,8 +145,9 @@ func (s *survey) keepStoredIndexes(ctx context.Context, r *repository) (warnings
 	return warnings
 }
 
-// withNeighbours returns the repository, followed by the other repositories of its package manager. They can have
-// the same keys, and so account for some indexes. A damaged repository is left out.
+// withNeighbours returns r, followed by the other enabled repositories of its package
+// manager. They are needed because an index that r's keys have signed may belong to one of
+// them. A damaged repository is left out.
 func (r *repository) withNeighbours(enabled []*repository) []*repository {
 	all := []*repository{r}
 	for _, other := range ofManager(enabled, r.Manager) {
@@ -164,8 +171,9 @@ func (x *source) refusalWarning(reason error) string {
 	return failure.InlineAdvice(failure.Advise(err, "update the package lists")).Error()
 }
 
-// initTrust sets the repository's trust from the user's trust file. If the name is already enabled, it keeps
-// the newer of the given and the stored policy.
+// initTrust sets the repository's trust from the user's trust file. If the name is already
+// enabled, it keeps the newer of the given and the stored policy, and fails unless they are
+// in one chain. It also fails if another name is enabled for the same location and suite.
 func (r *repository) initTrust(enabled []*repository, given evidence.Trust) error {
 	var before *repository
 	for _, other := range enabled {
@@ -206,6 +214,7 @@ func (r *repository) probe(ctx context.Context, store Store) (warnings []string,
 		return nil, err
 	}
 	fetchErr := r.fetchTrustAndNotices(ctx, r.Location, mirror)
+	// Cache the result, so that [repository.update] does not download the files again.
 	r.updated[r.Location] = fetchErr
 	// If files are missing, the likely cause is a wrong suite. So an error about the policy is reported first.
 	if err := r.checkPolicy(); err != nil && (fetchErr == nil || errors.Is(fetchErr, ErrMissing)) {
@@ -217,7 +226,8 @@ func (r *repository) probe(ctx context.Context, store Store) (warnings []string,
 	return nil, fetchErr
 }
 
-// checkPolicy returns an error if no new package can meet the settings under the newest policy.
+// checkPolicy returns an error if the newest policy lacks the suite, the index, the
+// operators or the witnesses that the settings require.
 func (r *repository) checkPolicy() error {
 	newest, witnesses, err := r.trust.Pinned()
 	if err != nil {

@@ -17,8 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// evidenceDir holds the evidence of indexes and packages that has verified, so that the hook works
-// without the network. The hook verifies it again at each use.
+// evidenceDir caches the evidence of indexes and packages that has verified, so that the
+// package manager's hook works without the network. The hook verifies it again before it
+// accepts an index or a package.
 const evidenceDir = "evidence"
 
 // evidenceCheck returns an error if data is not valid evidence for a file.
@@ -74,9 +75,9 @@ func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attes
 }
 
 // downloadEvidence downloads the evidence of files, and stores the evidence that verifies.
-// It returns the error for each remaining file. It tries the source of x first. A mirror
-// may have no evidence or outdated evidence, so it then tries the enabled location for the
-// remaining files.
+// It tries the source of x first. That may be a mirror with missing or outdated evidence,
+// so it then tries r.home, the source at the location that the user has enabled. For each
+// file that fails at both, it returns the error from the source of x.
 func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
 	failures := r.downloadEvidenceFrom(ctx, x, files, verify)
 	if r.home == nil || x.IsAt(r.Location) {

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// An alarm records why the last index of a source was refused, until a later index of that
-// source verifies. The status shows the alarms, because nobody reads the output of an
-// unattended update.
+// An alarm records why an index of a source (an entry in the package manager's
+// configuration) was refused, until a later index of that source verifies. The status shows
+// the alarms, because nobody reads the output of an unattended update.
 const (
 	alarmsDir = "alarms" // has a file for each source, named by the ID of its index
 	// oldAlarmFile is where earlier versions of this program kept one alarm for all sources.
@@ -22,8 +22,9 @@ const (
 
 func (r *repository) alarmPath(id string) string { return r.path(filepath.Join(alarmsDir, id)) }
 
-// raiseAlarm stores the reason for refusing an index. It does so even if the evidence was only unavailable,
-// because a thief can cause that too.
+// raiseAlarm stores the reason for refusing an index. It does so even if the evidence was
+// only unavailable, because an attacker with a stolen key can cause that too. But such a
+// reason does not replace an existing alarm.
 func (r *repository) raiseAlarm(x *source, reason error) {
 	alarm := fmt.Errorf("at %v, the index of %s did not verify: %w", attest.At(r.machine.Now()), x.Title, reason)
 	switch {
@@ -93,7 +94,7 @@ func (r *repository) removeAlarms(paths ...string) {
 	}
 }
 
-// alarms returns one error for each source whose last index was refused.
+// alarms returns the stored alarms as errors, and any errors from reading them.
 func (r *repository) alarms() (alarms []error) {
 	ids, err := namesIn(r.path(alarmsDir))
 	if err != nil {

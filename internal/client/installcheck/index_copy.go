@@ -23,7 +23,8 @@ const (
 
 var errChanged = failure.Newf(failure.Unavailable, "the package manager replaced it during the check")
 
-// Files returns the names of the files that the check reads, and that the package manager needs.
+// Files returns the sorted names of the index's main file, signature and package lists. It
+// leaves out Extras.
 func (x *Index) Files() []string {
 	names := []string{x.Main, x.Signature}
 	for _, l := range x.Lists {
@@ -108,8 +109,8 @@ func copyFile(from, to string) error {
 	return os.Chtimes(to, time.Time{}, info.ModTime())
 }
 
-// sameFiles reports whether a copy has all files of an index. It compares their content, because the
-// server chooses their sizes and times.
+// sameFiles reports whether x has a main file, and copied has the same content for all of
+// [Index.Files]. It does not rely on sizes and times, because the server chooses them.
 func sameFiles(x, copied *Index) bool {
 	for _, name := range x.Files() {
 		if !sameContent(filepath.Join(x.Dir, name), filepath.Join(copied.Dir, name)) {
@@ -147,8 +148,9 @@ func sameContent(pathA, pathB string) bool {
 
 func isEnd(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
-// rollBackIndex removes an index that does not verify from the package manager's directory. It restores the
-// last version that verified, and reports whether there was such a version.
+// rollBackIndex removes an index that does not verify from the package manager's directory.
+// It restores the last version that verified, if the machine has a usable copy, and reports
+// whether it has one.
 func (s *survey) rollBackIndex(x *source) (restored bool, err error) {
 	earlier, err := x.earlierCopy()
 	if err != nil {
@@ -172,7 +174,8 @@ func (s *survey) rollBackIndex(x *source) (restored bool, err error) {
 	return earlier != "", adviseRoot(err)
 }
 
-// earlierCopy returns the directory with the last version of the index that has verified, or "".
+// earlierCopy returns the directory with the last version of the index that has verified,
+// or "" if there is none. It deletes a copy that equals the refused index.
 func (x *source) earlierCopy() (string, error) {
 	for _, r := range x.candidates {
 		kept := r.storedCopy(x.Index)

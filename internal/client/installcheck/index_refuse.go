@@ -13,9 +13,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// verifyIndexes verifies every index that may belong to an enabled repository. It rolls back each index that
-// fails, and returns an error for it. If the user wants only warnings for an index, it warns and leaves the
-// index in place. It also removes stray lists, and records them in s.strays.
+// verifyIndexes verifies every stored index that may belong to an enabled repository, and
+// returns an error for each one that fails. It rolls such an index back to the last
+// verified version, unless the cause is a disk fault. If the user wants only warnings for
+// an index, it warns instead and leaves the index in place.
+//
+// It also removes stray lists (package lists that their Release file does not vouch for),
+// and records them in s.strays.
 func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 	s.removeStrayListsOfOthers()
 	reasons := map[*source]error{}
@@ -59,8 +63,9 @@ func (x *source) describeFailure(reason error) error {
 	return fmt.Errorf("%s: the index of %s does not verify: %w", x.candidates[0].name, x.Title, reason)
 }
 
-// refuseIndex records an alarm and rolls an index back. It returns an error that tells the user why, and which
-// index the package manager now uses.
+// refuseIndex records an alarm, which the status shows until a later index verifies, and
+// rolls the index back. It returns an error that tells the user why, and which index the
+// package manager now uses.
 func (s *survey) refuseIndex(x *source, reason error) error {
 	r := x.candidates[0]
 	refusal := x.describeFailure(reason)
@@ -80,7 +85,9 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 	return fmt.Errorf("%w\n%s does not use this source until it has an index that verifies", refusal, r.Manager)
 }
 
-// isSuspicious reports whether a reason to refuse an index points to a misuse of the key.
+// isSuspicious reports whether a reason to refuse an index may point to a stolen signing
+// key. Every reason does, except an unavailable server, a disk fault, a policy in a newer
+// format, an index of another suite, and an index from before a change of keys or rules.
 func isSuspicious(reason error) bool {
 	harmless := []error{policy.ErrUnreadable, errOtherSuite, evidence.ErrNeedsProof}
 	reasonIs := func(err error) bool { return errors.Is(reason, err) }
@@ -111,7 +118,9 @@ func (x *source) adviseOnHarmlessCauses(refusal, reason error) error {
 	return refusal
 }
 
-// isSignedOnlyByKeysOfKeyrings reports whether the index is signed, but with no key that a policy has named.
+// isSignedOnlyByKeysOfKeyrings reports whether the index has readable signatures, but none
+// by a key that a policy of its first candidate has named. The machine can know such a key
+// only from the package manager's keyrings.
 func (x *source) isSignedOnlyByKeysOfKeyrings() bool {
 	signerKeys, err := x.readSigners()
 	isInPolicy := func(id issuer.KeyID) bool { return x.candidates[0].policyKeys[id] }

@@ -9,18 +9,20 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// A stray list is a stored list that the stored Release file does not vouch for. apt leaves
-// such a list behind when a repository drops an architecture, and keeps using it.
+// A stray list is a stored package list whose digest is not in the stored Release file. apt
+// leaves such a list behind when a repository drops an architecture, and keeps using it.
 //
 // An attacker with a stolen key can exploit that. They get a forged list stored during an
-// update that ends before the hook runs, and then serve another vendor's genuine Release
-// file. The list would then pass as that vendor's.
+// update that ends before reprosign-verify's hook runs, and then serve another vendor's
+// genuine Release file. The list would then pass as that vendor's.
 
-// removeStrayListsOfOthers removes the stray lists of each other source that accepts an enabled repository's key.
-// It has to hash their lists, so it skips the sources that have their own keyring.
+// removeStrayListsOfOthers removes the stray lists of the sources that belong to no enabled
+// repository. That requires hashing their lists. So it examines only signed sources for
+// which the package manager may accept a key of a repository that is not set to warn.
 func (s *survey) removeStrayListsOfOthers() {
 	for _, x := range s.others {
 		atRisk := s.enabledWhere(func(r *repository) bool { return r.canSign(x) })
+		// onlyWarn is also true if atRisk is empty.
 		if x.Signature != "" && !onlyWarn(atRisk) {
 			s.removeStrayLists(x)
 		}
@@ -44,7 +46,9 @@ func (s *survey) removeStrayLists(x *Index) (found bool) {
 	return len(strays) > 0
 }
 
-// verifyWithoutStrayLists is [survey.verifyIndex], but does not blame a genuine Release file for stray lists.
+// verifyWithoutStrayLists is like [survey.verifyIndex]. But if the Release file has valid
+// evidence and the index is still about to be refused as a forgery, it removes any stray
+// lists and tries again.
 func (s *survey) verifyWithoutStrayLists(ctx context.Context, x *source) error {
 	err := s.verifyIndex(ctx, x)
 	hasEvidence := x.signed != nil

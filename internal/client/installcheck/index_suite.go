@@ -12,12 +12,15 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// errOtherSuite marks the refusal of a genuine index, whose suite the user has not enabled.
+// errOtherSuite marks the refusal of a genuine index, whose suite (a group of releases,
+// such as stable) the user has not enabled. Its text continues the message of
+// explainOtherSuite.
 var errOtherSuite = errors.New("which is not enabled")
 
-// checkOtherSuites looks for the evidence of an index in the other suites of the policy. It returns an error
-// that names the suite if it finds valid evidence there, and otherwise nil. The index is refused either way, but
-// a user who has moved to the next suite must not be told of a stolen key.
+// checkOtherSuites looks for the evidence of an index in the other suites of the policy. It
+// returns an error that names the suite if it finds valid evidence there, and otherwise
+// nil. The index is refused either way, but a user who has switched the source to another
+// suite must not be told of a stolen key.
 func (r *repository) checkOtherSuites(ctx context.Context, x *Index, signed *signedIndex) error {
 	suites := map[*download]string{}
 	var files []*download
@@ -30,6 +33,7 @@ func (r *repository) checkOtherSuites(ctx context.Context, x *Index, signed *sig
 	}
 	r.download(ctx, x.Mirror, files...)
 	for _, file := range files {
+		// A failed download has no data, and so does not verify.
 		_, err := r.verifyIndexEvidence(file.data, signed, suites[file])
 		if err == nil {
 			return r.explainOtherSuite(x, suites[file])
@@ -51,7 +55,7 @@ func (r *repository) likelySuites(x *Index) []string {
 func (r *repository) explainOtherSuite(x *Index, suite string) error {
 	location := x.Location
 	if r.home != nil && r.home.Name == x.Name {
-		location = r.Location // the index is from a further mirror
+		location = r.Location // the index is from a mirror of the enabled location, so keep that location
 	}
 	err := fmt.Errorf("it belongs to suite %s, %w", suite, errOtherSuite)
 	err = failure.Advise(err, "to use both suites, run that command with another name in place of %s; if you have not changed your sources, tell the repository's admins", r.name)

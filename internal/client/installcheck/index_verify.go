@@ -17,7 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// errOtherSigner replaces the errors of the OpenPGP parser, which would hide what has happened.
+// errOtherSigner is reported if an index is not in the exact form that reprosign signs. It
+// replaces the parser's error, which would hide what has happened.
 var errOtherSigner = errors.New("it was signed by a program other than reprosign")
 
 // signedIndex is the InRelease file, the Release file or the database of a source.
@@ -27,8 +28,10 @@ type signedIndex struct {
 	digest attest.Digest // of the signed text, under which the repository has the evidence
 }
 
-// verifyIndex verifies the evidence of a stored index, then checks its lists, and stores the machine's own
-// copy of the index. It uses the network only if the machine has no valid stored evidence for the index.
+// verifyIndex verifies the evidence of an index that the package manager has downloaded,
+// and records the result in x. If the index differs from the machine's own copy, it also
+// checks its package lists and replaces the copy. It uses the network only if the machine
+// has no valid stored evidence for the index.
 func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 	signed, err := x.readSigned()
 	if err != nil {
@@ -98,7 +101,8 @@ func (x *source) readSigned() (*signedIndex, error) {
 	return &signedIndex{name: x.Main, stored: stored, digest: attest.SHA256(content)}, nil
 }
 
-// findOwner returns the candidate whose evidence verifies the index, and the rules for the index.
+// findOwner returns the enabled repository among x.candidates under which the index has
+// valid evidence, and the policy's rules for the index. It tries stored evidence first.
 func (x *source) findOwner(ctx context.Context, signed *signedIndex) (*repository, *policy.Index, error) {
 	for _, r := range x.candidates {
 		rules, err := r.verifyStoredIndexEvidence(signed)

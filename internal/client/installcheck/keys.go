@@ -10,9 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// These files list every OpenPGP key that the machine has ever seen of a repository. The trust file cannot serve
-// as that list, because the server chooses which policies the machine gets.
+// These files list every OpenPGP key that the machine has ever seen of a repository. The
+// hook checks any index that one of these keys has signed, wherever it comes from. The
+// trust file cannot serve as that list, because the server chooses which policies the
+// machine gets.
 const (
+	// policyKeysFile has the keys that a policy has named.
 	policyKeysFile = "keys.json"
 	// keyringKeysFile has the keys that were found in keyrings. A user deletes it if a keyring had another vendor's key.
 	keyringKeysFile = "keyring-keys.json"
@@ -45,8 +48,8 @@ func (s keySet) add(ids ...issuer.KeyID) {
 	}
 }
 
-// addPolicy adds the keys that a policy names, for any suite and any use. All of them count, because the
-// signer's host has all these keys.
+// addPolicy adds the keys that a policy names, for any suite and any use. All of them
+// count, because an attacker who controls the signer may be able to use any of them.
 func (s keySet) addPolicy(p *policy.Version) {
 	for _, suite := range p.Suites {
 		for _, c := range suite.Certificates {
@@ -65,9 +68,9 @@ func (r *repository) hasKeyIn(k Keyring) bool {
 	return slices.ContainsFunc(slices.Concat(k.Certificates...), r.hasKey)
 }
 
-// learnKeyrings adds the keys that the package manager accepts for the repository, and the keys that share a
-// keyring with the repository's keys. So the machine also knows retired and future keys whose policies the
-// server withholds.
+// learnKeyrings adds to r.keyringKeys the keyrings that the sources at the repository's
+// location name explicitly, and the keyrings that contain a known key of the repository. So
+// the machine also knows retired and future keys whose policies the server withholds.
 func (r *repository) learnKeyrings(indexes []*Index) {
 	var all []Keyring
 	for _, x := range indexes {
