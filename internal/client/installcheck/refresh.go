@@ -47,8 +47,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	var failures []error
 	for _, r := range enabled {
 		err := r.updateFromOwnLocation(ctx, store)
-		isLeftOut := errors.Is(err, ErrNotConfigured) && !store.IsUsual()
-		if err != nil && !isLeftOut {
+		isExcludedByOptions := errors.Is(err, ErrNotConfigured) && !store.IsUsual()
+		if err != nil && !isExcludedByOptions {
 			failures = append(failures, fmt.Errorf("%s: %w", r.name, adviseIfMoved(err)))
 		}
 	}

@@ -129,9 +129,9 @@ func (r *repository) explainInvalidTrust(data []byte, invalid error) error {
 
 // policiesIn returns the policies of a trust file that does not parse as a whole, oldest first.
 func policiesIn(data []byte) []*attest.Envelope {
-	alone, err := attest.ParseEnvelope(bytes.TrimSpace(data))
+	envelope, err := attest.ParseEnvelope(bytes.TrimSpace(data))
 	if err == nil {
-		return []*attest.Envelope{alone}
+		return []*attest.Envelope{envelope}
 	}
 	var file struct {
 		Policy   *attest.Envelope   `json:"policy"`
@@ -161,8 +161,8 @@ func (r *repository) advanceTrust(other evidence.Trust) error {
 	if err != nil {
 		return err
 	}
-	isOther := func(e *attest.Envelope) bool { return bytes.Equal(e.Payload, other.Policy.Payload) }
-	if !isOther(next.Policy) && !slices.ContainsFunc(next.History, isOther) {
+	isGivenPolicy := func(e *attest.Envelope) bool { return bytes.Equal(e.Payload, other.Policy.Payload) }
+	if !isGivenPolicy(next.Policy) && !slices.ContainsFunc(next.History, isGivenPolicy) {
 		return fmt.Errorf("its policy is not in the chain of policies that leads to policy %d", r.chain.Newest().Serial)
 	}
 	return r.setTrust(next)
