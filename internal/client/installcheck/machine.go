@@ -20,7 +20,9 @@ import (
 // DefaultState is the usual value of [Machine].State.
 const DefaultState = "/var/lib/reprosign-verify"
 
-// Machine is a user's machine, with the repositories whose packages it checks.
+// Machine is a user's machine, with the repositories whose packages it checks. Hooks in the
+// package manager run reprosign-verify, which verifies the evidence of packages before they
+// are unpacked.
 type Machine struct {
 	State    string // absolute path of a directory that has a subdirectory for each repository
 	Program  string // absolute path of the program that the hooks run
@@ -28,12 +30,12 @@ type Machine struct {
 	Now      func() time.Time // the clock by which exemptions expire
 	// Waiting is called with the reason when a method takes long, possibly from another goroutine.
 	Waiting func(why string)
-	// Warning is called with each failure after which a method continues.
+	// Warning is called to report a failure after which a method continues.
 	Warning func(error)
 }
 
-// FindProgram returns the value of [Machine].Program. In a chroot without /proc, it looks for the name under which
-// the program was started.
+// FindProgram returns the value for [Machine].Program. If [os.Executable] fails, as in a
+// chroot without /proc, it looks up the name under which the program was started.
 func FindProgram() (string, error) {
 	path, err := os.Executable()
 	if err == nil {
@@ -139,7 +141,9 @@ func (m *Machine) repositories() ([]*repository, error) {
 	return all, nil
 }
 
-// Allow lets one file be installed from a repository without any check.
+// Allow records, in the settings of the named repository, that the file with this SHA-256
+// may be installed without evidence. The file then passes whichever source of that package
+// manager lists it. Indexes must still verify.
 func (m *Machine) Allow(ctx context.Context, name string, file attest.Digest) error {
 	if err := m.checkEnabled(name); err != nil {
 		return err

@@ -22,16 +22,19 @@ var (
 	ErrMissing = errors.New("missing from the repository, or the server denies access to it")
 )
 
-// Manager is a package manager. A location names one of its repositories: a URL for apt, the name
-// of a section for pacman.
+// Manager is a package manager, apt or pacman, whose hooks run the check of packages. A
+// source is a repository in its configuration. A location names a source: a URL for apt,
+// the name of a section for pacman. A repository is enabled if the user has turned on the
+// check for it.
 type Manager interface {
 	// Locate converts a location that the user gave to the form that is stored and shown, which has no
 	// credentials. If the package manager does not use the location, the error wraps [ErrNotConfigured] and
 	// lists the locations that it does use.
 	Locate(ctx context.Context, given string) (location string, err error)
-	// Hooks returns the files that make the package manager run a command before it unpacks anything.
-	// The command is an absolute path, and flags. The hooks add "hook NAME" or "refresh" to it, and do
-	// nothing if the program is gone.
+	// Hooks returns the files that make the package manager run command before it unpacks
+	// anything and, if it has such a hook, after it updates its indexes. command is an
+	// absolute path, followed by flags. The hooks add "hook NAME" or "refresh" to it, and
+	// do nothing if the program is gone.
 	Hooks(ctx context.Context, command []string) ([]Hook, error)
 	// CheckHooks returns an error if the package manager's configuration keeps it from running the hooks of a
 	// command, although their files are in place.
@@ -73,16 +76,17 @@ type Store interface {
 	// nil, it checks every field of every entry. If x.Checked is set, it may read only the
 	// wanted entries.
 	Read(x *Index, wanted func(name string) bool, each func(repoindex.Entry) error) error
-	// StrayLists returns the lists of an index whose digests are not in the signed text of its Release file.
+	// StrayLists returns the package lists of an index whose digests are not in the signed
+	// text of its Release file.
 	StrayLists(x *Index) []List
 	// ChangeIndexes calls change, which replaces or deletes files of indexes. It ensures that the package
 	// manager does not continue to use their old content.
 	ChangeIndexes(change func() error) error
-	// IsUsual reports whether the store has the machine's own sources and directories. Options of the
-	// command that runs a hook can replace them.
+	// IsUsual reports whether the store is known to have the machine's default sources and
+	// directories. Options of the package manager's command line can replace them.
 	IsUsual() bool
-	// Upcoming returns the packages that are in the cache, and those that a full upgrade would
-	// download, as far as the package manager can tell.
+	// Upcoming returns the packages that are likely to be installed soon: those that a full
+	// upgrade would download, and those in the cache. It may leave out installed versions.
 	Upcoming(ctx context.Context) []Version
 }
 
@@ -98,7 +102,7 @@ type Index struct {
 	// accept further keys.
 	Keyrings func() (keyrings []Keyring, complete bool)
 	// Misconfigured explains why the source's entry prevents installing any package, and
-	// how to fix it. It is usually empty.
+	// how to fix it. It is empty if no such problem is known.
 	Misconfigured string
 
 	Dir string
@@ -131,12 +135,13 @@ type Version struct{ Name, Version string }
 type Transaction interface {
 	Store
 	Plan
-	// Packages returns the files that must have evidence, or pass for another reason. It leaves out the user's
-	// own files.
+	// Packages returns the packages of the transaction that need a verdict. It leaves out
+	// the user's own files.
 	Packages(ctx context.Context, s Sources) ([]*Package, error)
-	// Reconsider receives the packages that would be refused, and deletes from the map each package that comes
-	// from one of the other sources. This is a separate step because it is too slow to do for every package.
-	// Reconsider may add advice to the remaining reasons.
+	// Reconsider receives the packages that would be refused, with the reasons, and deletes
+	// from the map those that it can attribute to a source that is not checked. This is a
+	// separate step because it is too slow to do for every package. Reconsider may add
+	// advice to the remaining reasons.
 	Reconsider(ctx context.Context, s Sources, refused map[*Package]error)
 }
 
@@ -144,7 +149,8 @@ type Transaction interface {
 type Sources struct {
 	// Verified are the indexes of the enabled repositories.
 	Verified []*Index
-	// Others are the indexes that no key of an enabled repository has signed.
+	// Others are the indexes that are not at an enabled location, and that no known key of
+	// an enabled repository has signed.
 	Others []*Index
 	// Waived are the indexes that do not verify, but for which the user wants only warnings.
 	Waived []*Index
@@ -161,7 +167,8 @@ type Package struct {
 	// Listings has the file's entry in each verified index that lists it. All of them must pass,
 	// because the package manager may have used any.
 	Listings []Listing
-	// Err is a reason to refuse the package even if it has valid evidence.
+	// Err is a reason to refuse the package even if it has valid evidence. It may also
+	// explain why Listings is empty.
 	Err error
 }
 

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Limits on the evidence that is downloaded in advance. The evidence of one file has about
+// The machine downloads evidence in advance, so that packages can be verified and installed
+// without the network. These constants limit how much. The evidence of one file has about
 // 15 KB.
 const (
 	// smallIndex is the number of entries up to which the machine gets the evidence of all packages.
@@ -21,8 +22,9 @@ const (
 	maxUpcoming = 4096
 )
 
-// prepareNewIndexes stores evidence for the indexes that this run has verified for the first time. A refresh
-// normally does that, but pacman runs no hook after it downloads an index.
+// prepareNewIndexes calls [survey.prepareOffline] for the indexes that this run has
+// verified for the first time. [Machine.Refresh] normally does that, but pacman runs no
+// hook after it downloads an index.
 func (s *survey) prepareNewIndexes(ctx context.Context) {
 	for _, x := range s.checked {
 		if !x.isNew {
@@ -34,8 +36,10 @@ func (s *survey) prepareNewIndexes(ctx context.Context) {
 	}
 }
 
-// prepareOffline stores the evidence of the packages that the machine is likely to install from a verified
-// index. A package without valid evidence is no error here, because the hook explains its refusal.
+// prepareOffline stores the evidence of the packages that the machine is likely to install
+// from a verified index. Missing or invalid evidence is no error here, because the hook
+// reports it at installation. It is an error if the server served the trust file, but was
+// then unavailable for evidence that it must have.
 func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	// If the index is from an additional mirror, the trust file has not been fetched from
 	// there yet. A failure is reported only when the hook needs the mirror.
@@ -49,7 +53,8 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 		return nil
 	}
 	for file, reason := range failures {
-		// Some downloaders cannot tell a missing file from an unavailable server.
+		// Some downloaders report a missing file as an unavailable server, so ignore
+		// packages that need not have evidence.
 		if failure.StatusOf(reason) == failure.Unavailable && x.mustHaveEvidence(entries[file]) {
 			return fmt.Errorf("a package of %s cannot be installed offline: %w", x.Title, reason)
 		}
@@ -57,7 +62,8 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	return nil
 }
 
-// obtainEvidenceInAdvance is [repository.obtainEvidence], but does not verify evidence again that has a receipt.
+// obtainEvidenceInAdvance is like [repository.obtainEvidence], but does not verify evidence
+// again if [receipts], a cache of earlier results, shows that it has verified.
 func (x *source) obtainEvidenceInAdvance(ctx context.Context, files []attest.Digest) map[attest.Digest]error {
 	earlier := x.readReceipts()
 	verified := map[attest.Digest]attest.Digest{}
@@ -86,8 +92,9 @@ func (x *source) mustHaveEvidence(e repoindex.Entry) bool {
 // errLargeIndex ends the reading of an index that has more than smallIndex entries.
 var errLargeIndex = errors.New("the index is large")
 
-// likelyEntries returns all entries of a small index, by their files. Of a large index, it returns the entries
-// whose files are in the package manager's cache, or that an upgrade would download.
+// likelyEntries returns all entries of a small index, by the SHA-256 of their files. Of a
+// large index, it returns up to maxUpcoming entries that [Store.Upcoming] lists, such as
+// pending upgrades.
 func (s *survey) likelyEntries(ctx context.Context, x *Index) (map[attest.Digest]repoindex.Entry, error) {
 	entries := map[attest.Digest]repoindex.Entry{}
 	err := s.store.Read(x, nil, func(e repoindex.Entry) error {

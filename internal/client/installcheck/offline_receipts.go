@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// receiptsDir has the receipts of each source, in a file that is named by the ID of its index.
+// receiptsDir has one file of [receipts] for each source of the package manager, named by
+// the ID of its index.
 const receiptsDir = "receipts"
 
 // receipts is a cache that records which stored evidence has verified, so that a refresh
@@ -25,16 +26,17 @@ type receipts struct {
 	Evidence   map[attest.Digest]attest.Digest `json:"evidence"`   // the SHA-256 of each file's evidence
 }
 
-// conditions returns a digest of the inputs of [source.verifyPackageEvidence] other than
-// the evidence. It also covers the keys that verification adds to policyKeys, so that the
-// machine learns them again if it has lost them.
+// conditions returns a digest of everything besides the evidence on which the result of
+// [source.verifyPackageEvidence] depends. It also covers policyKeys, the keys that
+// verification learns from the policies in the evidence. If the machine loses them, it thus
+// verifies the evidence again and relearns them.
 func (x *source) conditions() (attest.Digest, error) {
 	r := x.owner
 	trust, err := r.trust.Encode()
 	if err != nil {
 		return attest.Digest{}, err
 	}
-	var program string // another version may refuse more
+	var program string // identifies the executable, because another version may be stricter
 	if info, err := os.Stat(r.machine.Program); err == nil {
 		program = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
 	}

@@ -13,10 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Refresh runs after an update of the package lists. It downloads the trust file and the notices of each
-// repository, so that the machine learns of a withdrawal or a stolen key even if it installs nothing. It
-// verifies the stored indexes, and rolls back each index that fails. It also stores the evidence that an
-// installation without the network would need. It returns one error for each failure.
+// Refresh runs after an update of the package lists. It downloads the trust file and the
+// notices (withdrawals and exemptions of files) of each enabled repository, so that the
+// machine learns of a withdrawal or a stolen key even if it installs nothing. It verifies
+// the stored indexes and rolls back those that it refuses, see [survey.verifyIndexes]. It
+// also stores the evidence that an installation without the network is likely to need. It
+// returns one error for each failure.
 func (m *Machine) Refresh(ctx context.Context) []error {
 	locked, err := m.lock(ctx)
 	if err != nil {
@@ -47,6 +49,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	var failures []error
 	for _, r := range enabled {
 		err := r.updateFromOwnLocation(ctx, store)
+		// A command that replaces the default sources may leave the repository out on
+		// purpose.
 		isExcludedByOptions := errors.Is(err, ErrNotConfigured) && !store.IsUsual()
 		if err != nil && !isExcludedByOptions {
 			failures = append(failures, fmt.Errorf("%s: %w", r.name, adviseIfMoved(err)))
@@ -59,6 +63,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	}
 	refusals := s.verifyIndexes(ctx)
 	failures = append(failures, refusals...)
+	// A stray list, which its Release file does not vouch for, is only a warning here,
+	// because no transaction has used it.
 	for _, stray := range s.strays {
 		m.Warning(stray)
 	}
@@ -84,8 +90,9 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	return failures
 }
 
-// warnOfAlarms repeats the alarms of earlier runs. Without that, a refresh that has seen only the restored
-// indexes would look as if nothing were wrong.
+// warnOfAlarms repeats the alarms of earlier runs, which record why an index was refused.
+// Without that, a refresh that has seen only the restored indexes would look as if nothing
+// were wrong.
 func (m *Machine) warnOfAlarms(enabled []*repository) {
 	for _, r := range enabled {
 		for _, alarm := range r.alarms() {
@@ -119,7 +126,8 @@ func (m *Machine) addOptionalHooks(ctx context.Context, manager policy.IndexForm
 	return nil
 }
 
-// prune deletes the evidence that this refresh has not needed, and the copies and receipts of indexes that are gone.
+// prune deletes the evidence that this refresh has not needed, and the copies and cached
+// verification results of indexes that are no longer checked.
 func (s *survey) prune() (failures []error) {
 	stored := map[string]bool{}
 	for _, x := range s.checked {

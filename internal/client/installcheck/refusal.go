@@ -19,7 +19,8 @@ const refusalFile = "last-refusal.json"
 // maxRefusedPackages limits the packages that a [Refusal] lists.
 const maxRefusedPackages = 100
 
-// Refusal describes the last transaction that a hook has stopped. Its JSON is part of the output of status.
+// Refusal describes the last transaction of a package manager that reprosign-verify's hook
+// has stopped. Its JSON is part of the output of reprosign-verify status.
 type Refusal struct {
 	At       attest.Time        `json:"at"`
 	Manager  policy.IndexFormat `json:"manager"`
@@ -29,7 +30,7 @@ type Refusal struct {
 	NextPassed attest.Time `json:"nextPassed,omitzero"`
 }
 
-// RefusedPackage is a package because of which a transaction was stopped.
+// RefusedPackage is a package that failed the check and stopped a transaction.
 type RefusedPackage struct {
 	Name       string        `json:"name"`
 	Version    string        `json:"version,omitzero"`

@@ -28,14 +28,19 @@ const (
 
 // Settings are what a user requires of a repository.
 type Settings struct {
-	Manager   policy.IndexFormat `json:"manager"`
-	Location  string             `json:"location"`  // see [Manager]
-	Suite     string             `json:"suite"`     // of the policy
-	Operators int                `json:"operators"` // the least number, even if the policy requires fewer
-	Witnessed bool               `json:"witnessed"`
-	Warn      bool               `json:"warn"`             // report, and refuse nothing
-	Allowed   []attest.Digest    `json:"allowed,omitzero"` // SHA-256 of files that are not checked
+	Manager  policy.IndexFormat `json:"manager"`
+	Location string             `json:"location"` // a URL for apt, a section name for pacman
+	Suite    string             `json:"suite"`    // the suite of the policy that the repository serves
+	// Operators is the minimum number of operators who must have built a package, even if
+	// the policy requires fewer.
+	Operators int `json:"operators"`
+	// Witnessed requires that independent witnesses have cosigned the log.
+	Witnessed bool            `json:"witnessed"`
+	Warn      bool            `json:"warn"`             // report, and refuse nothing
+	Allowed   []attest.Digest `json:"allowed,omitzero"` // SHA-256 of files that are not checked
 
+	// RefuseExempt selects which of the admins' exemptions (permissions to install a
+	// package without evidence) the user rejects.
 	RefuseExempt RefuseExempt `json:"refuseExempt,omitzero"`
 }
 
@@ -43,14 +48,16 @@ func (s *Settings) allows(file attest.Digest) bool {
 	return !file.IsZero() && slices.Contains(s.Allowed, file)
 }
 
-// seen records what a repository has served, so that it cannot later drop a notice.
+// seen accumulates the notices (withdrawals and exemptions of files) that a repository has
+// served, so that it cannot later drop one.
 type seen struct {
 	// Serial is not used. Earlier versions of this program have stored it.
 	Serial  uint64             `json:"serial,omitzero"`
 	Notices repoevidence.Known `json:"notices"`
 }
 
-// repository is a repository whose packages the hook checks.
+// repository is an enabled repository: one whose packages the package manager's hook
+// checks. It has the user's settings and the state that the machine stores.
 type repository struct {
 	Settings
 
@@ -59,12 +66,14 @@ type repository struct {
 
 	// These are set by load.
 	trust evidence.Trust
-	chain *policy.Chain   // of trust
+	chain *policy.Chain   // the verified policies in trust
 	batch *evidence.Batch // verifies with trust
 	seen  seen
 
-	policyKeys, keyringKeys keySet // see policyKeysFile
+	policyKeys, keyringKeys keySet // the repository's known keys, from policies and from keyrings
 
+	// mark records the newest policy and the number of withdrawals ever seen, to detect
+	// that a full disk has lost some.
 	mark     highWaterMark
 	markFile string // empty if no mark is stored
 
@@ -134,8 +143,8 @@ func (r *repository) setTrust(trust evidence.Trust) error {
 	return nil
 }
 
-// save stores the keys, the trust file and the notices. The keys come first, because the new trust file may lack
-// the policies that have named them.
+// save stores the keys, the trust file and the notices. The keys come before the trust
+// file, because the new trust file may lack the policies that have named them.
 func (r *repository) save() error {
 	// The mark matters only if one of the writes below fails, and that failure is the error to report.
 	_ = r.raiseMark()

@@ -17,7 +17,8 @@ const (
 	// A file system with this much room is enough for the temporary files of any usual step.
 	ampleBytes  = 64 << 20
 	ampleInodes = 1024
-	// probeBytes is more than a file system keeps inside an inode.
+	// probeBytes is the size of the file that tests for free space. It is too large to be
+	// stored inside an inode, so it needs data blocks.
 	probeBytes = 16 << 10
 )
 
@@ -28,7 +29,7 @@ var ErrNoRoom = errors.New("there is no room for temporary files")
 // Scratch creates temporary directories. apt and pacman can install packages while /tmp is
 // full or read-only, so Scratch also tries other locations.
 type Scratch struct {
-	State string // see [Machine]; it may be empty
+	State string // the state directory of [Machine], as a further place to try; may be empty
 }
 
 // MakeDir makes a directory that only its owner can read. It prefers the first place with ample room, and then
@@ -67,7 +68,8 @@ func roomIn(dir string) uint64 {
 	return min(disk.Bavail*uint64(disk.Bsize), ampleBytes)
 }
 
-// HasAmpleRoom reports whether a directory has so much room that a failure there must have had another cause.
+// HasAmpleRoom reports whether dir has at least ampleBytes free and enough inodes, so that
+// lack of room is unlikely to explain a failure there.
 func HasAmpleRoom(dir string) bool { return roomIn(dir) == ampleBytes }
 
 // CheckRoom returns an error that wraps [ErrNoRoom] if dir, a directory from

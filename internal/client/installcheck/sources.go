@@ -13,9 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// survey classifies the stored indexes of one package manager. checked has the indexes that
-// the holder of an enabled repository's key may have written, which must verify. others has
-// the remaining stored indexes.
+// survey classifies the indexes that one package manager has downloaded. checked has the
+// indexes that the holder of a key of an enabled repository (one for which the user has
+// turned on the check) may have written. These must verify. others has the remaining stored
+// indexes.
 type survey struct {
 	store   Store
 	enabled []*repository // of this package manager
@@ -24,7 +25,7 @@ type survey struct {
 	others     []*Index
 	configured []*Index // of all sources, even if nothing is stored
 
-	strays   []error             // one for each stray list that was found
+	strays   []error             // one for each package list that its Release file does not vouch for
 	upcoming map[string][]string // caches [Store.Upcoming], as versions by name; nil until needed
 }
 
@@ -38,7 +39,9 @@ type source struct {
 	// unreadable is the error from reading the signature of an index whose location is not enabled.
 	unreadable error
 
-	// These are set once the index has verified.
+	// These are set by verifyIndex: signed, owner, pinned and rules once the index has
+	// valid evidence, and verified once its lists have passed too. owner is the candidate
+	// under which the evidence verified.
 	signed   *signedIndex
 	owner    *repository
 	pinned   attest.Digest // the policy that the owner trusted at that time
@@ -74,6 +77,7 @@ func newSurvey(store Store, enabled []*repository) *survey {
 	return s
 }
 
+// findHome sets r.home to the first of indexes that is at the enabled location.
 func (r *repository) findHome(indexes []*Index) {
 	for _, x := range indexes {
 		if x.IsAt(r.Location) {
@@ -83,8 +87,10 @@ func (r *repository) findHome(indexes []*Index) {
 	}
 }
 
-// candidatesOf returns the enabled repositories that an index may belong to. If its signature is unreadable, they
-// are the repositories whose keys the package manager accepts for the index, and the error says why.
+// candidatesOf returns the enabled repositories that an index may belong to: those at its
+// location, or else those whose keys have signed it. If the signature is needed but
+// unreadable, it returns the repositories whose keys the package manager may accept for the
+// index, together with the error.
 func (s *survey) candidatesOf(x *Index) ([]*repository, error) {
 	atLocation := s.enabledWhere(func(r *repository) bool { return x.IsAt(r.Location) })
 	if len(atLocation) > 0 || x.Signature == "" {
@@ -150,7 +156,8 @@ func (s *survey) sources() Sources {
 	return all
 }
 
-// onlyWarn reports whether all of the repositories are set to warn instead of refusing.
+// onlyWarn reports whether all of the repositories are set to warn instead of refusing. It
+// is true for an empty list.
 func onlyWarn(all []*repository) bool {
 	return !slices.ContainsFunc(all, func(r *repository) bool { return !r.Warn })
 }

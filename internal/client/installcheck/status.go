@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// Status describes an enabled repository. Its JSON is part of the command's output.
+// Status describes a repository for which the user has enabled the check of packages. Its
+// JSON is part of the output of reprosign-verify status.
 type Status struct {
 	Settings
 
@@ -23,8 +24,8 @@ type Status struct {
 	Log       string        `json:"log"`       // the origin of that policy's log
 	Checksum  attest.Digest `json:"checksum"`  // of the trust file with that policy; see [verify.TrustChecksum]
 	Threshold int           `json:"threshold"` // operators that this policy requires
-	// Problems explain why packages are not checked, why all are refused, or why the last
-	// index was refused.
+	// Problems are faults that need the user's attention, such as a missing hook, a full
+	// disk or a refused index.
 	Problems []string `json:"problems,omitzero"`
 	Warnings []string `json:"warnings,omitzero"`
 }

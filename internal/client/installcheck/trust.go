@@ -18,11 +18,13 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// conflictError means that the repository's trust file contradicts the machine's, or has a policy that this
-// program cannot read. The hook then refuses the repository's packages.
+// conflictError means that the trust file (the signed policies) that a repository serves
+// contradicts the machine's, or has a policy that this program cannot read. The package
+// manager's hook then refuses the repository's packages.
 //
-// After any other failure of the server, the hook continues with the stored trust file and notices.
-// Refusing would protect nobody, because a mirror can also withhold withdrawals without causing an error.
+// After any other failure of the server, the hook continues with the stored trust file and
+// notices (the withdrawals and exemptions of files). Refusing would protect nobody, because
+// a mirror can also withhold withdrawals without causing an error.
 type conflictError struct{ error }
 
 // Unwrap implements errors.Unwrap.
@@ -44,6 +46,7 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 	r.unresponsive[location] = failure.StatusOf(fetchErr) == failure.Unavailable && time.Since(began) > longWait
 	// The state is saved even after an error, so that a new policy applies even if the notices are unavailable.
 	saveErr := r.save()
+	// A disk fault during the download can hide a withdrawal just as a failed save can.
 	if IsDiskFault(fetchErr) {
 		saveErr = fetchErr
 	}
@@ -55,8 +58,8 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 	return r.updated[location]
 }
 
-// fetchTrustAndNotices downloads the repository's trust file and notices, and applies them in memory. It
-// writes nothing to disk.
+// fetchTrustAndNotices downloads the repository's trust file and notices, and applies them
+// in memory. It does not save them.
 func (r *repository) fetchTrustAndNotices(ctx context.Context, location string, mirror Mirror) error {
 	trust := &download{what: "the trust file", path: repoevidence.TrustPath(r.Suite)}
 	notices := &download{what: "the list of withdrawals", path: repoevidence.NoticesPath(r.Suite)}
@@ -91,8 +94,9 @@ func (r *repository) applyNotices(file *download) error {
 	return nil
 }
 
-// applyTrust moves the machine's trust to the policy of a downloaded trust file. It returns a [conflictError]
-// if that policy does not follow from the machine's.
+// applyTrust moves the machine's trust to the policy of a downloaded trust file. It ignores
+// a policy that is older than the machine's, and returns a [conflictError] if any other
+// policy does not follow from the machine's.
 func (r *repository) applyTrust(file *download, location string) error {
 	if file.err != nil {
 		return file.err
@@ -105,7 +109,8 @@ func (r *repository) applyTrust(file *download, location string) error {
 	if err != nil {
 		return err
 	}
-	// A mirror that lags behind serves an older policy. The machine may have no history that links it to its own.
+	// A mirror that lags behind serves an older policy. That is no conflict, even if the
+	// machine lacks the history that links the two policies.
 	isOlder := head.Serial < r.chain.Newest().Serial
 	err = r.advanceTrust(served)
 	if err == nil || isOlder {
@@ -127,7 +132,9 @@ func (r *repository) explainInvalidTrust(data []byte, invalid error) error {
 	return failure.Advise(err, "if its admins have announced a later format, %s", r.howToUpgrade())
 }
 
-// policiesIn returns the policies of a trust file that does not parse as a whole, oldest first.
+// policiesIn returns the unverified policies of a trust file that does not parse as a
+// whole, oldest first. The file is a single policy, or an object with a policy and its
+// predecessors.
 func policiesIn(data []byte) []*attest.Envelope {
 	envelope, err := attest.ParseEnvelope(bytes.TrimSpace(data))
 	if err == nil {

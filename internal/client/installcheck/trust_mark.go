@@ -11,13 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// highWaterMark records the newest policy and the number of withdrawals that the machine
-// has seen of a repository. Both numbers only grow.
+// highWaterMark records the newest policy and the number of withdrawals (signed statements
+// that stop a file) that the machine has seen of a repository. Both numbers only grow.
 //
 // If a full disk prevents a command from storing a withdrawal or a policy, later commands
 // must detect the loss, because the server may be unreachable by then, or serve older
-// files. So the mark is stored as the name of an empty file. Renaming that file needs
-// neither a free block nor a free inode.
+// files. So the mark is stored as the name of an empty file, which can be renamed even on a
+// full disk.
 type highWaterMark struct {
 	policy      uint64 // the newest serial
 	withdrawals int    // including the lifted withdrawals
@@ -31,10 +31,11 @@ func (m highWaterMark) merge(other highWaterMark) highWaterMark {
 	return highWaterMark{max(m.policy, other.policy), max(m.withdrawals, other.withdrawals)}
 }
 
-// knownMark returns the mark of the trust file and the notices that are in memory.
+// knownMark returns the mark of the policies and withdrawals that are in memory.
 func (r *repository) knownMark() highWaterMark {
 	statements := map[attest.Digest]bool{}
-	// A lift counts in place of its withdrawal, because the repository then stops serving the withdrawal.
+	// Count withdrawals that the admins have lifted (canceled) too, because the repository
+	// then serves the lift in place of the withdrawal.
 	maps.Copy(statements, r.seen.Notices.Lifted)
 	for _, withdrawals := range r.seen.Notices.Withdrawals {
 		for _, w := range withdrawals {
@@ -44,8 +45,9 @@ func (r *repository) knownMark() highWaterMark {
 	return highWaterMark{r.chain.Newest().Serial, len(statements)}
 }
 
-// loadMark reads the stored mark. Earlier versions of this program stored none, and a backup that was restored
-// over the directory leaves several.
+// loadMark reads the stored mark. There may be none, because earlier versions of this
+// program stored none. If there are several, as after restoring a backup over the
+// directory, it takes the maximum.
 func (r *repository) loadMark() error {
 	names, err := namesIn(r.path(""))
 	for _, name := range names {
@@ -58,8 +60,7 @@ func (r *repository) loadMark() error {
 	return err
 }
 
-// raiseMark raises the stored mark to cover the trust file and the notices that are in
-// memory.
+// raiseMark raises the stored mark to at least [repository.knownMark].
 func (r *repository) raiseMark() (err error) {
 	r.mark = r.mark.merge(r.knownMark())
 	name := r.mark.fileName()
@@ -78,8 +79,8 @@ func (r *repository) raiseMark() (err error) {
 	return durable.SyncDirectory(r.path(""))
 }
 
-// checkNothingLost returns an error if this command or an earlier command could not store a policy or a
-// withdrawal, and the machine still lacks it.
+// checkNothingLost returns an error if this command could not store its update, or if the
+// stored mark shows that the machine has seen a policy or withdrawals that it now lacks.
 func (r *repository) checkNothingLost() error {
 	if r.unstored != nil {
 		return r.unstored
