@@ -51,8 +51,9 @@ func readOwnRPMKeys(dir string, known certificates) (ownRPMKeys, error) {
 	return keys, nil
 }
 
-// parseOwnRPMKeys parses the content of [ownRPMKeysFile]. It refuses secret keys and any
-// text other than armored certificates, because the keys become public.
+// parseOwnRPMKeys parses the content of [ownRPMKeysFile], which must begin with an armored
+// block. The keys become public, so it keeps only the parsed certificates, and never the
+// file's own text.
 func parseOwnRPMKeys(data []byte) (ownRPMKeys, error) {
 	var keys ownRPMKeys
 	certificates, err := openpgp.SplitKeyring(data)
