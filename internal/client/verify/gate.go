@@ -80,7 +80,7 @@ type GateFile struct {
 	Signatures []Signature       `json:"signatures,omitzero"`
 	Caveats    []string          `json:"caveats,omitzero"` // in addition to the caveats of its release
 
-	name string // Path before its control characters were removed
+	name string // Path before its control characters were replaced
 	err  error
 }
 

@@ -28,11 +28,11 @@ const (
 )
 
 // Read returns the needs of files, which are in dir. It reads ELF files, also inside debs
-// and tarballs. For an rpm it reads only the requirements that rpmbuild has computed from
-// such files.
+// and in the program directories of tarballs. For an rpm it reads only the dependencies
+// that the package declares, which rpmbuild computes from such files.
 //
 // Unpacking is slow, and the programs of a Go release are large and static. So a first pass
-// stops at the first ELF file of each archive. A second pass reads all files only if the
+// stops at the first ELF file of each archive. A second pass reads the rest only if the
 // first has found a file that uses glibc or musl, or a deb that depends on glibc.
 func Read(dir string, files attest.Artifacts) (Needs, error) {
 	first := reader{collector: newCollector(), firstOnly: true}
@@ -167,7 +167,8 @@ func hasMagic(r *bufio.Reader, offset int, magic string) bool {
 // installDirs are the directories of a tarball that hold programs and libraries.
 var installDirs = []string{"bin", "sbin", "lib", "lib64", "libexec", "usr", "local", "opt"}
 
-// isInstalled reports whether a member of a tarball is in a place for programs. In other places,
+// isInstalled reports whether a member of a tarball is in a place for programs: at most one
+// directory deep, or below one of installDirs on the first two levels. In other places,
 // source tarballs have ELF files as test data.
 func isInstalled(name string) bool {
 	parts := strings.SplitN(path.Clean(name), "/", 3)

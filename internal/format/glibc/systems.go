@@ -19,6 +19,7 @@ const baselineGCC = "7.0.0"
 // maxNamed limits the libraries that a sentence names.
 const maxNamed = 6
 
+// A distroRelease is a release of a distribution, with its version of glibc.
 type distroRelease struct{ name, glibc string }
 
 // A distribution lists its releases with long-term support, oldest first.
@@ -44,7 +45,8 @@ var distributions = []distribution{
 	},
 }
 
-// versionOn returns the version of glibc that the release needs on d.
+// versionOn returns the version of glibc that the programs need on d. Where debs are used,
+// their declared dependency counts if it is higher.
 func (n Needs) versionOn(d distribution) string {
 	if d.usesDebs {
 		return cmp.Or(n.Depends, n.Glibc)

@@ -9,7 +9,8 @@ import (
 
 const blanks = " \t\v\f\r"
 
-// checkApt rejects a file whose first paragraph, as apt parses it, lists files with their
+// checkApt rejects a file whose signature would also be valid for a Release file, apt's
+// signed index: a file whose first paragraph, as apt parses it, lists files with their
 // SHA256 or SHA512. Without such a list, apt accepts no package from a Release file.
 //
 // This also covers a signature that is moved into an InRelease file, because apt then
@@ -20,6 +21,7 @@ func checkApt(r *bufio.Reader) error {
 	wrapped := begins(r, "-----BEGIN PGP SIGNED MESSAGE-----")
 	f := field{inName: true} // leading empty lines do not end the paragraph
 	for {
+		// Undo the dash-escaping of a signed message.
 		if wrapped && begins(r, "- ") {
 			_, _ = r.Discard(len("- ")) // the bytes are buffered
 		}
@@ -27,6 +29,8 @@ func checkApt(r *bufio.Reader) error {
 		if begins(r, "\n") && !f.inName && !wrapped {
 			return nil
 		}
+		// A line begins a new field unless it begins with white space, or with the colon
+		// that the current field still lacks.
 		if !nextIsOneOf(r, blanks+"\n") && !(f.inName && begins(r, ":")) {
 			f = beginField(r)
 		}
@@ -95,6 +99,8 @@ func (f *field) readLine(r *bufio.Reader) bool {
 func (f *field) scanValueByte(c byte) {
 	const shortestHash = 64
 	blank := c == ' ' || c == '\t'
+	// The first word counts once a blank ends a hash. Each later word counts at its first
+	// byte.
 	if f.words == 0 && blank && f.digits >= shortestHash || f.words > 0 && !blank && !f.inWord {
 		f.words++
 	}

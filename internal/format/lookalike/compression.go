@@ -25,7 +25,8 @@ const (
 )
 
 // compressions returns an unpacker for each libarchive filter that would accept head, the
-// beginning of a file.
+// beginning of a file. pacman reads its databases with libarchive, so a file must be
+// checked in every form to which libarchive could decompress it.
 func compressions(head []byte) (all []unpacker) {
 	for _, c := range []struct {
 		fits   bool
@@ -34,6 +35,7 @@ func compressions(head []byte) (all []unpacker) {
 		{hasAt(head, 0, gzipMagic), unpackGzip},
 		{hasAt(head, 0, "BZh") && (hasAt(head, 4, "1AY&SY") || hasAt(head, 4, "\x17rE8P\x90")), unpackBzip2},
 		{hasAt(head, 0, "\xfd7zXZ\x00"), unpackXz},
+		// A zstd stream may also begin with a skippable frame.
 		{hasAt(head, 0, "\x28\xb5\x2f\xfd") || hasAt(head, 1, "\x2a\x4d\x18") && head[0]&0xf0 == 0x50, unpackZstd},
 		{hasAt(head, 0, lzipMagic+"\x00") || hasAt(head, 0, lzipMagic+"\x01"), unpackLzip},
 		{isLzma(head), unpackLzma},
@@ -105,9 +107,12 @@ func isLzma(head []byte) bool {
 	if len(head) <= header || head[0] > mostProperties || head[header] != 0 {
 		return false
 	}
+	// The header has one byte of properties, the window size, and the uncompressed size.
 	window := binary.LittleEndian.Uint32(head[1:])
 	size := binary.LittleEndian.Uint64(head[5:])
 	hasDefaults := (head[0] == 0x5d || head[0] == 0x5e) && size == unknownSize
+	// Require a plausible window, which is a power of two unless the other fields have
+	// their defaults, and enough content to hold the field of a database.
 	if window < minWindow || window > decompress.MaxWindow || bits.OnesCount32(window) != 1 && !hasDefaults || size < uint64(len(fileNameField)) {
 		return false
 	}
@@ -137,6 +142,8 @@ func unpackLzip(r *bufio.Reader) (io.Reader, error) {
 		if !hasAt(h[:], 0, lzipMagic) {
 			return nil, io.EOF
 		}
+		// h[4] is the version, which determines the trailer's size. h[5] encodes the window
+		// size. The LZMA properties are always 0x5d.
 		trailer = 12 + 8*int(h[4]&1)
 		return decompress.Files.RawLZMA(r, 0x5d, 1<<(h[5]&0x1f))
 	}), nil
@@ -146,6 +153,8 @@ func unpackLzip(r *bufio.Reader) (io.Reader, error) {
 func unpackRPM(r *bufio.Reader) (io.Reader, error) {
 	const lead, mostEntries, mostData = 96, 1 << 16, 256 << 20
 	_, err := r.Discard(lead)
+	// Skip the signature header and the main header. Each has an index of 16-byte entries,
+	// data, and possibly padding.
 	for err == nil && begins(r, "\x8e\xad\xe8\x01") {
 		var h struct{ Magic, Reserved, Entries, Data uint32 }
 		if err := binary.Read(r, binary.BigEndian, &h); err != nil {

@@ -7,10 +7,13 @@ import (
 	"io"
 )
 
-// checkCpio rejects a cpio archive that contains a pacman database entry. It parses the
-// newc format, which rpm packages use, and falls back to checkRest for other headers. It
-// cannot simply stop at the first regular file: nfpm writes absolute paths, which pacman
-// does not reject reliably.
+// checkCpio rejects a cpio archive that pacman could use as a repository database, because
+// the signature of such a file would also sign an index. It parses the newc format, which
+// rpm packages use, and falls back to checkRest for other headers.
+//
+// pacman rejects a database that has a file whose path does not name a package, so the
+// search ends at such a file. That need not be the first file: the packaging tool nfpm
+// writes absolute paths, which pacman does not reject reliably.
 func checkCpio(r *bufio.Reader) error {
 	for {
 		m, ok := peekCpioMember(r)
@@ -60,10 +63,14 @@ func peekCpioMember(r *bufio.Reader) (cpioMember, bool) {
 	if err != nil {
 		return cpioMember{}, false
 	}
+	// Field 1 is the mode, field 6 the size of the content, and field 11 the size of the
+	// name.
 	field := func(i int) int64 { return int64(binary.BigEndian.Uint32(fields[4*i:])) }
 	kind := field(1) & kindBits
 	size := field(6)
 	nameEnd := headerSize + field(11)
+	// Refuse an empty or overlong name, and content in a member that is neither a regular
+	// file nor a symlink.
 	if nameEnd == headerSize || nameEnd > int64(len(h)) || size != 0 && kind != regular && kind != link {
 		return cpioMember{}, false
 	}

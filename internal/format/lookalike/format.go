@@ -11,8 +11,10 @@ import (
 // zisofsMagic begins a file in an ISO image that libarchive unpacks.
 const zisofsMagic = "\x37\xe4\x53\x96\xc9\xdb\xd6\x07"
 
-// formats returns a check for each libarchive archive format that head, the beginning of a
-// file, matches. It omits mtree, whose members have no content.
+// formats returns a check for each archive format that head, the beginning of a file,
+// matches in libarchive, the library with which pacman reads its databases. Each check
+// rejects an archive that pacman could use as a database. formats omits mtree, whose
+// members have no content.
 func (s *search) formats(head []byte) (all []func(layer) error) {
 	once := func(check func(*bufio.Reader) error) func(layer) error {
 		return func(l layer) error { return l(check) }
@@ -67,8 +69,9 @@ func unsupportedFormat(head []byte) string {
 	windows := hasAt(head, 0, "MZ")
 	program := hasAt(head, 0, "MZ") || hasAt(head, 0, "\x7fELF")
 	for _, f := range []struct {
-		name, magic  string
-		offset       int // of the magic in the header
+		name, magic string
+		offset      int // of the magic in the header
+		// searchInside is true if the header may also begin after the start of the file.
 		searchInside bool
 		fits         func(h []byte) bool
 	}{
@@ -84,6 +87,8 @@ func unsupportedFormat(head []byte) string {
 			if next < 0 || i > 0 && !f.searchInside || i+longestHeader > len(head) {
 				break
 			}
+			// At the start of the file the magic number suffices, except for the short one
+			// of lha.
 			if i == 0 && f.offset == 0 || f.fits(head[i:]) {
 				return f.name
 			}
@@ -98,7 +103,8 @@ func unsupportedFormat(head []byte) string {
 // longestHeader is the number of bytes that a header check in unsupportedFormat may access.
 const longestHeader = 32
 
-// isRarBlock reports whether the type of a block follows the magic number of RAR 4.
+// isRarBlock reports whether a plausible block header follows the magic number of RAR 4.
+// h[9] is the block's type, and h[13] the high byte of its size.
 func isRarBlock(h []byte) bool {
 	const first, last = 0x72, 0x7b
 	return first <= h[9] && h[9] <= last && h[13] < ' ' // programs have text there
