@@ -160,8 +160,8 @@ func checkEntry(member string, content io.Reader) error {
 // rejects the archive if the rest of r contains fileNameField or any of signs, which mark
 // features with which libarchive could assemble that field from other bytes. what names the
 // archive type in the error.
-func checkRest(r io.Reader, what string, signs ...string) error {
-	found, err := contains(r, append(signs, fileNameField)...)
+func checkRest(r io.Reader, what string, markers ...string) error {
+	found, err := contains(r, append(markers, fileNameField)...)
 	if found {
 		return fmt.Errorf("it is %s that may have the field %s", what, fileNameField)
 	}

@@ -34,9 +34,9 @@ var knownDeclaration = regexp.MustCompile(`(?i)^<\?xml version ?= ?["'][\d.]+["'
 	`( encoding ?= ?["'](utf-?(8|16|32)([lb]e)?|(us-)?ascii|iso-8859-\d+|latin1|windows-125\d)["'])?` +
 	`( standalone ?= ?["'](yes|no)["'])? ?\?`)
 
-// repomdSigns lists what makes a document an index. A sign applies if all its words are in [xmlText].
+// repomdMarkers lists what makes a document an index. A sign applies if all its words are in [xmlText].
 // The words count anywhere, even in a comment, so the check need not agree with any XML parser.
-var repomdSigns = [][]string{
+var repomdMarkers = [][]string{
 	// librepo and libsolv require this root element, which no entity can supply.
 	{"<repomd "},
 	{":repomd "},
@@ -62,7 +62,7 @@ func checkRepomd(l layer, head []byte) error {
 	if err := l(checkDeclaration); err != nil {
 		return err
 	}
-	for _, words := range repomdSigns {
+	for _, words := range repomdMarkers {
 		found, err := hasAllWords(l, words)
 		if err != nil {
 			return err

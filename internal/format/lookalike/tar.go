@@ -34,7 +34,7 @@ func checkTar(r *bufio.Reader) error {
 		if err != nil {
 			return ignoreEOF(err)
 		}
-		if m.file && !slices.ContainsFunc(m.names, namesPackage) {
+		if m.isFile && !slices.ContainsFunc(m.names, namesPackage) {
 			return nil
 		}
 		content := &io.LimitedReader{R: r, N: padded(m.size)}
@@ -50,9 +50,9 @@ func checkTar(r *bufio.Reader) error {
 }
 
 type tarMember struct {
-	names []string // every name that a parser might use for the member
-	size  int64
-	file  bool // no parser treats it as a directory
+	names  []string // every name that a parser might use for the member
+	size   int64
+	isFile bool // no parser treats it as a directory
 }
 
 // nextTarMember reads the headers of a member. At the end of the archive the error is io.EOF.
@@ -103,9 +103,9 @@ func (m *tarMember) applyHeader(h []byte, size int64) error {
 	}
 	regular := kind == 0 || kind == '0' || kind == '7'
 	slash := slices.ContainsFunc(m.names, func(s string) bool { return strings.HasSuffix(s, "/") })
-	m.file = regular && !slash // a slash at the end makes a directory
+	m.isFile = regular && !slash // a slash at the end makes a directory
 	// Programs disagree on whether a member that is no file has content.
-	if !regular && (kind < '1' || kind > '6') || !m.file && size != 0 {
+	if !regular && (kind < '1' || kind > '6') || !m.isFile && size != 0 {
 		return errUnusual
 	}
 	return nil

@@ -31,7 +31,7 @@ func endsLikeZip(r io.ReaderAt, size int64) bool {
 // names from the local file headers, not from the central directory, so every local header
 // is checked, wherever it is.
 func (s *search) checkZip(l layer) error {
-	stored := ""
+	uncompressedEntry := ""
 	err := l(func(small *bufio.Reader) error {
 		r := bufio.NewReaderSize(small, maxZipEntry)
 		for {
@@ -46,7 +46,7 @@ func (s *search) checkZip(l layer) error {
 			method := binary.LittleEndian.Uint16(h[8:])
 			length := len(h)
 			if i := slices.IndexFunc(names, isDatabaseEntry); i >= 0 && method == 0 {
-				stored = names[i]
+				uncompressedEntry = names[i]
 			} else if i >= 0 {
 				if err := s.checkZipEntry(r, names[i], method, length); err != nil {
 					return err
@@ -55,12 +55,12 @@ func (s *search) checkZip(l layer) error {
 			_, _ = r.Discard(len(zipMagic)) // the bytes are buffered
 		}
 	})
-	if err != nil || stored == "" {
+	if err != nil || uncompressedEntry == "" {
 		return err
 	}
 	// Only the central directory records where an uncompressed member ends, so search the
 	// whole layer.
-	return l(func(r *bufio.Reader) error { return checkEntry(stored, r) })
+	return l(func(r *bufio.Reader) error { return checkEntry(uncompressedEntry, r) })
 }
 
 // nextZipHeader advances r to the next local file header, and returns that header without

@@ -142,14 +142,14 @@ func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha25
 		return nil
 	}
 	// A release's status hides digests, so the advice says where the ID is.
-	const lost = "(signed before a restore); publish it under another name or version, or, if that is false, " +
+	const advice = "(signed before a restore); publish it under another name or version, or, if that is false, " +
 		"have the admins lift the ID in the signer's log: reprosign withdraw lift"
 	for _, n := range s.findLost(log, Name{Suite: suite, Name: name}) {
 		switch {
 		case n.Source != "" && n.Source != source:
-			return fmt.Errorf("file name %s %w, %s %s %v", name, translog.ErrNameSource, n.Source, lost, n.ID())
+			return fmt.Errorf("file name %s %w, %s %s %v", name, translog.ErrNameSource, n.Source, advice, n.ID())
 		case n.SHA256 != sha256:
-			return fmt.Errorf("file name %s %w %s %v", name, translog.ErrNameContent, lost, n.ID())
+			return fmt.Errorf("file name %s %w %s %v", name, translog.ErrNameContent, advice, n.ID())
 		}
 	}
 	return nil
