@@ -23,11 +23,13 @@ const (
 // fileNameField is the field without which pacman cannot fetch a package of a database.
 const fileNameField = "%FILENAME%"
 
-// checkPacman rejects a file from which pacman would install a package, or that cannot be
-// checked. pacman opens a database with libarchive, which accepts many archive formats and
-// nested compressions. A file can match several formats at once, so checkPacman tries all
-// of them instead of predicting libarchive's choice. It also applies checkRepomd to each
-// layer.
+// checkPacman rejects a file that pacman could use as a repository database, because its
+// signature would also sign that index. It also rejects a file that cannot be checked, and
+// applies checkRepomd to each [layer].
+//
+// pacman opens a database with libarchive, which accepts many archive formats and nested
+// compressions. A file can match several formats at once, so checkPacman tries all of them
+// instead of predicting libarchive's choice.
 func checkPacman(s *search, r io.ReaderAt, size int64) error {
 	file := func(use func(*bufio.Reader) error) error {
 		return use(s.buffer(io.NewSectionReader(r, 0, size)))
@@ -54,6 +56,7 @@ type search struct {
 	ctx    context.Context
 	budget int64 // bytes that may still be read
 
+	// checkHead is an additional check of the beginning of each layer.
 	checkHead func([]byte) error
 }
 
@@ -133,7 +136,7 @@ func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 // directory has another path, so callers can stop at such a member.
 func namesPackage(member string) bool {
 	top, _, _ := strings.Cut(member, "/")
-	return top == "" || strings.Count(top, "-") >= 2 // for an empty name, pacman reads outside the string
+	return top == "" || strings.Count(top, "-") >= 2 // an empty name makes pacman read out of bounds, so it may pass
 }
 
 // isDatabaseEntry reports whether pacman would read a package's fields from the member with
@@ -157,9 +160,9 @@ func checkEntry(member string, content io.Reader) error {
 }
 
 // checkRest is the fallback for an archive whose members this package cannot delimit. It
-// rejects the archive if the rest of r contains fileNameField or any of signs, which mark
-// features with which libarchive could assemble that field from other bytes. what names the
-// archive type in the error.
+// rejects the archive if the rest of r contains fileNameField or any of markers. A marker
+// indicates a feature with which libarchive could assemble that field from other bytes.
+// what names the archive type in the error.
 func checkRest(r io.Reader, what string, markers ...string) error {
 	found, err := contains(r, append(markers, fileNameField)...)
 	if found {

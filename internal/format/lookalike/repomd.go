@@ -12,12 +12,13 @@ const (
 	zchunkMagic = "\x00ZCK1"
 	ebcdicMagic = "\x4c\x6f\xa7\x94" // <?xm
 
-	// maxDeclaration is the most bytes that an XML declaration may have in [xmlText].
+	// maxDeclaration is the maximum length of an XML declaration, in bytes, after [xmlText]
+	// has normalized it.
 	maxDeclaration = 128
 )
 
-// ErrRepomd rejects a file that looks like the index of an rpm repository. Only an index
-// key may sign such a file.
+// ErrRepomd rejects a built file that looks like repomd.xml, the index of an rpm
+// repository. The file's signature would also be valid for that index.
 var ErrRepomd = &Error{"dnf or zypper would read it as the index repomd.xml", repomdRemedy}
 
 var (
@@ -28,14 +29,16 @@ var (
 	}
 )
 
-// knownDeclaration matches a declaration in [xmlText] after which ASCII has only one spelling.
-// libxml2 accepts every encoding of iconv, and encodings such as UTF-7 can hide any markup.
+// knownDeclaration matches an XML declaration, as normalized by [xmlText], whose encoding
+// cannot disguise ASCII text. libxml2 accepts every encoding of iconv, and encodings such
+// as UTF-7 can hide any markup.
 var knownDeclaration = regexp.MustCompile(`(?i)^<\?xml version ?= ?["'][\d.]+["']` +
 	`( encoding ?= ?["'](utf-?(8|16|32)([lb]e)?|(us-)?ascii|iso-8859-\d+|latin1|windows-125\d)["'])?` +
 	`( standalone ?= ?["'](yes|no)["'])? ?\?`)
 
-// repomdMarkers lists what makes a document an index. A sign applies if all its words are in [xmlText].
-// The words count anywhere, even in a comment, so the check need not agree with any XML parser.
+// repomdMarkers lists the sets of words that make a document an index. A set applies if all
+// its words occur in the output of [xmlText], which turns > and / into spaces. The words
+// count anywhere, even in a comment, so the check need not agree with any XML parser.
 var repomdMarkers = [][]string{
 	// librepo and libsolv require this root element, which no entity can supply.
 	{"<repomd "},
@@ -47,9 +50,10 @@ var repomdMarkers = [][]string{
 	{"gpg-pubkey", "<content "},
 }
 
-// checkRepomd rejects a layer from which dnf or zypper would accept packages or keys. They
-// trust the same keys for packages and for the index, and libzypp also decompresses the
-// index. head is the beginning of l.
+// checkRepomd rejects l, the content of a file or a decompressed form of it, if dnf or
+// zypper would accept packages or keys from it. They trust the same keys for packages and
+// for the index, and zypper's library libzypp also decompresses the index. head is the
+// beginning of l.
 func checkRepomd(l layer, head []byte) error {
 	switch {
 	case hasAt(head, 0, zchunkMagic):

@@ -12,9 +12,10 @@ import (
 // storedObject matches the beginning of an object as Git hashes and stores it.
 var storedObject = regexp.MustCompile(`^(?:blob|commit|tag|tree) \d+\x00`)
 
-// CheckStrictly is a stricter [Check] for a file that nobody rebuilds. It also rejects Git
-// objects in their stored form, and compressed Release files and Git objects. These
-// additional checks read only the beginning of the file.
+// CheckStrictly is a stricter [Check] for a file that people approve for signing, and that
+// nobody rebuilds. It also rejects Git objects in their stored form, and compressed Git
+// objects and apt Release files. These additional checks read only the beginning of the
+// file and of each decompressed layer.
 func CheckStrictly(ctx context.Context, r io.ReaderAt, size int64) error {
 	return check(ctx, r, size, checkHead)
 }
@@ -26,8 +27,9 @@ func checkHead(head []byte) error {
 	if storedObject.Match(head) || storedObject.Match(inflatedStart(head)) {
 		return &Error{"Git would read it as a stored object", remedy}
 	}
-	// Stop at the first zero byte, which an archive's header contains. The signature does
-	// not apply to the archive's members.
+	// Stop at the first zero byte, so that the members of an archive, which follow a header
+	// with zero bytes, are not checked. A signature over an archive is not valid for its
+	// members.
 	text, _, _ := bytes.Cut(head, []byte{0})
 	switch {
 	case checkGit(bufio.NewReader(bytes.NewReader(text))) != nil:

@@ -22,9 +22,12 @@ const (
 // archive.
 var errUnusual = errors.New("unusual header")
 
-// checkTar rejects a tar archive that contains a pacman database entry. It does not use
-// archive/tar, which resolves conflicting names and sizes of a member differently from
-// libarchive.
+// checkTar rejects a tar archive that pacman could use as a repository database, because
+// the signature of such a file would also sign an index. pacman rejects a database that has
+// a file whose path does not name a package, so the search ends at such a file.
+//
+// It does not use archive/tar, which resolves conflicting names and sizes of a member
+// differently from pacman's libarchive.
 func checkTar(r *bufio.Reader) error {
 	for {
 		m, err := nextTarMember(r)
@@ -65,11 +68,14 @@ func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
 		if len(bytes.Trim(h, "\x00")) == 0 && len(m.names) == 0 {
 			return m, io.EOF
 		}
+		// Bytes 124 to 136 of a header hold the size, and byte 156 holds the type.
 		size, ok := octal(h[124:136])
 		if !ok || !isTarHeader(h) {
 			return m, errUnusual
 		}
 		kind := h[156]
+		// Types x and g are PAX headers, and L and K are GNU's long name and long link
+		// target. Any other type is the main header.
 		if strings.IndexByte("xgLK", kind) < 0 {
 			if err := m.applyHeader(h, size); err != nil {
 				return m, err
@@ -98,26 +104,29 @@ func (m *tarMember) applyHeader(h []byte, size int64) error {
 	kind := h[156]
 	m.names = append(m.names, name)
 	m.size = size
+	// ustar has a prefix of the name here, which not every parser applies.
 	if prefix := cString(h[345:500]); prefix != "" {
 		m.names = append(m.names, strings.TrimSuffix(prefix, "/")+"/"+name)
 	}
 	regular := kind == 0 || kind == '0' || kind == '7'
 	slash := slices.ContainsFunc(m.names, func(s string) bool { return strings.HasSuffix(s, "/") })
 	m.isFile = regular && !slash // a slash at the end makes a directory
-	// Programs disagree on whether a member that is no file has content.
+	// Types '1' to '6' are links, devices, directories and FIFOs. Parsers disagree on
+	// unknown types, and on whether a member that is not a regular file has content.
 	if !regular && (kind < '1' || kind > '6') || !m.isFile && size != 0 {
 		return errUnusual
 	}
 	return nil
 }
 
-// applyExtension records the names in an extended header: a GNU long name or link, or PAX
-// records. It returns an error for records that parsers interpret differently.
+// applyExtension records the member's names from an extended header: a GNU long name, or
+// PAX records. It returns an error for records that parsers interpret differently.
 func (m *tarMember) applyExtension(kind byte, data []byte) error {
 	if kind == 'L' {
 		m.names = append(m.names, cString(data))
 	}
 	for rest := string(data); (kind == 'x' || kind == 'g') && rest != ""; {
+		// A record has the form "LENGTH KEY=VALUE\n", where LENGTH counts the whole record.
 		digits, _, _ := strings.Cut(rest, " ")
 		length, err := strconv.ParseUint(digits, 10, 31)
 		if err != nil || int(length) < len(digits)+2 || int(length) > len(rest) {

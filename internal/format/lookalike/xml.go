@@ -8,11 +8,13 @@ import (
 	"unicode/utf8"
 )
 
-// xmlText returns a document in a form in which each word of ASCII has one spelling:
+// xmlText normalizes an XML document, so that a search for ASCII markup needs no XML
+// parser:
 //
 //   - Zero bytes are dropped, which turns the markup of UTF-16 and UTF-32 into ASCII.
 //   - A reference such as &#103; becomes its character.
-//   - Each run of separators becomes one space, or nothing at the beginning.
+//   - Each run of separators (see isXMLSeparator) becomes one space, or nothing at the
+//     beginning.
 func xmlText(r *bufio.Reader) *bufio.Reader {
 	narrow := withoutZeros(r)
 	last := byte(' ')
@@ -48,7 +50,7 @@ func isXMLSeparator(c byte) bool {
 }
 
 func withoutZeros(r *bufio.Reader) *bufio.Reader {
-	var err error // It is kept for later calls, because looking ahead discards errors.
+	var err error // sticky, because a caller's Peek would otherwise consume and lose the error
 	return bufio.NewReader(readFunc(func(p []byte) (int, error) {
 		n := 0
 		for n == 0 && err == nil {

@@ -19,17 +19,19 @@ const (
 	maxZipEntry = 1 << 20
 )
 
-// endsLikeZip reports whether the end of a zip archive is where libarchive looks for it. Anything
-// may come before the archive, such as a program.
+// endsLikeZip reports whether the tail of r has the magic number of a zip archive's end
+// record. libarchive, with which pacman reads databases, finds an archive by that record,
+// so anything may precede the archive, such as a program.
 func endsLikeZip(r io.ReaderAt, size int64) bool {
 	const tail = 1<<16 + 22 // with the longest comment
 	found, _ := contains(io.NewSectionReader(r, max(0, size-tail), tail), "PK\x05\x06")
 	return found
 }
 
-// checkZip rejects a zip archive that contains a pacman database entry. libarchive takes
-// names from the local file headers, not from the central directory, so every local header
-// is checked, wherever it is.
+// checkZip rejects a zip archive that pacman could use as a repository database, because
+// the signature of such a file would also sign an index. libarchive takes names from the
+// local file headers, not from the central directory, so every local header is checked,
+// wherever it is.
 func (s *search) checkZip(l layer) error {
 	uncompressedEntry := ""
 	err := l(func(small *bufio.Reader) error {
@@ -45,6 +47,7 @@ func (s *search) checkZip(l layer) error {
 			names := zipNames(h)
 			method := binary.LittleEndian.Uint16(h[8:])
 			length := len(h)
+			// Method 0 means that the member is not compressed.
 			if i := slices.IndexFunc(names, isDatabaseEntry); i >= 0 && method == 0 {
 				uncompressedEntry = names[i]
 			} else if i >= 0 {
@@ -78,6 +81,7 @@ func nextZipHeader(r *bufio.Reader) ([]byte, error) {
 			_, _ = r.Discard(i)
 			continue
 		}
+		// The lengths of the name and of the extra fields are at offsets 26 and 28.
 		h, err := r.Peek(zipHeader + int(binary.LittleEndian.Uint16(window[26:])) + int(binary.LittleEndian.Uint16(window[28:])))
 		if err == nil || ignoreEOF(err) != nil {
 			return h, err
@@ -92,6 +96,7 @@ func zipNames(h []byte) []string {
 	const unicodePath, beforeName = 0x7075, 5
 	end := zipHeader + int(binary.LittleEndian.Uint16(h[26:]))
 	names := []string{cString(h[zipHeader:end])}
+	// Each extra field has a 2-byte id, a 2-byte length, and data.
 	for extra := h[end:]; len(extra) >= 4; {
 		data := extra[4:min(len(extra), 4+int(binary.LittleEndian.Uint16(extra[2:])))]
 		if binary.LittleEndian.Uint16(extra) == unicodePath && len(data) > beforeName {

@@ -17,9 +17,11 @@ import (
 // maxLine bounds a line of a signer's copy of the log, in bytes.
 const maxLine = 64 << 20
 
-// InEndedLog reads the signer's copy of a log at path. It returns the withdrawals, the
-// names in the entries for which isLost returns true, and the items that the log had
-// carried over from an earlier restore. It omits items that the admins have lifted.
+// InEndedLog reads the signer's copy of a log at path, to recover what a restore from
+// backup has lost. It returns the withdrawals, the signed names in the entries for which
+// isLost returns true, and the items that the log had carried over from an earlier restore.
+//
+// It omits the names and files that the admins have freed again by lifting them.
 func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool) (attest.Lost, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -47,8 +49,9 @@ func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool)
 	}
 }
 
-// RevocationsInLog returns the OpenPGP signatures of the revocations in a signer's copy of a log.
-// If the copy is damaged, it returns an error together with the signatures before the damage.
+// RevocationsInLog returns the OpenPGP signatures of the revocations in a signer's copy of
+// a log. It ignores an incomplete last line. For other damage, it returns an error together
+// with the signatures before the damage.
 func RevocationsInLog(path string) (signatures [][]byte, _ error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -70,7 +73,8 @@ func RevocationsInLog(path string) (signatures [][]byte, _ error) {
 	}
 }
 
-// nextFact returns the next fact. It skips the lines that have no fact: the head, and checkpoints.
+// nextFact returns the next fact, the signer's summary of one log entry. It skips the lines
+// that have no fact: the file's header, and checkpoints.
 func nextFact(lines *bufio.Reader) (*translog.Fact, error) {
 	for {
 		data, err := durable.ReadLine(lines, maxLine)
@@ -92,7 +96,7 @@ func nextFact(lines *bufio.Reader) (*translog.Fact, error) {
 // endedLog accumulates names and withdrawals while a log is read.
 type endedLog struct {
 	openings    map[attest.Digest]*translog.OpeningFact // by release
-	files       map[attest.Digest][]attest.Digest       // the decided files, by request
+	files       map[attest.Digest][]attest.Digest       // digests of the files that were decided to be signed, by request
 	lifted      map[attest.Digest]bool
 	withdrawals []*translog.RecordFact
 	found       attest.Lost
@@ -142,7 +146,9 @@ func (l *endedLog) learnDecision(d *translog.DecisionFact, isLost bool) error {
 	return nil
 }
 
-// withoutLifted returns the names and withdrawals that were found, except what the admins have lifted.
+// withoutLifted returns the names and withdrawals that were found, except what the admins
+// have lifted. If they lifted the withdrawal statement of a release, the withdrawal
+// remains, but covers no files.
 func (l *endedLog) withoutLifted() attest.Lost {
 	all := l.found.Withdrawals
 	for _, record := range l.withdrawals {

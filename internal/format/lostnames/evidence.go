@@ -21,10 +21,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// InEvidence returns the names in an evidence file: the files of a release, an approved tag, or the
-// packages of the index beside it. A signer of one of the policies must have signed its decision.
-// InEvidence verifies nothing else, because the decision's own policy may be lost too. This is safe,
-// because a lost name can only forbid a signature, and never permits one.
+// InEvidence returns the signed names in an evidence file, so that they stay reserved after
+// a restore has lost their log entries. They are the names of a release's files, of an
+// approved tag, or of the packages in the index beside the file. The served copy of an
+// index's evidence (see [IsServedEvidence]) yields none.
+//
+// A signer of one of the policies must have signed the decision. InEvidence does not verify
+// the rest of the evidence, because the decision's own policy may be lost too. This is
+// safe, because a lost name can only forbid a signature, and never permits one.
 func InEvidence(file string, policies []*policy.Version) ([]Name, error) {
 	data, err := userfile.ReadSaved(file, evidence.MaxBundle)
 	if err != nil {
@@ -112,8 +116,8 @@ func namesInIndex(data []byte, policies []*policy.Version, indexFile string) (na
 		}
 		return f, err
 	}
-	// The index does not record in which suite a package was decided, so reserve the name
-	// in each of them.
+	// The index may also list packages of the suites in rules.Also, and does not record in
+	// which suite a package was decided. So reserve the name in each of these suites.
 	suites := append([]string{d.Suite}, rules.Also...)
 	err = index.Read(open, rules.MayMiss, func(e repoindex.Entry) error {
 		for _, suite := range suites {

@@ -14,11 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// LostFile is the name of the file with the names and withdrawals that a restore has found. A coordinator
-// has the file beside its pinned policy, and a signer in its state directory.
+// LostFile is the name of the file that records signed names and withdrawals whose log
+// entries a restore from backup has lost. A coordinator has the file beside the policy that
+// it trusts, and a signer in its state directory.
 const LostFile = "lost.json"
 
-// pageBytes keeps a page well below the limits of a statement and of a message.
+// pageBytes limits the encoded items in one part from [Pages]. It is well below the size
+// limits of a statement and of a message.
 const pageBytes = 256 << 10
 
 // ReadLost returns the names and withdrawals that [AddLost] has stored in directory. If
@@ -107,7 +109,7 @@ func Pages(lost attest.Lost) iter.Seq[attest.Lost] {
 func countFitting[T any](items []T) int {
 	size := 0
 	for i, item := range items {
-		data, _ := json.Marshal(item) // the statement refuses an item that cannot be encoded
+		data, _ := json.Marshal(item) // an item that cannot be encoded fails later, in the statement
 		size += len(data)
 		if i > 0 && size > pageBytes {
 			return i

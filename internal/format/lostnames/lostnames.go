@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// FileName is the name of the file in a signer's state directory.
+	// FileName is the name of the file of lost names in a signer's state directory.
 	FileName = "lost-names.json"
 	// fileMode lets the signer's user read a file that root has written. The names are
 	// public.
@@ -67,7 +67,7 @@ func EndedLog(origin string) string { return "ended-" + origin + ".jsonl" }
 // Set holds lost names. Its zero value has none.
 type Set struct {
 	all   []Name
-	byKey map[key][]Name // a withdrawn tag can be followed by another
+	byKey map[key][]Name // a key can have several names, as when a withdrawn tag is replaced
 }
 
 // Read returns the names in a signer's state directory. If there is no such file, the set is empty.
@@ -123,8 +123,8 @@ func (s *Set) Add(names ...Name) {
 // All returns the names in the order in which they were added.
 func (s Set) All() []Name { return slices.Clone(s.all) }
 
-// findLost returns the lost names with the same key as n, from the log and from the set. It leaves out
-// the names that the admins have lifted.
+// findLost returns the lost names with the same key as n, from the log and from the set. It
+// leaves out the names that the admins have lifted, that is, freed for other content.
 func (s Set) findLost(log *translog.Follower, n Name) []Name {
 	lifted := func(lost Name) bool { return log.Lifted(lost.ID()) }
 	return slices.DeleteFunc(slices.Concat(log.LostNames(n), s.byKey[keyOf(n)]), lifted)
@@ -136,12 +136,14 @@ func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha25
 	if err := log.CheckName(suite, source, name, sha256); err != nil {
 		return err
 	}
-	// A decision in the log takes precedence over lost names. A lost name may come from an index with the
-	// rule report, which can list other content than was decided.
+	// A decision in the log takes precedence over lost names. A lost name may come from an
+	// index whose rule only reports undecided packages, and such an index can list other
+	// content than was decided.
 	if _, decided := log.DecidedFile(suite, name); decided {
 		return nil
 	}
-	// A release's status hides digests, so the advice says where the ID is.
+	// The status of a release hides digests such as the lost name's ID, so the advice
+	// points to the signer's log.
 	const advice = "(signed before a restore); publish it under another name or version, or, if that is false, " +
 		"have the admins lift the ID in the signer's log: reprosign withdraw lift"
 	for _, n := range s.findLost(log, Name{Suite: suite, Name: name}) {
@@ -155,8 +157,9 @@ func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha25
 	return nil
 }
 
-// CheckTag is like [translog.Follower.CheckTag], but checks a against the lost names. It
-// ignores lost tags whose text is withdrawn in log.
+// CheckTag returns an error that wraps [translog.ErrTagTaken] if a approves a tag whose
+// name a lost name binds to other content. It ignores lost tags whose text is withdrawn in
+// log. The caller must check the log's own decisions with [translog.Follower.CheckTag].
 func (s Set) CheckTag(log *translog.Follower, a attest.SigningApproval) error {
 	if a.Kind != attest.ApprovedTag {
 		return nil

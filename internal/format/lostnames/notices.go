@@ -18,16 +18,20 @@ import (
 // servedEvidence matches the end of a [repoevidence.EvidencePath].
 var servedEvidence = regexp.MustCompile(`(^|/)[0-9a-f]{2}/[0-9a-f]{64}\.json$`)
 
-// IsServedEvidence reports whether a path names evidence that a repository serves to its clients.
+// IsServedEvidence reports whether a path has the form under which a repository serves
+// evidence to its clients.
 func IsServedEvidence(file string) bool { return servedEvidence.MatchString(filepath.ToSlash(file)) }
 
-// IsNotices reports whether a path names the file with a repository's withdrawals and exemptions.
+// IsNotices reports whether a path has the base name of a repository's notices, the file
+// with its withdrawals and exemptions.
 func IsNotices(file string) bool {
 	return filepath.Base(file) == filepath.Base(repoevidence.NoticesPath(""))
 }
 
-// InNotices returns the withdrawals in a repository's notices that an admin or a publisher of one of
-// the policies has signed. It leaves out all other withdrawals, and names them in the error.
+// InNotices recovers withdrawals, which a restore may have lost from the log, from a
+// repository's notices. It returns those that an admin or a publisher of one of the
+// policies has signed, and whose accompanying opening and decisions are valid. It names the
+// others in the error, so both results may be non-nil.
 func InNotices(file string, policies []*policy.Version) ([]attest.LostWithdrawal, error) {
 	data, err := userfile.ReadFile(file, repoevidence.MaxNotices)
 	if err != nil {

@@ -11,14 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// packName matches the pack of a commit or of its history, as gitsource.IsPackName does. No input may have such a name.
+// packName matches the name of a Git pack file with a commit or its history, as
+// gitsource.IsPackName does. No other input may have such a name.
 var packName = regexp.MustCompile(`\A([0-9a-f]{40}|[0-9a-f]{64})(\.history)?\.pack\z`)
 
 // Outside is a human-readable description of the inputs that a build uses besides the files
 // of its tag. The strings come from the publisher, and have no control characters.
 type Outside struct {
-	// Files names the inputs of the build file, such as "1 file that is not in the tag: NAME from URL".
-	// It is empty if there are none. It names all of them, so that none can hide behind the others.
+	// Files names the additional files that the project's build file (.reprosign.yaml)
+	// lists, such as "1 file that is not in the tag: NAME from URL". It is empty if there
+	// are none. The list is never shortened, so that no file can hide behind the others.
 	Files string `json:"files,omitzero"`
 	// Dependencies names the submodules, the build environment and the downloads of lock files.
 	Dependencies string `json:"dependencies"`
@@ -56,7 +58,7 @@ func Of(r attest.Recipe) *Outside {
 	if submodules > 0 {
 		used = append(used, words.Count(submodules, "submodule"))
 	}
-	// Only the tree shows whether there are lock files.
+	// The recipe does not show whether the tag has lock files, so always mention them.
 	used = append(used, "any downloads that the tag's lock files list")
 	o := &Outside{Dependencies: words.Plain(words.And(used))}
 	switch {
