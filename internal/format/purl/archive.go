@@ -22,22 +22,22 @@ type Archive struct {
 // one of them contradicts the archive. Otherwise doubt is a warning about parts that could
 // not be confirmed, or "".
 func (u URL) Check(a Archive) (doubt string, err error) {
-	if u.Repository != "" && !slices.ContainsFunc(a.URLs, u.isRepository) {
+	if u.Repository != "" && !slices.ContainsFunc(a.URLs, u.isInRepository) {
 		return "", fmt.Errorf("repository_url is not an address of archive %s (%s)", a.Name, strings.Join(a.URLs, ", "))
 	}
-	ofVendor, err := u.checkVendor(a)
+	vendorDoubt, err := u.checkVendor(a)
 	if err != nil {
 		return "", err
 	}
-	ofDistro, err := u.checkDistro(a)
-	if ofVendor != "" && ofDistro != "" {
-		ofVendor += "; "
+	distroDoubt, err := u.checkDistro(a)
+	if vendorDoubt != "" && distroDoubt != "" {
+		vendorDoubt += "; "
 	}
-	return ofVendor + ofDistro, err
+	return vendorDoubt + distroDoubt, err
 }
 
-// isRepository reports whether an address is the URL's repository, or is below it.
-func (u URL) isRepository(address string) bool {
+// isInRepository reports whether an address is the URL's repository, or is below it.
+func (u URL) isInRepository(address string) bool {
 	plain := func(s string) string {
 		if _, rest, found := strings.Cut(s, "://"); found {
 			s = rest
@@ -106,12 +106,12 @@ func (u URL) checkDistro(a Archive) (doubt string, err error) {
 			return "", nil
 		}
 	}
-	number := strings.Trim(release, "0123456789.") == ""
+	isNumber := strings.Trim(release, "0123456789.") == ""
 	switch {
-	case number && a.Version != "" && u.majorVersion(release) == u.majorVersion(a.Version):
+	case isNumber && a.Version != "" && u.majorVersion(release) == u.majorVersion(a.Version):
 		return "", nil
-	case number && a.Version == "",
-		!number && a.Codename == "" && slices.Contains(movingAliases, release) != slices.Contains(movingAliases, firstWord(a.Release)):
+	case isNumber && a.Version == "",
+		!isNumber && a.Codename == "" && slices.Contains(movingAliases, release) != slices.Contains(movingAliases, firstWord(a.Release)):
 		return fmt.Sprintf("distro=%s was not checked: archive %s is known only as %s", u.Distro, a.Name, a.Release), nil
 	}
 	return "", fmt.Errorf("the release of archive %s is %s, not distro=%s", a.Name, cmp.Or(a.Codename, a.Release), u.Distro)

@@ -33,8 +33,8 @@ const ArchSource = "source"
 
 // kind holds the properties of a package URL type.
 type kind struct {
-	format policy.IndexFormat
-	file   string // the package kind in attest/packaging
+	format      policy.IndexFormat
+	packageKind string // the package kind in attest/packaging
 	// vendors are the well-known namespaces, which are never accepted as a name for another
 	// vendor. The first is the distribution that the format comes from.
 	vendors []string
@@ -167,4 +167,4 @@ func (u URL) String() string {
 func (u URL) Format() policy.IndexFormat { return kinds[u.Type].format }
 
 // Kind returns the attest/packaging kind of packages of the URL's type.
-func (u URL) Kind() string { return kinds[u.Type].file }
+func (u URL) Kind() string { return kinds[u.Type].packageKind }

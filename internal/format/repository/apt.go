@@ -47,8 +47,8 @@ func (a apt) describe(f io.ReaderAt, size int64, _ string) (packaging.Descriptio
 }
 
 func (a apt) stem(d packaging.Description) string {
-	_, version, epoch := strings.Cut(d.Version, ":")
-	if !epoch {
+	_, version, hasEpoch := strings.Cut(d.Version, ":")
+	if !hasEpoch {
 		version = d.Version
 	}
 	return d.Name + "_" + version + "_" + d.Architecture

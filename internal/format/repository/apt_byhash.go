@@ -89,10 +89,10 @@ func storeByDigest(dir string, release *repoindex.Release) error {
 // index, and the lists that were replaced more than keep ago.
 func keepReplacedLists(published, next string, lists []string, isOwn map[string]bool, keep time.Duration) error {
 	now := time.Now()
-	noted := readTimes(filepath.Join(published, replacedLists))
+	recorded := readTimes(filepath.Join(published, replacedLists))
 	kept := map[string]time.Time{}
 	for _, name := range lists {
-		since, known := noted[name]
+		since, known := recorded[name]
 		if !known {
 			since = now.UTC()
 		}
