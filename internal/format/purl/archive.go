@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Archive is an archive's entry in the policy, together with fields from its signed index.
-// Those fields are empty if the index was not read or lacks them.
+// Archive describes a distribution's repository from which sources come. It holds the
+// archive's entry in the policy, together with fields from its signed index. Those fields
+// are empty if the index was not read or lacks them.
 type Archive struct {
 	policy.Archive
 
@@ -36,7 +37,8 @@ func (u URL) Check(a Archive) (doubt string, err error) {
 	return vendorDoubt + distroDoubt, err
 }
 
-// isInRepository reports whether an address is the URL's repository, or is below it.
+// isInRepository reports whether address is the URL's repository, or is below it. It
+// ignores the schemes.
 func (u URL) isInRepository(address string) bool {
 	plain := func(s string) string {
 		if _, rest, found := strings.Cut(s, "://"); found {
@@ -60,6 +62,8 @@ func (u URL) checkVendor(a Archive) (doubt string, err error) {
 		right := u
 		right.Namespace = vendor
 		return "", fmt.Errorf("the vendor of archive %s is %s, not %s; its package is %v", a.Name, vendor, u.Namespace, right)
+	// Assume that an archive without an Origin belongs to the format's own distribution,
+	// such as Debian.
 	case a.mentions(u.Namespace), u.Namespace == known[0] && a.Origin == "":
 		return "", nil
 	case slices.Contains(known[1:], u.Namespace):
@@ -88,7 +92,8 @@ func (a Archive) mentions(vendor string) bool {
 	return vendor != "" && slices.ContainsFunc(append([]string{a.Origin, a.Name}, a.URLs...), func(s string) bool { return strings.Contains(joined(s), vendor) })
 }
 
-// movingAliases are names that refer to a different Debian release every few years.
+// movingAliases are Debian's suite names. Unlike a codename such as bookworm, they do not
+// identify one fixed release.
 var movingAliases = []string{"oldoldstable", "oldstable", "stable", "testing", "unstable"}
 
 // checkDistro compares the URL's distro with the release of a. It accepts the release's
@@ -110,6 +115,8 @@ func (u URL) checkDistro(a Archive) (doubt string, err error) {
 	switch {
 	case isNumber && a.Version != "" && u.majorVersion(release) == u.majorVersion(a.Version):
 		return "", nil
+	// The archive lacks the data for a comparison: it has no version number, or it has no
+	// codename and only one of the two names is an alias such as stable.
 	case isNumber && a.Version == "",
 		!isNumber && a.Codename == "" && slices.Contains(movingAliases, release) != slices.Contains(movingAliases, firstWord(a.Release)):
 		return fmt.Sprintf("distro=%s was not checked: archive %s is known only as %s", u.Distro, a.Name, a.Release), nil

@@ -1,8 +1,9 @@
 // Package purl parses and formats the package URLs of distributions' packages, such as
-// pkg:deb/debian/hello@2.10-5?arch=amd64 (ECMA-427), and compares them with archives.
+// pkg:deb/debian/hello@2.10-5?arch=amd64 (ECMA-427), and compares them with archives, the
+// distributions' repositories.
 //
-// Every part of a URL is either represented in [URL] or rejected. The package performs no
-// I/O.
+// [Parse] rejects qualifiers that it does not understand instead of ignoring them. The
+// package performs no I/O.
 package purl
 
 import (
@@ -35,8 +36,8 @@ const ArchSource = "source"
 type kind struct {
 	format      policy.IndexFormat
 	packageKind string // the package kind in attest/packaging
-	// vendors are the well-known namespaces, which are never accepted as a name for another
-	// vendor. The first is the distribution that the format comes from.
+	// vendors are the well-known namespaces, which [URL.Check] compares more strictly than
+	// others. The first is the distribution that the format comes from.
 	vendors []string
 }
 
@@ -89,6 +90,7 @@ func Parse(s string) (URL, error) {
 	case !ok:
 		return URL{}, fmt.Errorf("packages of type %q are not supported, only %s and %s", u.Type, Deb, Alpm)
 	case u.Namespace == "" || strings.Contains(u.Namespace, "/"):
+		// Set a vendor only to show a correct example in the error.
 		u.Namespace = k.vendors[0]
 		return URL{}, fmt.Errorf("the name must follow one vendor, as in %v", u)
 	case strings.Contains(u.Name, "="):
@@ -116,7 +118,7 @@ func (u *URL) setQualifier(key, value string) error {
 		u.Distro = value
 	case "repository_url":
 		u.Repository = value
-	case "upstream": // the source's version follows from the package's version
+	case "upstream": // the version after @ is dropped, because it follows from the package's version
 		u.Source, _, _ = strings.Cut(value, "@")
 	case "epoch":
 		return u.setEpoch(value)

@@ -12,14 +12,16 @@ import (
 // ErrNotExempt means that no exemption is known for a file.
 var ErrNotExempt = errors.New("the file has no exemption")
 
-// Known accumulates the verified content of all [Notices] that a client has seen. It only
-// grows, so a mirror cannot undo a withdrawal or prolong an exemption by serving an older
-// file. Clients store it as JSON. The zero value is empty and ready to use.
+// Known accumulates the verified content of all [Notices] that a client has seen:
+// withdrawals, which stop files, the admins' lifts of withdrawals, and exemptions, which
+// permit files that were not rebuilt. It only grows, so a mirror cannot undo a withdrawal
+// or prolong an exemption by serving an older file. Clients store it as JSON. The zero
+// value is empty and ready to use.
 type Known struct {
 	Withdrawals map[attest.Digest][]Withdrawn `json:"withdrawals"` // by the SHA-256 of each covered file
 	Lifted      map[attest.Digest]bool        `json:"lifted"`      // by the digest of the withdrawal
-	// Exemptions, of files and by name, are stored with their signatures, because the
-	// signers must still be admins at the time of use.
+	// Exemptions holds the exemptions of files and of package names. They keep their
+	// signatures, because those who signed must still be admins at the time of use.
 	Exemptions []*attest.Envelope `json:"exemptions"`
 }
 
@@ -31,9 +33,10 @@ type Withdrawn struct {
 	Reason    string        `json:"reason"`
 }
 
-// Learn adds the notices in n that have authorized signatures, and ignores the others. A
-// withdrawal may be signed with a key of any policy in chain. An exemption or a lift must
-// be signed by the admins of the newest policy, because earlier keys may be compromised.
+// Learn adds the notices in n that have authorized signatures, and ignores the others, as
+// well as withdrawals that cover no file. A withdrawal may be signed with a key of any
+// policy in chain. An exemption or a lift must be signed by the admins of the newest
+// policy, because earlier keys may be compromised.
 func (k *Known) Learn(n Notices, chain *policy.Chain) {
 	if k.Withdrawals == nil {
 		k.Withdrawals = map[attest.Digest][]Withdrawn{}
@@ -59,6 +62,7 @@ func (k *Known) Learn(n Notices, chain *policy.Chain) {
 			for _, withdrawal := range a.Digests {
 				k.Lifted[withdrawal] = true
 			}
+		// This kind of approval exempts files.
 		case attest.ApprovalListing:
 			k.learnExemption(e)
 		}
@@ -107,7 +111,8 @@ func openWithdrawal(e *attest.Envelope, chain *policy.Chain) (attest.Withdrawal,
 	return attest.Withdrawal{}, false
 }
 
-// decidedFiles returns the files that a signer has decided for the request of a release.
+// decidedFiles returns the files in those decisions of w that are validly signed and are
+// about the request of release. It returns nil unless w has the opening of release.
 func (w Withdrawal) decidedFiles(release attest.Digest, chain *policy.Chain) (files []attest.Digest) {
 	if w.Opening == nil || w.Opening.Digest() != release {
 		return nil
@@ -161,6 +166,7 @@ func (k *Known) Withdrawal(file attest.Digest, publisher string) (first Withdraw
 type Exemption struct {
 	attest.Approval
 
+	// By lists the admins who signed the exemption.
 	By []attest.VerifierKey
 	// Ended is true if the exemption has expired, and counts only because of keep_exempted;
 	// see [Known.KeptExemption].
@@ -181,14 +187,16 @@ func (k *Known) Exemption(file attest.Digest, admins policy.Admins, now attest.T
 	return e, err
 }
 
-// KeptExemption is like [Known.Exemption] for an index with keep_exempted: it also returns
-// an expired exemption, with Ended set. This is safe because the admins have signed for
-// exactly these bytes, so an attacker with a stolen key cannot choose them.
+// KeptExemption is like [Known.Exemption], but also returns an expired exemption, with
+// Ended set. It is for an index whose policy setting keep_exempted lets a listed file stay
+// after its exemption ends. This is safe because the admins have signed for exactly these
+// bytes, so an attacker with a stolen key cannot choose them.
 func (k *Known) KeptExemption(file attest.Digest, admins policy.Admins, now attest.Time) (Exemption, error) {
 	var newest attest.Approval
 	var signed *attest.Envelope
 	for _, e := range k.Exemptions {
 		a, err := attest.ParseApproval(e.Payload)
+		// The latest exemption of the file wins, and on a tie the shorter one.
 		if err == nil && slices.Contains(a.Digests, file) && (a.At > newest.At || a.At == newest.At && a.Until < newest.Until) {
 			newest = a
 			signed = e

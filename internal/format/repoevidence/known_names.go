@@ -8,7 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ExemptNames has the newest known exemption of each name in one suite.
+// ExemptNames has the newest known exemption of each package name in one suite. Such an
+// exemption is the admins' temporary permission to install any version of the package,
+// although it was not rebuilt.
 type ExemptNames struct {
 	newest map[string]*signedNames
 	admins policy.Admins
@@ -40,15 +42,15 @@ func (k *Known) ExemptNames(suite string, chain *policy.Chain) ExemptNames {
 	return all
 }
 
-// hasLog reports whether any policy in chain has the log origin. Earlier policies count,
-// because an exemption stays in force when the next log begins.
+// hasLog reports whether any policy in chain names the log called origin. Earlier policies
+// count, because an exemption stays in force when a new log continues an ended one.
 func hasLog(chain *policy.Chain, origin string) bool {
 	return slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == origin })
 }
 
 // Exemption is like [Known.Exemption] for the name of a package. An expired exemption fails
-// even with keep_exempted: nobody has signed for the bytes, so a client cannot distinguish
-// a kept file from an attacker's.
+// even if the index's setting keep_exempted lets listed files stay: nobody has signed for
+// the bytes, so a client cannot distinguish such a file from an attacker's.
 func (n ExemptNames) Exemption(name string, now attest.Time) (Exemption, error) {
 	x := n.newest[name]
 	if x == nil {

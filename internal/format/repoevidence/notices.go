@@ -12,15 +12,19 @@ const MaxNotices = 16 << 20
 
 const noticesMediaType = "application/vnd.reprosign.notices.v1+json"
 
-// Notices are statements by admins and publishers about files, which the files' evidence
-// cannot show. They are unverified; [Known.Learn] verifies them.
+// Notices are statements by admins and publishers that a repository serves to its clients,
+// because the files' evidence cannot show them. A withdrawal stops files, a lift cancels a
+// withdrawal, and an exemption permits files that were not rebuilt. They are unverified;
+// [Known.Learn] verifies them.
 type Notices struct {
 	Approvals   []*attest.Envelope // exemptions, and lifts of withdrawals
 	Withdrawals []Withdrawal
 }
 
-// Withdrawal is a withdrawal that covers files. The withdrawal of a release does not name the files, so it
-// comes with the opening of the release, and with the decisions about the request of that opening.
+// Withdrawal is a signed withdrawal together with what a client needs to find the files
+// that it covers. The withdrawal of a release names no files. So it comes with the
+// release's opening, which identifies the request, and with the decisions about that
+// request, which list the files.
 type Withdrawal struct {
 	Decisions []*attest.Envelope `json:"decisions,omitempty"`
 	Opening   *attest.Envelope   `json:"opening,omitzero"`

@@ -20,7 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// apt writes a suite whose packages are all in one component.
+// apt is the [writer] for a suite of an apt repository. All its packages are in the
+// component main, which a second component may mirror.
 type apt struct{ suite string }
 
 func (a apt) pool() string { return "pool/" + a.suite }
@@ -58,7 +59,8 @@ func (a apt) links() map[string]string { return map[string]string{a.servedDir():
 
 func (a apt) servedDir() string { return "dists/" + a.suite }
 
-// isOwnIndex recognizes the suites of other tools by their additional components and files.
+// isOwnIndex reports whether the index in dir has this package's form and belongs to
+// a.suite. The suites of other tools differ in their components and files.
 func (a apt) isOwnIndex(dir string) bool {
 	release, err := readRelease(dir)
 	if err != nil || !hasOwnForm(release) {
@@ -77,7 +79,8 @@ func hasOwnForm(release *repoindex.Release) bool {
 	return slices.Contains(release.Architectures, packaging.Independent) && !slices.ContainsFunc(release.Files, other)
 }
 
-// hasOldLayout reports whether an index lists the packages for all architectures only in binary-all.
+// hasOldLayout reports whether an index lists the architecture-independent packages only in
+// binary-all, and not in the list of each architecture.
 func (a apt) hasOldLayout(dir string) bool {
 	release, err := readRelease(dir)
 	return err == nil && !release.AllInEveryList
@@ -113,6 +116,8 @@ func (a apt) newEntry(content io.Reader, name string, d packaging.Description, f
 	return p, nil
 }
 
+// parse wraps the entry in a list of one package, because the signer's parser reads whole
+// lists.
 func (a apt) parse(p indexEntry) (entry repoindex.Entry, err error) {
 	list := repoindex.File{Name: p.ownList(), Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
 	err = repoindex.ReadList(list, strings.NewReader(p.text), func(e repoindex.Entry) error {

@@ -29,7 +29,8 @@ const (
 	// replacedLists is the file in an index's directory that records when each earlier list
 	// was replaced. An object store does not preserve the lists' modification times.
 	replacedLists = "replaced-lists.json"
-	// sharedLists is a directory beside the indexes. In the old layout, each by-hash links to it.
+	// sharedLists is a directory beside the indexes. Earlier versions of this package
+	// stored all lists there, and linked to it from each index.
 	sharedLists = "lists"
 )
 
@@ -56,7 +57,9 @@ func (a apt) prepare(next string) error {
 	if err := keepReplacedLists(published, next, listsByDigest(published), isOwn, keepLists); err != nil {
 		return err
 	}
-	if osfile.Exists(filepath.Join(published, replacedLists)) { // The published index has its own lists.
+	// Once the published index stores its own lists, nothing needs the shared directory any
+	// more.
+	if osfile.Exists(filepath.Join(published, replacedLists)) {
 		if err := os.RemoveAll(filepath.Join(indexes, sharedLists)); err != nil {
 			return err
 		}
@@ -69,6 +72,7 @@ func (a apt) prepare(next string) error {
 func storeByDigest(dir string, release *repoindex.Release) error {
 	for _, f := range release.Files {
 		stored := filepath.Join(dir, pathByDigest(f))
+		// Remove a symlink to sharedLists, which an earlier version has left.
 		if isLink(filepath.Dir(stored)) {
 			if err := os.Remove(filepath.Dir(stored)); err != nil {
 				return err

@@ -37,7 +37,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
-// ErrInUse means that another process has opened the repository.
+// ErrInUse means that another process has opened the same index of the repository.
 var ErrInUse = errors.New("the repository is being written by another process")
 
 // ErrDamaged means that the published index of a repository cannot be read.
@@ -49,7 +49,7 @@ const (
 	draftDir    = "draft"   // changes that have not left this process
 	pendingDir  = "pending" // the draft, once its index may have been sent to the signer
 
-	replacedDir = "replaced" // the remaining files of the [Predecessor]
+	replacedDir = "replaced" // the remaining files of another tool's index, the [Predecessor]
 )
 
 // Repository is one index of a repository with its packages.
@@ -64,7 +64,8 @@ type Repository struct {
 	toRestore bool // see [OpenToRestore]
 	warnings  []string
 
-	base       string // path of the index that the next one continues
+	base string // path of the index that the next one continues
+	// fields are the index's fields that the publisher chooses.
 	fields     deb822.Paragraph
 	packages   []indexEntry // of the next index, sorted
 	listed     []indexEntry // packages of the current index
@@ -75,8 +76,9 @@ type Repository struct {
 	entered    []string     // the files in given that were not listed before
 	replaced   []string     // files that are not listed any more, and may still be removed
 	downgrades []Downgrade
-	change     change
-	kept       bool // the change is stored in pendingDir
+	// change describes the effects of publishing the next index.
+	change change
+	kept   bool // the change is stored in pendingDir
 
 	prepared time.Time // when [Repository.Prepare] began, if it has succeeded
 }
@@ -94,7 +96,8 @@ type indexEntry struct {
 	parsed *repoindex.Entry // text as the signer parses it; set only for rpm
 }
 
-// compareEntries puts the newest version of a package last, because debootstrap takes the last entry of a name.
+// compareEntries orders entries by name, version, architecture and file. The highest
+// version of a package must come last, because debootstrap takes the last entry of a name.
 func compareEntries(a, b indexEntry) int {
 	if a.name != b.name {
 		return cmp.Compare(a.name, b.name)
@@ -122,8 +125,8 @@ type writer interface {
 	describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error)
 	// findFaults returns the fields of a package that clients would reject.
 	findFaults(f *os.File) ([]readable.Fault, error)
-	// stem returns the file name, without its ending, that a package must have for a
-	// decision to cover it.
+	// stem returns the file name, without its ending, that a package must have in order to
+	// match the signer's decision about it.
 	stem(d packaging.Description) string
 	// newEntry reads a whole package from content, and returns its index entry. name is its
 	// file name in the repository.
@@ -144,8 +147,8 @@ type writer interface {
 	servedDir() string
 	// isOwnIndex reports whether the index in dir has the form that write produces.
 	isOwnIndex(dir string) bool
-	// hasOldLayout reports whether the index in dir has a different set of lists than write
-	// would produce.
+	// hasOldLayout reports whether the index in dir has the layout of an earlier version of
+	// this package, and so must be written again.
 	hasOldLayout(dir string) bool
 	// repair completes an index that was downloaded into dir, or returns an error that
 	// names what is missing.
@@ -161,10 +164,12 @@ type writer interface {
 	links() map[string]string
 }
 
-// Open opens an index of the repository in dir, or creates it. name is the suite for apt, the
-// name of the database for pacman, or [Repodata]. The directory may be a copy without symbolic links.
-// Only one process at a time can open a repository; for
-// others the error wraps [ErrInUse]. Call [Repository.Close] at the end.
+// Open opens an index of the repository in dir, or creates it. name is the suite for apt,
+// the name of the database for pacman, or [Repodata]. The directory may be a copy without
+// symbolic links.
+//
+// Only one process at a time can open an index; for others the error wraps [ErrInUse]. Call
+// [Repository.Close] at the end.
 func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
 	return new(Cache).Open(dir, kind, name)
 }
@@ -280,15 +285,16 @@ func (r *Repository) readIndex(dir string) (err error) {
 // Current returns the path of the published index, which may not exist.
 func (r *Repository) Current() string { return r.inIndexes(currentLink, r.writer.indexName()) }
 
-// Base returns the path of the index that the next one continues, which may not exist. It differs
-// from [Repository.Current] after [Repository.Continue].
+// Base returns the path of the index that the next one continues, which may not exist. It
+// is [Repository.Current], unless [Repository.Continue] has chosen another index, or a
+// restore has set it.
 func (r *Repository) Base() string { return r.base }
 
 // Renew forces [Repository.Write] to write an index even if it lists the same packages.
 func (r *Repository) Renew() { r.changed = true }
 
 // Continue adopts the packages and fields of other, the same index under another name, if
-// other was published later than r.
+// other has a later date than r.
 func (r *Repository) Continue(other *Repository) {
 	if other.date.After(r.date) {
 		r.base = other.base
@@ -300,15 +306,21 @@ func (r *Repository) Continue(other *Repository) {
 }
 
 // Write writes the new index and returns its path. Store the signatures in the same
-// directory. The path is empty if no new index is needed: the published one lists the same
-// packages, has this validity, and at least half of it is left.
+// directory.
+//
+// The path is empty if no new index is needed: the published one lists the same packages,
+// has this validity, at least half of it is left, and nothing else, such as
+// [Repository.Renew] or a changed field, requires a new index.
 //
 // validity is for apt only. Zero means that the index never expires.
 func (r *Repository) Write(date time.Time, validity time.Duration) (string, error) {
+	// Another tool's index is still served here, and the caller has not chosen to replace
+	// it.
 	if r.hasPredecessor() && len(r.change.Replaces) == 0 {
 		return "", r.foreignPathError(r.writer.servedDir())
 	}
 	var until time.Time
+	// Without a validity, an index that expires must be replaced by one that does not.
 	stale := !r.until.IsZero()
 	if validity > 0 {
 		until = date.Add(validity)
@@ -376,7 +388,8 @@ func namesOfEntries(dir string) []string {
 	return names
 }
 
-// Find returns the indexes of the format kind in dir. It takes no lock.
+// Find returns the indexes of the format kind that this package has written in dir:
+// published, pending, or in a downloaded copy. It takes no lock.
 func Find(dir string, kind policy.IndexFormat) []Found {
 	example, err := locate(dir, kind, "any")
 	if err != nil {
@@ -388,6 +401,7 @@ func Find(dir string, kind policy.IndexFormat) []Found {
 			continue
 		}
 		r, _ := locate(dir, kind, name) // the format is known
+		// err is nil if an index is pending.
 		c, err := r.readChange()
 		if r.publishedNumber() > 0 {
 			all = append(all, Found{name, r.Current(), c.Note})
