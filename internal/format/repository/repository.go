@@ -286,8 +286,8 @@ func (r *Repository) readIndex(dir string) (err error) {
 func (r *Repository) Current() string { return r.inIndexes(currentLink, r.writer.indexName()) }
 
 // Base returns the path of the index that the next one continues, which may not exist. It
-// is [Repository.Current], unless [Repository.Continue] has chosen another index, or a
-// restore has set it.
+// is [Repository.Current] unless [Repository.Continue] has chosen another index. It is ""
+// if [OpenToRestore] has found a damaged index.
 func (r *Repository) Base() string { return r.base }
 
 // Renew forces [Repository.Write] to write an index even if it lists the same packages.
