@@ -154,7 +154,7 @@ func (r *run) work(ctx context.Context) error {
 		})
 	}
 	err := group.Wait()
-	r.summary.Held = q.others
+	r.summary.Held = q.heldElsewhere
 	return err
 }
 

@@ -34,12 +34,12 @@ type queue struct {
 	held               atomic.Int64 // number of tasks that this run holds
 
 	taking sync.Mutex
-	// tried holds redelivered tasks, which an earlier run did not finish. One of them may
+	// redelivered holds redelivered tasks, which an earlier run did not finish. One of them may
 	// crash the machine each time, so they come after the new tasks, and in random order.
-	tried      []heldTask
-	late       []heldTask // tasks of decided releases, which come last
-	others     int        // tasks that were held elsewhere when the queue ran empty
-	waitLogged bool       // the wait for those tasks has been logged
+	redelivered   []heldTask
+	late          []heldTask // tasks of decided releases, which come last
+	heldElsewhere int        // tasks that were held elsewhere when the queue ran empty
+	waitLogged    bool       // the wait for those tasks has been logged
 
 	mu        sync.Mutex
 	postponed []heldTask // held until the run ends, or the bus would deliver them to it again
@@ -74,9 +74,9 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 		if err != nil {
 			return nil, err
 		}
-		q.others = max(backlog.Delivered-int(q.held.Load()), 0)
-		if backlog.New+q.others == 0 {
-			return takeAny(&q.tried), nil
+		q.heldElsewhere = max(backlog.Delivered-int(q.held.Load()), 0)
+		if backlog.New+q.heldElsewhere == 0 {
+			return takeAny(&q.redelivered), nil
 		}
 		m, err := q.Bus.TakeTask(ctx, q.Name)
 		if err != nil {
@@ -88,22 +88,22 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 			if !m.Redelivered {
 				return &task, nil
 			}
-			q.tried, idle = append(q.tried, task), time.Now()
+			q.redelivered, idle = append(q.redelivered, task), time.Now()
 			continue
 		}
 		switch waited := time.Since(idle); {
 		case backlog.New > 0 && waited > q.Patience:
 			return nil, bus.Errorf(bus.KindUnavailable, "the bus has tasks for rebuilder %s, but delivered none within %v", q.Name, q.Patience)
 		case backlog.New > 0:
-		case len(q.tried)+len(q.late) > 0:
-			return takeAny(&q.tried), nil
+		case len(q.redelivered)+len(q.late) > 0:
+			return takeAny(&q.redelivered), nil
 		case waited < time.Second: // the bus counts acknowledgements a moment after it gets them
 		case time.Now().After(q.redeliveryDeadline):
 			return nil, nil
 		case !q.waitLogged:
 			q.waitLogged = true
 			q.Log.InfoContext(ctx, "waiting for tasks that another run holds, in case it was killed",
-				slog.Int("tasks", q.others), slog.Duration("limit", time.Until(q.redeliveryDeadline).Round(time.Second)))
+				slog.Int("tasks", q.heldElsewhere), slog.Duration("limit", time.Until(q.redeliveryDeadline).Round(time.Second)))
 		}
 	}
 	return nil, ctx.Err()
@@ -138,7 +138,7 @@ func (q *queue) postpone(task *heldTask) {
 
 // close returns the unfinished tasks to the bus, so that the next run gets them at once.
 func (q *queue) close() {
-	for _, task := range slices.Concat(q.tried, q.late, q.postponed) {
+	for _, task := range slices.Concat(q.redelivered, q.late, q.postponed) {
 		task.stopExtending()
 		task.Later(0)
 	}

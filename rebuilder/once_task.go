@@ -68,11 +68,11 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 // if the task must be left to the next run.
 func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool, err error) {
 	ctx := context.WithoutCancel(builds)
-	_, said, err := r.Spool.LastWord(j.id)
+	_, hasFinal, err := r.Spool.LastWord(j.id)
 	if err != nil {
 		return false, err
 	}
-	if said {
+	if hasFinal {
 		return r.sendAndReport(ctx, j, "an earlier run")
 	}
 	if r.ended(ctx, j.id) {
@@ -119,8 +119,8 @@ func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc
 // sendAndReport sends the final statement from the spool unless it has a receipt, and
 // reports it with the coordinator's response. by names the run that made the statement.
 func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool, err error) {
-	answered, err := r.Spool.has(j.id, receiptFile)
-	if err == nil && !answered {
+	hasReceipt, err := r.Spool.has(j.id, receiptFile)
+	if err == nil && !hasReceipt {
 		err = r.send(ctx, j.id)
 	}
 	if err != nil {
@@ -130,7 +130,7 @@ func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool,
 	if err != nil {
 		return false, err
 	}
-	said, err := attest.ParseRebuild(v.Envelope.Payload)
+	statement, err := attest.ParseRebuild(v.Envelope.Payload)
 	if err != nil {
 		return false, err
 	}
@@ -139,9 +139,9 @@ func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool,
 		return false, err
 	}
 	if rejection, err := attest.ParseRejection(receipt.Payload); err == nil {
-		r.countTask(&r.summary.Failed, j.String(), "%s in %s; the coordinator rejected the statement: %s", said.Outcome, by, rejection.Reason)
+		r.countTask(&r.summary.Failed, j.String(), "%s in %s; the coordinator rejected the statement: %s", statement.Outcome, by, rejection.Reason)
 	} else {
-		r.countTask(&r.summary.Answered, j.String(), "%s in %s; the coordinator has the statement", said.Outcome, by)
+		r.countTask(&r.summary.Answered, j.String(), "%s in %s; the coordinator has the statement", statement.Outcome, by)
 	}
 	return true, nil
 }
@@ -158,8 +158,8 @@ func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, re
 	}
 	// The next run may start at any time, so name a retry time before the deadline. A
 	// report without one means that the rebuilder gives up.
-	again := min(attest.At(time.Now().Add(r.Retry)), j.opening.Deadline-1)
-	v := r.signFaultReport(ctx, j, report, again)
+	retryAt := min(attest.At(time.Now().Add(r.Retry)), j.opening.Deadline-1)
+	v := r.signFaultReport(ctx, j, report, retryAt)
 	if r.Spool.Waiting(v.Statement()) {
 		return r.send(ctx, j.id)
 	}

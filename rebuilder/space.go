@@ -27,8 +27,8 @@ func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 	started := time.Now()
 	for {
 		deletions := a.deletions.Load()
-		inSpool := diskspace.Free(a.Spool.dir)
-		had := diskspace.Free(a.Directories...)
+		spoolFreeBefore := diskspace.Free(a.Spool.dir)
+		freeBefore := diskspace.Free(a.Directories...)
 		a.cachesInUse.RLock()
 		report := a.runBackend(ctx, j)
 		a.cachesInUse.RUnlock()
@@ -44,9 +44,9 @@ func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 			return report
 		}
 		if isAboutFileIn(a.Spool.dir, report.Err) {
-			had = inSpool
+			freeBefore = spoolFreeBefore
 		}
-		if !a.growSpace(ctx, had, deletions) {
+		if !a.growSpace(ctx, freeBefore, deletions) {
 			return report
 		}
 		a.Log.InfoContext(ctx, "building again with more disk space", slog.Any("release", j.id), slog.Any("reason", report.Err))
@@ -63,10 +63,10 @@ func isAboutFileIn(dir string, err error) bool {
 //
 // deletionsBefore is the count of deletions when the build began. What another slot has deleted since
 // then counts too, because builds that fill a disk together all need the space that the first one frees.
-func (a *Agent) growSpace(ctx context.Context, had diskspace.Space, deletionsBefore int64) bool {
-	a.freeSpace(ctx, had.Doubled(sandbox.DefaultDiskBytes))
+func (a *Agent) growSpace(ctx context.Context, freeBefore diskspace.Space, deletionsBefore int64) bool {
+	a.freeSpace(ctx, freeBefore.Doubled(sandbox.DefaultDiskBytes))
 	now := diskspace.Free(append([]string{a.Spool.dir}, a.Directories...)...)
-	return a.deletions.Load() > deletionsBefore && now.Exceeds(had)
+	return a.deletions.Load() > deletionsBefore && now.Exceeds(freeBefore)
 }
 
 // freeSpace deletes caches, and then the outputs of finished releases, until each disk has its reserve
@@ -75,7 +75,7 @@ func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) {
 	a.freeing.Lock()
 	defer a.freeing.Unlock()
 	isShort := func(path string) bool { return diskspace.IsShort(path, wanted) }
-	note := func(what string, count int, err error) {
+	logDeletion := func(what string, count int, err error) {
 		if count > 0 {
 			a.deletions.Add(1)
 			a.Log.InfoContext(ctx, "files deleted because disk space is short", slog.String("kind", what), slog.Int("count", count))
@@ -86,15 +86,15 @@ func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) {
 		}
 	}
 	count, err := a.deleteCaches(isShort)
-	note("caches", count, err)
+	logDeletion("caches", count, err)
 	if a.Roots != nil {
 		count, err = a.Roots.Shrink(ctx, isShort)
-		note("build environments and packages", count, err)
+		logDeletion("build environments and packages", count, err)
 	}
 	count, err = a.deleteOutputs(ctx, isShort)
-	note("outputs of finished releases", count, err)
+	logDeletion("outputs of finished releases", count, err)
 	if !diskspace.IsShort(a.Spool.dir, nil) {
-		note("spare file", 0, a.Spool.holdSpare())
+		logDeletion("spare file", 0, a.Spool.holdSpare())
 	}
 }
 

@@ -119,7 +119,7 @@ func (s *Spool) load(release attest.Digest) error {
 	if err := s.loadResult(release); err != nil {
 		return err
 	}
-	if answered, err := s.has(release, receiptFile); answered || err != nil {
+	if hasReceipt, err := s.has(release, receiptFile); hasReceipt || err != nil {
 		return err
 	}
 	v, err := s.Message(release)
@@ -157,9 +157,9 @@ func (s *Spool) Begun(release attest.Digest) (bool, error) { return s.has(releas
 // Start durably records that release is being built, and removes the result and outputs of
 // an earlier try. It returns an error if the release has a final statement.
 func (s *Spool) Start(release attest.Digest, task bus.Task) error {
-	if _, said, err := s.LastWord(release); err != nil {
+	if _, hasFinal, err := s.LastWord(release); err != nil {
 		return err
-	} else if said {
+	} else if hasFinal {
 		return fmt.Errorf("release %s has a final statement and is never built again", release)
 	}
 	if err := os.RemoveAll(s.path(release, resultFile)); err != nil {

@@ -149,8 +149,8 @@ func (s *Spool) loadResult(release attest.Digest) error {
 	if found && isLater(other.opening, opening) {
 		return nil
 	}
-	_, said, err := s.LastWord(release)
-	s.trackResult(keptResult{release: release, opening: opening, hasStatement: said})
+	_, hasFinal, err := s.LastWord(release)
+	s.trackResult(keptResult{release: release, opening: opening, hasStatement: hasFinal})
 	return err
 }
 

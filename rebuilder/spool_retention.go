@@ -101,8 +101,8 @@ type storedBuild struct {
 func (s *Spool) storedBuilds() ([]storedBuild, error) {
 	var builds []storedBuild
 	err := s.each(func(release attest.Digest) error {
-		_, said, err := s.LastWord(release)
-		if !said || err != nil {
+		_, hasFinal, err := s.LastWord(release)
+		if !hasFinal || err != nil {
 			return err
 		}
 		info, err := os.Stat(s.path(release, voteFile))
