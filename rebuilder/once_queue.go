@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// redeliveryTime is the time after which the bus has certainly redelivered the tasks of an
-// agent that died.
+// redeliveryTime is how long the bus needs to redeliver the tasks of an agent (one process
+// of a rebuilder) that died, plus a margin.
 const redeliveryTime = bus.AckWait + 5*time.Second
 
 // heldTask is a task that this run holds. The bus delivers it to no other agent until it is
@@ -24,7 +24,9 @@ type heldTask struct {
 	stopExtending func()
 }
 
-// queue hands out the tasks of one run, each at most once.
+// queue hands out tasks to the build slots of a run, which is one call to [Agent.Once]. It
+// takes the tasks from the bus and reorders them. It keeps holding a task that the run
+// could not finish, so that the run does not try that task again.
 type queue struct {
 	*run
 
