@@ -74,8 +74,8 @@ func (t *translator) planSingleFiles(p *plan, a *node, programs []program, forma
 		case format == "gz" && t.reserveName(name+".gz"):
 			b.add("gzip -nc", built.path)
 			b.extend(">", t.out(name+".gz"))
-		case format != "gz" && t.reserveName(name+p.ending()):
-			b.add("cp", built.path, t.out(name+p.ending()))
+		case format != "gz" && t.reserveName(name+p.extension()):
+			b.add("cp", built.path, t.out(name+p.extension()))
 		default:
 			continue
 		}
@@ -104,7 +104,7 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	var b block
 	var members []string
 	for _, built := range programs {
-		member := built.name + p.ending()
+		member := built.name + p.extension()
 		if s.isTrue(a.Get("strip_binary_directory", "strip_parent_binary_folder")) {
 			member = path.Base(member)
 		}

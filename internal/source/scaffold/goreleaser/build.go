@@ -49,8 +49,8 @@ func (p *plan) scopeFor(n *node, built program) scope {
 		f[name] = cmp.Or(n.Get("replacements").Text(value), value)
 	}
 	f["Binary"] = path.Base(built.name)
-	f["ArtifactName"] = built.name + p.ending()
-	f["ArtifactExt"] = p.ending()
+	f["ArtifactName"] = built.name + p.extension()
+	f["ArtifactExt"] = p.extension()
 	return p.scope.with(f)
 }
 
@@ -116,7 +116,7 @@ func (t *translator) planProgram(p *plan, build *node, platform []string) {
 		env = append(env, "CGO_ENABLED=1")
 	}
 	built := t.addProgram(p, build, s)
-	s = s.with(fields{"Binary": path.Base(built.name), "Name": built.name + p.ending(), "Ext": p.ending(), "Path": built.path})
+	s = s.with(fields{"Binary": path.Base(built.name), "Name": built.name + p.extension(), "Ext": p.extension(), "Path": built.path})
 	var args []string
 	if dir := path.Clean(s.textOr(build.Get("dir"), ".")); dir != "." {
 		args = append(args, "-C", dir)
@@ -144,7 +144,7 @@ func (t *translator) addProgram(p *plan, build *node, s scope) program {
 	if slices.ContainsFunc(p.programs, func(other program) bool { return other.name == built.name }) {
 		dir = strconv.Itoa(len(p.programs) + 1)
 	}
-	built.path = t.scratch(path.Join(dir, built.name+p.ending()))
+	built.path = t.scratch(path.Join(dir, built.name+p.extension()))
 	p.programs = append(p.programs, built)
 	return built
 }

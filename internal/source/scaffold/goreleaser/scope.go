@@ -48,8 +48,8 @@ func (s scope) with(more fields) scope {
 }
 
 var (
-	// ownVariable matches what the rebuilder or the script sets. The script's own names are in lower case.
-	ownVariable = regexp.MustCompile(`\A(CGO_ENABLED|GO(111MODULE|OS|ARCH|PROXY|NOPROXY|PRIVATE|SUMDB|PATH|ROOT|CACHE|MODCACHE|TOOLCHAIN)|` +
+	// reservedVariable matches what the rebuilder or the script sets. The script's own names are in lower case.
+	reservedVariable = regexp.MustCompile(`\A(CGO_ENABLED|GO(111MODULE|OS|ARCH|PROXY|NOPROXY|PRIVATE|SUMDB|PATH|ROOT|CACHE|MODCACHE|TOOLCHAIN)|` +
 		`PATH|HOME|SOURCE_DATE_EPOCH|REPROSIGN_\w+|[a-z0-9_]+)\z`)
 	toolchain = regexp.MustCompile(`\Ago1\.\d+\.\d+\z`)
 )
@@ -74,7 +74,7 @@ func (s scope) withEnv(lists ...*node) (scope, []string) {
 			if name == "GOTOOLCHAIN" && toolchain.MatchString(value) {
 				s.t.Toolchain = value
 			}
-			if !ownVariable.MatchString(name) {
+			if !reservedVariable.MatchString(name) {
 				set = append(set, text)
 			}
 		}

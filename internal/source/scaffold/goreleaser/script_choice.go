@@ -95,9 +95,9 @@ func (l *loop) factor(v values, name string) string {
 	}
 	// Most names have a word for the system and one for the architecture.
 	heads, tails := v.cut(separator)
-	first, _ := keyFor(heads)
-	second, _ := keyFor(tails)
-	if whole, _ := keyFor(v); whole == byTarget && first != byTarget && second != byTarget {
+	headKey, _ := keyFor(heads)
+	tailKey, _ := keyFor(tails)
+	if wholeKey, _ := keyFor(v); wholeKey == byTarget && headKey != byTarget && tailKey != byTarget {
 		return prefix + l.factor(heads, name) + l.factor(tails, name) + suffix
 	}
 	return prefix + l.variableFor(v, name) + suffix
@@ -130,37 +130,37 @@ func countWhile(limit int, holds func(int) bool) int {
 // choice is a shell variable that is set at the start of each iteration. Its value is
 // usual, unless the value of key is in cases.
 type choice struct {
-	name, usual string
-	key         key
-	cases       map[string]string
+	name, fallback string
+	key            key
+	cases          map[string]string
 }
 
 // variableFor returns a placeholder that expands to each target's value in v. It adds a
 // choice only if neither a key nor an existing choice has these values.
 func (l *loop) variableFor(v values, name string) string {
 	k, cases := keyFor(v)
-	c := choice{key: k, cases: cases, usual: l.t.placeholder(string(k), "")}
+	c := choice{key: k, cases: cases, fallback: l.t.placeholder(string(k), "")}
 	count := map[string]int{}
 	for when, text := range cases {
 		if text == when {
-			cases[when] = c.usual
+			cases[when] = c.fallback
 		}
 		count[cases[when]]++
 	}
 	if name == "" {
-		count[c.usual]++ // a renamed system or architecture reads best as an exception
+		count[c.fallback]++ // a renamed system or architecture reads best as an exception
 	}
 	for _, text := range slices.Sorted(maps.Keys(count)) {
-		if count[text] > count[c.usual] {
-			c.usual = text
+		if count[text] > count[c.fallback] {
+			c.fallback = text
 		}
 	}
-	maps.DeleteFunc(cases, func(_, text string) bool { return text == c.usual })
+	maps.DeleteFunc(cases, func(_, text string) bool { return text == c.fallback })
 	if len(cases) == 0 {
-		return c.usual
+		return c.fallback
 	}
 	for _, other := range l.choices {
-		if other.key == k && other.usual == c.usual && maps.Equal(other.cases, cases) {
+		if other.key == k && other.fallback == c.fallback && maps.Equal(other.cases, cases) {
 			return l.t.placeholder(other.name, "")
 		}
 	}
@@ -171,15 +171,15 @@ func (l *loop) variableFor(v values, name string) string {
 
 // assignments returns the lines that set the choices.
 func (l *loop) assignments() []string {
-	var usual []string
+	var fallbacks []string
 	special := map[key]map[string][]string{byOS: {}, byArch: {}, byTarget: {}}
 	for _, c := range l.choices {
-		usual = append(usual, l.t.quote(c.name+"="+c.usual))
+		fallbacks = append(fallbacks, l.t.quote(c.name+"="+c.fallback))
 		for when, text := range c.cases {
 			special[c.key][when] = append(special[c.key][when], l.t.quote(c.name+"="+text))
 		}
 	}
-	lines := wrapLines("  ", usual)
+	lines := wrapLines("  ", fallbacks)
 	for _, k := range []key{byOS, byArch, byTarget} {
 		parts := []string{"case $" + string(k) + " in"}
 		for _, when := range slices.Sorted(maps.Keys(special[k])) {

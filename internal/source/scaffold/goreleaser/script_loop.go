@@ -38,36 +38,36 @@ type step struct {
 func (l *loop) steps() []step {
 	var all []step
 	for stage := range packaging + 1 {
-		var places [][]step
+		var byPosition [][]step
 		for _, p := range l.plans {
 			for i, b := range p.stages[stage] {
-				if i == len(places) {
-					places = append(places, nil)
+				if i == len(byPosition) {
+					byPosition = append(byPosition, nil)
 				}
-				at := slices.IndexFunc(places[i], func(s step) bool { return sameCode(s.shape, b) })
+				at := slices.IndexFunc(byPosition[i], func(s step) bool { return sameCode(s.shape, b) })
 				if at < 0 {
-					at = len(places[i])
-					places[i] = append(places[i], step{b, map[*plan]block{}})
+					at = len(byPosition[i])
+					byPosition[i] = append(byPosition[i], step{b, map[*plan]block{}})
 				}
-				places[i][at].blocks[p] = b
+				byPosition[i][at].blocks[p] = b
 			}
 		}
-		all = append(all, slices.Concat(places...)...)
+		all = append(all, slices.Concat(byPosition...)...)
 	}
 	return slices.DeleteFunc(all, func(s step) bool { return s.shape == nil })
 }
 
 func (l *loop) body() []string {
 	var lines []string
-	open := ""
+	openCondition := ""
 	for _, s := range l.steps() {
 		b := l.merge(s)
 		condition := l.condition(s)
-		if condition != "" && condition != open {
+		if condition != "" && condition != openCondition {
 			lines = append(lines, "  "+condition, "  esac")
 		}
-		open = condition
-		if open == "" {
+		openCondition = condition
+		if openCondition == "" {
 			lines = append(lines, l.t.render(b, "  ")...)
 		} else {
 			lines = slices.Insert(lines, len(lines)-1, l.t.render(b, "    ")...)

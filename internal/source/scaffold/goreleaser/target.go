@@ -85,8 +85,8 @@ func (p target) environment(variables []string) []string {
 	return env
 }
 
-// ending returns the file extension of a program for this target.
-func (p target) ending() string {
+// extension returns the file extension of a program for this target.
+func (p target) extension() string {
 	return fields{"windows": ".exe", "js": ".wasm", "wasip1": ".wasm"}[p.os]
 }
 
@@ -100,8 +100,8 @@ func (p target) fields() fields {
 	return f
 }
 
-// matches reports whether the target has all values that an entry of ignore names.
-func (p target) matches(entry *node) bool {
+// isIgnoredBy reports whether the target has all values that an entry of ignore names.
+func (p target) isIgnoredBy(entry *node) bool {
 	own := fields{"goos": p.os, "goarch": p.arch, variants[p.arch].setting: p.variant}
 	for key, value := range entry.Members {
 		if value.Scalar != "" && value.Scalar != own[key] {
@@ -149,7 +149,7 @@ func (t *translator) matrixOf(build *node) []string {
 				if !t.spend(len(variant) + 16*len(ignored)) {
 					return nil
 				}
-				if p := newTarget(os, arch, variant); IsPort(os, arch) && !slices.ContainsFunc(ignored, p.matches) {
+				if p := newTarget(os, arch, variant); IsPort(os, arch) && !slices.ContainsFunc(ignored, p.isIgnoredBy) {
 					names = append(names, p.String())
 				}
 			}
