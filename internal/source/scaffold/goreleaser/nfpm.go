@@ -11,17 +11,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
+// packageEndings maps the supported package formats of nfpm, the tool with which goreleaser
+// makes Linux packages, to their file extensions.
 var packageEndings = map[string]string{"deb": "deb", "rpm": "rpm", "apk": "apk", "ipk": "ipk", "archlinux": "pkg.tar.zst"}
 
 func (s scope) packageName(n *node) string {
 	return s.textOr(n.Get("package_name"), "{{.ProjectName}}")
 }
 
+// belongsTo reports whether a package with this name may be released as part of source:
+// name must be source, or begin with source and a hyphen.
 func belongsTo(name, source string) bool {
 	return tagpackage.Package{Name: name, Source: name}.IsOfSource(source)
 }
 
-// nameAfterPackages renames the source if none of its packages could be released otherwise.
+// nameAfterPackages renames the source after the alphabetically first package if the
+// configuration has packages and none of them satisfies [belongsTo].
 func (t *translator) nameAfterPackages(s scope) {
 	var names []string
 	for _, n := range t.config.Get("nfpms").Items() {
@@ -32,14 +37,20 @@ func (t *translator) nameAfterPackages(s scope) {
 	}
 }
 
+// planPackages adds to p, the commands for one target platform, the commands that make the
+// packages of the configuration's section nfpms.
 func (t *translator) planPackages(p *plan) {
 	for _, n := range t.config.Get("nfpms").Items() {
 		programs := p.programsFor(n)
+		// Skip an entry that has no programs or formats, or whose goamd64 list excludes
+		// this amd64 variant.
 		if len(programs) == 0 || n.Get("formats") == nil || p.arch == "amd64" && !slices.Contains(n.Get("goamd64").Texts(p.variant), p.variant) {
 			continue
 		}
 		name := p.scope.packageName(n)
-		formats := t.packageFormats(n) // It also warns of the formats for Android and Windows.
+		// This call precedes the switch, so that formats for Android and Windows get a
+		// warning too.
+		formats := t.packageFormats(n)
 		switch {
 		case p.os == "aix":
 			t.omitf("left out: packages for aix")
@@ -68,6 +79,8 @@ func (t *translator) packageFormats(n *node) []string {
 	return known
 }
 
+// planPackage adds the commands that write nfpm's configuration for the entry n and run
+// nfpm for each of formats.
 func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, formats []string) {
 	appendNew(&t.Locks, NfpmLock)
 	arch := p.arch + p.fields()["Arm"]
@@ -78,7 +91,8 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, 
 	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs, formats)...)
 	p.add(packaging, b)
 	for _, format := range formats {
-		// Add an empty block too, so that later blocks have the same index for all targets.
+		// Add an empty block too. The targets' blocks are later merged by position, so a
+		// skipped format must not shift the others.
 		p.add(packaging, s.packageCommand(n, p.target, format, arch))
 	}
 }
@@ -89,6 +103,7 @@ func (s scope) packageCommand(n *node, platform target, format, arch string) blo
 		return nil
 	}
 	file := s.packageFile(n, format, arch)
+	// key is equal for targets whose packages would get the same conventional name.
 	key := path.Join(s.fields["PackageName"], format, arch)
 	if format == "deb" {
 		key = path.Join(s.fields["PackageName"], format, repository.ClientsArchitecture(policy.IndexApt, arch))
@@ -115,6 +130,8 @@ func (s scope) packageCommand(n *node, platform target, format, arch string) blo
 // packageFile returns the file name of a package, or "" to let nfpm choose its conventional
 // name.
 func (s scope) packageFile(n *node, format, arch string) string {
+	// No file name contains a slash, so it can mark where the template uses nfpm's
+	// conventional name.
 	const conventional = "/"
 	kind := packageEndings[format]
 	setting := cmp.Or(n.Get("overrides").Get(format).Get("file_name_template"), n.Get("file_name_template"))
@@ -124,6 +141,9 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	sample := tagpackage.Package{Kind: kind, Name: s.fields["PackageName"], Version: s.sampleVersion(), Architecture: arch}
 	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
 	case name == conventional:
+	// The signer accepts a deb, rpm or Arch package only under a name that fits it. An apk
+	// or ipk may have another name, unless that embeds the conventional name, which is
+	// unknown here.
 	case !fits && (format != "apk" && format != "ipk" || strings.Contains(name, conventional)):
 		s.t.warnf("%s packages get nfpm's usual file names: a name may hold only the package's name, version and platform", format)
 	case s.t.reserveName(file):

@@ -9,15 +9,16 @@ import (
 	"strings"
 )
 
-// Settings that have the same names in nfpm. commonSettings apply to all formats, and
-// formatSettings can also be overridden for each format.
+// These settings have the same names in goreleaser's section nfpms and in the configuration
+// of nfpm, the packaging tool that the generated script runs. commonSettings apply to all
+// package formats, and formatSettings can also be overridden for each format.
 const (
 	commonSettings = "vendor homepage maintainer description license section priority epoch release version_metadata changelog"
 	formatSettings = "provides recommends suggests conflicts replaces scripts umask deb rpm apk archlinux ipk"
 )
 
-// describePackage returns the lines of nfpm's configuration. nfpm itself expands
-// $REPROSIGN_VERSION in them.
+// describePackage translates n, an entry of nfpms, into the lines of nfpm's configuration.
+// nfpm itself expands $REPROSIGN_VERSION in them.
 func (s scope) describePackage(n *node, arch string, programs []program, formats []string) []string {
 	s.t.warnUnknownSettings(n, "nfpms", commonSettings+" "+formatSettings+
 		" id ids builds package_name file_name_template formats bindir contents dependencies overrides replacements mtime goamd64 meta")
@@ -48,8 +49,9 @@ func (s scope) describePackage(n *node, arch string, programs []program, formats
 }
 
 // formatLines returns the YAML lines for the settings of n that a format can override.
-// indent is empty at the top level. An override's contents replace all other contents, so
-// they repeat the lines in programs.
+// indent is empty at the top level, and not empty in an override. programs are the entries
+// of contents that install the built programs. An override's contents replace the top-level
+// contents, so they repeat these entries.
 func (s scope) formatLines(n *node, indent string, programs, formats []string) []string {
 	var lines []string
 	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
@@ -108,7 +110,9 @@ func (s scope) canPack(entry *node) bool {
 	return entry.Text("type") == "symlink" || s.t.mayExist(from)
 }
 
-// flowYAML returns n as one line of flow-style YAML, with its templates evaluated.
+// flowYAML returns n as one line of flow-style YAML, with its templates evaluated. It drops
+// mtime and unsupported settings such as signature, and its result is incomplete once the
+// translation exceeds [MaxWork].
 func (s scope) flowYAML(n *node) string {
 	var parts []string
 	switch {
@@ -141,6 +145,7 @@ var (
 	escapeYAML = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 )
 
+// yamlText returns text as a YAML scalar on one line, quoted if necessary.
 func yamlText(text string) string {
 	switch {
 	case plainYAML.MatchString(text):

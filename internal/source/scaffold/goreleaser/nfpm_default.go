@@ -9,8 +9,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
-// defaultPackages stands in for the section nfpms. Debian allows no capitals in a package's name. A deb
-// gets Debian's usual file name, except that a pre-release has no ~, which GitHub would replace.
+// defaultPackages stands in for the section nfpms of a goreleaser configuration that
+// describes no packages. The package name is in lower case, as Debian requires.
+//
+// The file name has the version as the tag spells it, such as 1.2.0-rc1. Debian's spelling
+// 1.2.0~rc1 is avoided, because GitHub replaces ~ in the names of release assets.
 const defaultPackages = `nfpms:
   - formats: [deb, rpm]
     package_name: "{{tolower .ProjectName}}"
@@ -20,8 +23,8 @@ const defaultPackages = `nfpms:
 
 var licenseFiles = []string{"LICENSE", "LICENSE.md", "LICENSE.txt", "COPYING"}
 
-// addDefaultPackages gives debs and rpms to a configuration that describes no packages. maintainer
-// may be empty.
+// addDefaultPackages adds [defaultPackages] to t.config, with a maintainer and, if the tree
+// has one of licenseFiles, the license. maintainer may be empty.
 func (t *translator) addDefaultPackages(maintainer string) error {
 	// goreleaser and nfpm would evaluate these characters.
 	if maintainer == "" || strings.ContainsAny(maintainer, "{}$") {

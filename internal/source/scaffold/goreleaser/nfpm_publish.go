@@ -13,14 +13,18 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
-// indexFormats has the formats of nfpm that publish can list.
+// indexFormats maps the package formats whose publication is previewed to the formats of
+// their indexes. The preview tells the maintainer, before anything is built, which packages
+// reprosign publish would leave out or reject.
 var indexFormats = map[string]policy.IndexFormat{"deb": policy.IndexApt, "archlinux": policy.IndexPacman}
 
 // expectPackage records the package that the script would make for a sample version, for
-// [translator.previewPublication]. file is empty if nfpm chooses the name.
+// [translator.previewPublication]. It ignores formats that are not in indexFormats. file is
+// empty if nfpm chooses the name.
 func (s scope) expectPackage(format, arch, file string) {
 	index, isListable := indexFormats[format]
-	// The preview compares each package with all others.
+	// The preview compares each package with all others, so the charge against [MaxWork]
+	// grows with their number.
 	if !isListable || !s.t.spend(maxText+len(s.t.expected)) {
 		return
 	}
@@ -51,7 +55,8 @@ func (t *translator) previewPublication(s scope) {
 	}
 }
 
-// relationSetting is a setting that nfpm copies into a package, and that clients parse.
+// relationSetting is a setting of nfpms that lists related packages, with the name of the
+// relation in a deb's control file and in an rpm.
 type relationSetting struct{ name, debField, rpmKind string }
 
 var relationSettings = []relationSetting{
@@ -63,7 +68,9 @@ var relationSettings = []relationSetting{
 	{"replaces", "Replaces", "obsoletes"},
 }
 
-// warnOfUnreadableFields warns of settings for which publish would refuse a package in format, or warn of it.
+// warnOfUnreadableFields checks the relationSettings of n, an entry of nfpms, if format is
+// deb or rpm. It warns of values that would make reprosign publish reject the package or
+// print a warning.
 func (s scope) warnOfUnreadableFields(n *node, format string) {
 	if format != "deb" && format != "rpm" {
 		return
@@ -85,8 +92,8 @@ func (s scope) warnOfUnreadableFields(n *node, format string) {
 	}
 }
 
-// check returns the faults and doubts that package readable would report for a deb or an
-// rpm with value in this setting.
+// check passes value, as this setting of a deb or an rpm, to package readable. faults make
+// reprosign publish reject the package, and doubts only cause a warning.
 func (r relationSetting) check(format, value string) (faults, doubts []readable.Fault) {
 	if format == "deb" {
 		return readable.InControl(r.debField + ": " + value + "\n"), nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 )
 
+// fields maps the names of template fields or environment variables to their values.
 type fields map[string]string
 
 // scope holds the values that goreleaser's templates can refer to at one place in the
@@ -17,7 +18,12 @@ type scope struct {
 	fields, env fields
 }
 
+// projectScope returns the outermost scope. Values that depend on the released tag or
+// commit are not known yet, so they are placeholders: characters that later become shell
+// variables of the generated script. The arguments of [translator.placeholder] are the
+// variable's name, the shell code that computes it, and two sample values.
 func (t *translator) projectScope(p Project) scope {
+	// numbers is the version without its pre-release and build metadata, such as 1.2.3.
 	const numbers = `${REPROSIGN_VERSION%%[-+]*}`
 	part := func(name, n string) string {
 		return t.placeholder(name, `$(echo "`+numbers+`.0.0" | cut -d. -f`+n+`)`, "0", "10")
@@ -48,14 +54,16 @@ func (s scope) with(more fields) scope {
 }
 
 var (
-	// reservedVariable matches what the rebuilder or the script sets. The script's own names are in lower case.
+	// reservedVariable matches the variables that a configuration may not assign, because
+	// the rebuilder or the script controls them. The script's own names are in lower case.
 	reservedVariable = regexp.MustCompile(`\A(CGO_ENABLED|GO(111MODULE|OS|ARCH|PROXY|NOPROXY|PRIVATE|SUMDB|PATH|ROOT|CACHE|MODCACHE|TOOLCHAIN)|` +
 		`PATH|HOME|SOURCE_DATE_EPOCH|REPROSIGN_\w+|[a-z0-9_]+)\z`)
 	toolchain = regexp.MustCompile(`\Ago1\.\d+\.\d+\z`)
 )
 
 // withEnv returns s extended by lists of NAME=VALUE, and the assignments that the script
-// has to make.
+// has to make, which exclude reserved variables. It skips items that it cannot evaluate. If
+// GOTOOLCHAIN names an exact version, it records that as the release's toolchain.
 func (s scope) withEnv(lists ...*node) (scope, []string) {
 	s.env = maps.Clone(s.env)
 	var set []string
@@ -66,6 +74,8 @@ func (s scope) withEnv(lists ...*node) (scope, []string) {
 				continue
 			}
 			name, value, _ := strings.Cut(text, "=")
+			// A value that refers to $NAME depends on the environment of the project's own
+			// release job.
 			if os.Expand(value, func(string) string { return "" }) != value {
 				s.noteUnknown(item, item.Scalar)
 				continue
@@ -82,8 +92,9 @@ func (s scope) withEnv(lists ...*node) (scope, []string) {
 	return s, set
 }
 
-// text evaluates the template in n, which may be nil. If that fails, it records an omission
-// and returns false.
+// text evaluates the template in n, which may be nil, and trims the result. If that fails
+// or the result contains an unknown value, it warns that the setting is left out and
+// returns false.
 func (s scope) text(n *node) (string, bool) {
 	if n == nil {
 		return "", true

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// width is the column after which a line of the script is continued.
+// width is the column at which long lines of the generated shell script are wrapped.
 const width = 116
 
 // word is a part of a command: either shell code, or text that gets quoted.
@@ -39,8 +39,10 @@ func sameCode(a, b block) bool {
 	})
 }
 
+// takesValue matches flags that are followed by a value, such as -o and -ldflags.
 var takesValue = regexp.MustCompile(`\A-([oC]|tags|[a-z]+flags)\z`)
 
+// render returns the shell code of each command in b, quoted and wrapped.
 func (t *translator) render(b block, indent string) []string {
 	var lines []string
 	for _, command := range b {
@@ -49,6 +51,7 @@ func (t *translator) render(b block, indent string) []string {
 			if w.code == "" {
 				w.code = t.quote(w.text)
 			}
+			// Keep a flag's value, and a lone ".", on the same line as the preceding word.
 			if i > 0 && (w.code == "." || takesValue.MatchString(parts[len(parts)-1])) {
 				parts[len(parts)-1] += " " + w.code
 			} else {
@@ -60,8 +63,8 @@ func (t *translator) render(b block, indent string) []string {
 	return lines
 }
 
-// wrapLines joins parts with spaces into lines that fit width. Continuation lines are
-// indented further.
+// wrapLines joins parts with spaces, and starts a new line where the next part would exceed
+// width. It never splits a part. Continuation lines are indented further.
 func wrapLines(indent string, parts []string) []string {
 	var lines []string
 	for i, part := range parts {
@@ -77,8 +80,10 @@ func wrapLines(indent string, parts []string) []string {
 	return lines
 }
 
-// script returns the whole command. start runs once, before the targets.
+// script returns the generated script: the definitions of variables and functions, the
+// commands in start, and a loop that runs the commands in plans for each target platform.
 func (t *translator) script(start block, plans []*plan) []string {
+	// Render first, because that marks the variables that are used.
 	main := append(t.render(start, ""), (&loop{t: t, plans: plans}).lines()...)
 	lines := []string{MakeOut, "out=$PWD/" + Out + " work=$PWD/" + Out + "/.work"}
 	for _, v := range t.variables {

@@ -8,7 +8,11 @@ import (
 	"strings"
 )
 
-// key is the name of a shell variable that the loop can switch on to distinguish targets.
+// key is the name of a shell variable that distinguishes target platforms.
+//
+// The generated script has one loop over all targets, so the targets' own commands (their
+// plans) must be merged. Where a word differs between plans, the merged command uses a key,
+// or a [choice] that a case statement sets from a key.
 type key string
 
 const (
@@ -17,6 +21,7 @@ const (
 	byTarget key = "target"
 )
 
+// of returns the value of the variable k for the target of p.
 func (k key) of(p *plan) string {
 	switch k {
 	case byOS:
@@ -28,8 +33,9 @@ func (k key) of(p *plan) string {
 	}
 }
 
-// keyFor returns the simplest key whose value determines each plan's value in all. cases
-// maps the key's values to those values.
+// keyFor returns the first of byOS, byArch and byTarget that determines the values in all:
+// plans for which the key is equal have equal values. cases maps each value of the key to
+// that value in all.
 func keyFor[V comparable](all map[*plan]V) (k key, cases map[string]V) {
 	for _, k = range []key{byOS, byArch, byTarget} {
 		cases = map[string]V{}
@@ -54,6 +60,7 @@ func (v values) cut(at *regexp.Regexp) (heads, tails values) {
 	heads = values{}
 	tails = values{}
 	for p, text := range v {
+		// i is the start of the match, or len(text) if there is none.
 		i := append(at.FindStringIndex(text), len(text))[0]
 		heads[p] = text[:i]
 		tails[p] = text[i:]
@@ -69,9 +76,9 @@ var (
 	goVariable = regexp.MustCompile(`\AGO[A-Z0-9]+=\z`)
 )
 
-// generalize returns one text, with placeholders for shell variables, that expands to each
-// target's value in v. For example, app_linux and app_darwin become app_ followed by the
-// placeholder for $os.
+// generalize returns one text that expands to each target's value in v. The text contains
+// placeholders, characters that later become references to shell variables. For example,
+// app_linux and app_darwin become app_ followed by the placeholder for $os.
 func (l *loop) generalize(v values) string {
 	v, exe := v.cut(exeEnding)
 	v, format := v.cut(packEnding)
@@ -93,7 +100,8 @@ func (l *loop) factor(v values, name string) string {
 	if goVariable.MatchString(prefix) {
 		name = strings.ToLower(strings.TrimSuffix(prefix, "="))
 	}
-	// Most names have a word for the system and one for the architecture.
+	// Most names have a word for the system and one for the architecture. If each part
+	// depends on only one of these, two variables avoid a case for each target.
 	heads, tails := v.cut(separator)
 	headKey, _ := keyFor(heads)
 	tailKey, _ := keyFor(tails)
@@ -127,16 +135,17 @@ func countWhile(limit int, holds func(int) bool) int {
 	return n
 }
 
-// choice is a shell variable that is set at the start of each iteration. Its value is
-// usual, unless the value of key is in cases.
+// choice is a shell variable that is set at the start of each iteration. Its value is the
+// entry in cases for the current value of key, or fallback if there is none.
 type choice struct {
 	name, fallback string
 	key            key
 	cases          map[string]string
 }
 
-// variableFor returns a placeholder that expands to each target's value in v. It adds a
-// choice only if neither a key nor an existing choice has these values.
+// variableFor returns a text that expands to each target's value in v. It uses a key's own
+// variable or an equal existing choice if it can, and otherwise adds a choice. name is as
+// in [loop.factor].
 func (l *loop) variableFor(v values, name string) string {
 	k, cases := keyFor(v)
 	c := choice{key: k, cases: cases, fallback: l.t.placeholder(string(k), "")}
@@ -150,6 +159,7 @@ func (l *loop) variableFor(v values, name string) string {
 	if name == "" {
 		count[c.fallback]++ // a renamed system or architecture reads best as an exception
 	}
+	// The most frequent value becomes the fallback.
 	for _, text := range slices.Sorted(maps.Keys(count)) {
 		if count[text] > count[c.fallback] {
 			c.fallback = text

@@ -6,18 +6,23 @@ import (
 	"strings"
 )
 
-// loop merges the plans into one loop over their targets.
+// loop merges plans, each of which holds the commands for one target platform, into one
+// shell loop over the targets. Words that differ between targets become shell variables,
+// and commands that only some targets need go into case statements.
 type loop struct {
-	t       *translator
-	plans   []*plan
+	t     *translator
+	plans []*plan
+	// choices are the shell variables that merging has introduced so far.
 	choices []choice
 }
 
+// lines returns the shell code of the whole loop.
 func (l *loop) lines() []string {
 	head := []string{"for target in"}
 	for _, p := range l.plans {
 		head = append(head, byTarget.of(p))
 	}
+	// The body comes first, because merging adds the choices that the assignments set.
 	body := l.body()
 	return slices.Concat(
 		[]string{strings.Join(wrapLines("", head), " \\\n") + "; do", "  os=${target%/*} arch=${target#*/}"},
@@ -27,8 +32,8 @@ func (l *loop) lines() []string {
 	)
 }
 
-// step is a block that several targets have at the same position, with the same shell code
-// but their own texts.
+// step is a block of commands that one or more targets have at the same position, with the
+// same shell code but their own arguments. shape is the block of the first such target.
 type step struct {
 	shape  block
 	blocks map[*plan]block
@@ -37,6 +42,7 @@ type step struct {
 // steps returns the steps of all targets, and keeps the order of each target's own steps.
 func (l *loop) steps() []step {
 	var all []step
+	// The stages are compiling, archiving and packaging, in that order.
 	for stage := range packaging + 1 {
 		var byPosition [][]step
 		for _, p := range l.plans {
@@ -54,9 +60,12 @@ func (l *loop) steps() []step {
 		}
 		all = append(all, slices.Concat(byPosition...)...)
 	}
+	// Empty blocks only keep the positions aligned.
 	return slices.DeleteFunc(all, func(s step) bool { return s.shape == nil })
 }
 
+// body returns the lines of the merged steps. Consecutive steps with the same condition
+// share one case statement.
 func (l *loop) body() []string {
 	var lines []string
 	openCondition := ""
@@ -70,6 +79,7 @@ func (l *loop) body() []string {
 		if openCondition == "" {
 			lines = append(lines, l.t.render(b, "  ")...)
 		} else {
+			// Insert the commands before the closing esac.
 			lines = slices.Insert(lines, len(lines)-1, l.t.render(b, "    ")...)
 		}
 	}
@@ -91,6 +101,7 @@ func (l *loop) condition(s step) string {
 	return "case $" + string(key) + " in " + strings.Join(slices.Sorted(maps.Keys(cases)), " | ") + ")"
 }
 
+// merge returns one block that expands to each target's own block in s.
 func (l *loop) merge(s step) block {
 	var merged block
 	for i, command := range s.shape {

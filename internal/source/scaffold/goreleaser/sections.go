@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// handled are the sections that are translated, or that have no effect on the files of a release.
+// handled are the top-level sections of a goreleaser configuration that are translated into
+// the build script, or that have no effect on the files of a release.
 const handled = `version pro project_name env before build builds archive archives nfpms checksum source metadata release gomod
 	snapshot nightly changelog dist announce milestones git report_sizes retry env_files force_token github_urls gitlab_urls gitea_urls`
 
@@ -56,6 +57,8 @@ func (t *translator) noteSections() {
 	}
 }
 
+// setChecksums translates the section checksum into the build file's setting checksums,
+// which names the list of the files' SHA-256 digests.
 func (t *translator) setChecksums(s scope) {
 	c := t.config.Get("checksum")
 	if s.isTrue(c.Get("disable")) {
@@ -72,8 +75,10 @@ func (t *translator) setChecksums(s scope) {
 		return
 	}
 	name := s.with(fields{"Algorithm": "sha256"}).textOr(c.Get("name_template"), "{{.ProjectName}}_{{.Version}}_checksums.txt")
-	// The setting has no variable for the tag. The tag of a Go module begins with v.
+	// The build file's setting has a variable for the version, but none for the tag. The
+	// tag of a Go module is v followed by the version.
 	name = strings.ReplaceAll(name, s.fields["Tag"], "v"+s.fields["Version"])
+	// A remaining placeholder stands for another build-time value, such as the commit.
 	if strings.ContainsFunc(strings.ReplaceAll(name, s.fields["Version"], ""), isPlaceholder) {
 		t.warnf("the checksums are named checksums.txt, because their name can depend only on the version")
 		name = "checksums.txt"
@@ -81,6 +86,8 @@ func (t *translator) setChecksums(s scope) {
 	t.Checksums = t.toShellVariables(name)
 }
 
+// addSourceArchive appends the command that archives the source tree to b, if the section
+// source enables it.
 func (t *translator) addSourceArchive(b *block, s scope) {
 	c := t.config.Get("source")
 	if c.Text("enabled") != "true" {

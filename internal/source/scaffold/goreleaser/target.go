@@ -7,10 +7,12 @@ import (
 	"strings"
 )
 
-// target is a platform. variant is the value of GOARM, GOAMD64 or the like.
+// target is a platform for which a goreleaser configuration builds. variant is the value of
+// GOARM, GOAMD64 or the like.
 type target struct{ os, arch, variant string }
 
-// ports are the architectures that goreleaser builds for each system. It skips other pairs.
+// ports lists, for each GOOS, the values of GOARCH that goreleaser accepts. A build's
+// matrix skips other pairs.
 var ports = map[string]string{
 	"aix": "ppc64", "android": "386 amd64 arm arm64", "darwin": "amd64 arm64", "dragonfly": "amd64",
 	"freebsd": "386 amd64 arm arm64", "illumos": "amd64", "ios": "arm64", "js": "wasm",
@@ -22,6 +24,8 @@ var ports = map[string]string{
 // IsPort reports whether goreleaser builds for this GOOS and GOARCH.
 func IsPort(os, arch string) bool { return slices.Contains(strings.Fields(ports[os]), arch) }
 
+// firstClass are Go's first-class ports, which a target name such as go_first_class stands
+// for.
 var firstClass = []string{"darwin_amd64", "darwin_arm64", "linux_386", "linux_amd64", "linux_arm", "linux_arm64", "windows_386", "windows_amd64"}
 
 // variants gives for each architecture the names of its variant in the configuration, in
@@ -42,13 +46,15 @@ var variants = map[string]struct{ setting, field, variable, fallback string }{
 
 func (p target) String() string { return strings.TrimSuffix(p.os+"_"+p.arch+"_"+p.variant, "_") }
 
-// compareVariants sorts the variants of an architecture so that the variant for the most machines comes first.
+// compareVariants orders targets by architecture, and then by [target.level], so that the
+// variant that runs on the most machines comes first.
 func compareVariants(a, b target) int {
 	levelA, levelB := a.level(), b.level()
 	return cmp.Or(cmp.Compare(a.arch, b.arch), cmp.Compare(len(levelA), len(levelB)), cmp.Compare(levelA, levelB)) // power9 is below power10
 }
 
-// level is the generation of processors that a variant needs. It is empty for softfloat, which needs the least.
+// level returns the generation of processors that the variant needs, such as v3, or 7 for
+// "7,softfloat". It is empty for the variant softfloat, which needs the least.
 func (p target) level() string {
 	level, _, _ := strings.Cut(p.variant, ",")
 	return strings.TrimSuffix(level, "softfloat")
@@ -63,7 +69,8 @@ func (p target) explicitVariant() string {
 	return p.variant
 }
 
-// fullArch is the architecture with its variant, as in goreleaser's default names.
+// fullArch returns the architecture with its explicit variant, such as armv7, amd64v3 or
+// mips_softfloat.
 func (p target) fullArch() string {
 	switch {
 	case p.arch == "arm":
@@ -90,6 +97,8 @@ func (p target) extension() string {
 	return fields{"windows": ".exe", "js": ".wasm", "wasip1": ".wasm"}[p.os]
 }
 
+// fields returns the template fields that describe the target. The fields for the variants
+// of other architectures are empty.
 func (p target) fields() fields {
 	f := fields{"Os": p.os, "Arch": p.arch, "Target": p.String()}
 	for _, v := range variants {
@@ -100,7 +109,8 @@ func (p target) fields() fields {
 	return f
 }
 
-// isIgnoredBy reports whether the target has all values that an entry of ignore names.
+// isIgnoredBy reports whether the target has all values that entry, an item of a build's
+// setting ignore, specifies.
 func (p target) isIgnoredBy(entry *node) bool {
 	own := fields{"goos": p.os, "goarch": p.arch, variants[p.arch].setting: p.variant}
 	for key, value := range entry.Members {
@@ -129,6 +139,7 @@ func (t *translator) targetsOf(build *node) []target {
 	var all []target
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch m := targetName.FindStringSubmatch(name); {
+		// An explicit target may pair any known system with an architecture that Linux has.
 		case m == nil, ports[m[1]] == "", !IsPort(m[1], m[2]) && !IsPort("linux", m[2]):
 			t.omitf("left out: %.40q, which is not a target", name)
 		case m[1] == "windows" && m[2] == "arm":
@@ -140,12 +151,15 @@ func (t *translator) targetsOf(build *node) []target {
 	return slices.Compact(all)
 }
 
+// matrixOf returns the names of the targets that the settings goos, goarch and the variants
+// of a build combine to, without those that are not ports or that the build ignores.
 func (t *translator) matrixOf(build *node) []string {
 	var names []string
 	ignored := build.Get("ignore").Items()
 	for _, os := range build.Get("goos").Texts("linux", "darwin", "windows") {
 		for _, arch := range build.Get("goarch").Texts("amd64", "arm64", "386") {
 			for _, variant := range build.Get(variants[arch].setting).Texts("") {
+				// Charge a nominal 16 bytes against [MaxWork] for each entry of ignore.
 				if !t.spend(len(variant) + 16*len(ignored)) {
 					return nil
 				}

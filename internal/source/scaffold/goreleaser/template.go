@@ -10,24 +10,30 @@ import (
 	"text/template"
 )
 
-// maxText bounds a template and each value that it computes, in bytes.
+// maxText is the limit, in bytes, for a template of a goreleaser configuration, for its
+// output, and for the results of replace, print and printf. The configuration is untrusted,
+// so its templates must not exhaust time or memory.
 const maxText = 8 << 10
 
 var (
 	errTooLong = errors.New("text too long")
 	// unbounded matches the actions with which a short template can run for hours.
 	unbounded = regexp.MustCompile(`\{\{[-\s]*(range|template|block|define)\b`)
+	// reference matches the use of a field or variable, such as .Version or .Env.HOME.
 	reference = regexp.MustCompile(`\.(Env\.)?(\w+)`)
-	wideVerb  = regexp.MustCompile(`%[^a-z%]*(\d{3}|[*\[])`)
+	// wideVerb matches printf verbs that can produce huge output: those with a number of
+	// three digits, a * or an argument index.
+	wideVerb = regexp.MustCompile(`%[^a-z%]*(\d{3}|[*\[])`)
 )
 
-// evaluate executes the template source, with placeholders for the values that depend on
-// the tag, and reports whether the result is usable.
+// evaluate executes the template source and reports whether the result is usable. Values
+// that depend on the tag are not known yet, so they are placeholders: characters that later
+// become shell variables of the generated script.
 //
 // The result would be wrong if the template inspected or changed a placeholder, as
-// {{replace .Version "." "_"}} does. To detect that, it also executes the template with two
-// sets of sample values, and requires the same text as from substituting the samples
-// afterwards.
+// {{replace .Version "." "_"}} does. To detect that, evaluate also executes the template
+// with two sets of sample values, and requires the same text as from substituting the
+// samples afterwards.
 func (s scope) evaluate(source string) (string, bool) {
 	if !s.t.spend(len(source)) || len(source) > maxText || unbounded.MatchString(source) {
 		return "", false
@@ -64,7 +70,9 @@ func (t *translator) sample(text string, i int) string {
 	})
 }
 
-// data returns the values that a template may refer to.
+// data returns the values for executing the template source. fill either keeps the
+// placeholders in a value or replaces them with samples. Fields and variables that s lacks
+// get the placeholder for an unknown value.
 func (s scope) data(source string, fill func(string) string) map[string]any {
 	env := fields{}
 	for name, value := range s.env {
@@ -91,6 +99,8 @@ func (s scope) data(source string, fill func(string) string) map[string]any {
 	return data
 }
 
+// functions returns the supported subset of goreleaser's template functions. It also
+// overrides the built-in functions that could produce unbounded output.
 func (s scope) functions() template.FuncMap {
 	bounded := func(text string) (string, error) {
 		if !s.t.spend(len(text)) || len(text) > maxText {
@@ -118,6 +128,7 @@ func (s scope) functions() template.FuncMap {
 			return bounded(fmt.Sprintf(format, args...))
 		},
 		"trimprefix": func(text, prefix string) string {
+			// The tag is a placeholder, which has no v to trim.
 			if text == s.fields["Tag"] && prefix == "v" {
 				return s.fields["Version"]
 			}

@@ -12,7 +12,8 @@ import (
 type variable struct {
 	name       string
 	definition string // shell code, or "" if it is set elsewhere
-	// samples are example values of the variable; see [scope.evaluate].
+	// samples are two example values, with which [scope.evaluate] detects templates that
+	// inspect or change the variable's value. They may be nil.
 	samples []string
 	used    bool
 }
