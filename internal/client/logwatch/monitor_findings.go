@@ -14,11 +14,13 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// shownFor is how long an alarm about a past event stays among the findings. Nothing else
-// clears such an alarm.
+// shownFor is how long an alarm about a past event stays among the findings, by its level.
+// Unlike an alarm about a lasting condition, it has no end that would clear it.
 var shownFor = map[health.Level]time.Duration{health.Warning: 24 * time.Hour, health.Problem: 7 * 24 * time.Hour}
 
-// Findings returns the alarms of a monitor, the newest of each kind. The monitor need not run.
+// Findings reads a monitor's stored alarms and returns them as health findings, at most one
+// of each kind. It omits mere announcements, and events that are older than shownFor. The
+// monitor need not be running.
 func Findings(s settings.Monitor, now time.Time) []health.Finding {
 	var findings []health.Finding
 	for _, l := range s.Logs {
@@ -31,6 +33,9 @@ func Findings(s settings.Monitor, now time.Time) []health.Finding {
 	return health.Merge(findings)
 }
 
+// findingsOf returns the findings for the log l from the state directory state. The alarms
+// whose condition still holds come first, then those about past events, each in reverse
+// order. [health.Merge] keeps the first of each kind.
 func findingsOf(state string, l settings.WatchedLog, now time.Time) ([]health.Finding, error) {
 	source, err := sourceOf(l)
 	if err != nil {
@@ -61,9 +66,9 @@ func levelOf(kind monitor.Kind) health.Level {
 	}
 }
 
-// reportAlarms reports the monitor's alarms over the bus of the installation that has
-// invited it, until ctx ends. It returns no error, because a failure of that bus must not
-// stop the monitor.
+// reportAlarms sends the alarms about the monitor's first log to the coordinators on the
+// bus at s.NATS, until ctx ends. It returns no error, because a failure of that bus must
+// not stop the monitor.
 func reportAlarms(ctx context.Context, s settings.Monitor, log *slog.Logger) {
 	s.Logs = s.Logs[:1] // do not disclose the alarms of other logs
 	config := bus.Config{

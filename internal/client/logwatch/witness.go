@@ -28,7 +28,8 @@ func DefaultWitness() settings.Witness {
 	return settings.Witness{Listen: "127.0.0.1:8081", Log: settings.DefaultLog}
 }
 
-// InitWitness creates the state directory for a new key, and returns its verifier key.
+// InitWitness creates the state directory for the witness key in s, which must not have
+// been used before, and returns the public key.
 func InitWitness(s settings.Witness) (attest.VerifierKey, error) {
 	key, err := config.LoadWitnessKey(s.Key, s.Name)
 	if err != nil {
@@ -102,8 +103,9 @@ func checkRequired(s settings.Witness) error {
 	)
 }
 
-// parseLogs reads the setting logs: verifier keys, each with the origin before it if that is
-// not the key's name. An origin may contain spaces, a key cannot.
+// parseLogs parses the setting logs. Each item has the form [ORIGIN ]KEY, where KEY is the
+// log's public key and ORIGIN is the log's name, which defaults to the key's name. An
+// origin may contain spaces, but a key cannot.
 func parseLogs(list []string) ([]witness.Log, error) {
 	logs := make([]witness.Log, len(list))
 	for i, text := range list {

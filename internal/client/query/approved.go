@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// A list of approvals is read in at most maxApprovedPages pages. approvedPageSize is the page
-// size.
+// [Dashboard.ApprovedFiles] reads at most maxApprovedPages pages of approvedPageSize
+// approvals.
 const (
 	approvedPageSize = "200"
 	maxApprovedPages = 500
@@ -19,11 +19,12 @@ const (
 
 // ApprovedFile is a file that people approved, and that nobody rebuilt.
 type ApprovedFile struct {
-	ID       attest.Digest `json:"id"` // of the approval
-	Name     string        `json:"name"`
-	State    string        `json:"state"`
-	Sentence string        `json:"sentence"` // such as "approved by 2 of 3, not rebuilt"
-	Insecure bool          `json:"insecure"`
+	ID   attest.Digest `json:"id"` // of the approval
+	Name string        `json:"name"`
+	// such as "signed" or "withdrawn"
+	State    string `json:"state"`
+	Sentence string `json:"sentence"` // such as "approved by 2 of 3, not rebuilt"
+	Insecure bool   `json:"insecure"`
 }
 
 // ApprovedFiles returns the approved files of suite, or of all suites if that is "", newest
@@ -36,6 +37,7 @@ func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []Appro
 			Next      string         `json:"next"`
 		}
 		err := d.get(ctx, "api/v1/approvals"+next, maxPage, &part)
+		// A dashboard that lacks this route predates approvals.
 		if errors.Is(err, monitor.ErrMissing) && all == nil {
 			return nil, nil
 		}

@@ -11,9 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// findBuiltOnce sets d.BuiltOnce to the decided files on which no two builds agree. It
-// verifies nothing, so its result is only suitable for a warning: no command reports the
-// remaining files as reproduced.
+// findBuiltOnce sets d.BuiltOnce to the release's files that only one party has built: a
+// single operator voted for them, and they are not in the publisher's claim (the digests of
+// its own build). It leaves d.BuiltOnce empty if the request has a claim that cannot be
+// read yet.
+//
+// It verifies nothing, so its result is only suitable for a warning. It does not show that
+// the other files are reproduced.
 func (d *Release) findBuiltOnce(ctx context.Context, conn *bus.Conn, request attest.Request) {
 	operators := map[string]bool{}
 	for _, v := range d.Votes {
@@ -38,8 +42,9 @@ func (d *Release) findBuiltOnce(ctx context.Context, conn *bus.Conn, request att
 	}
 }
 
-// claimOf returns the claim in the evidence of a release, or nil if there is no readable evidence
-// yet. The request alone does not tell which files are claimed.
+// claimOf returns the claim in the evidence of a release, or nil if there is no readable
+// evidence yet. The request has only a digest of the claim, which does not tell which files
+// are claimed.
 func claimOf(ctx context.Context, conn *bus.Conn, release attest.Digest) *attest.Claim {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Evidence: true})
 	if err != nil {

@@ -8,9 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// findContradicting returns the newest release whose claim contains file although no
-// rebuilder built it. It returns nil if there is none, or if the coordinator is too old for
-// the request.
+// findContradicting returns the newest release whose claim (the digests of the publisher's
+// own build) contains file, although no rebuilder built that file. The coordinator searches
+// only releases whose builds are known to differ and whose digests are public. The result
+// is nil if there is no such release, or if the coordinator is too old for the request.
 func findContradicting(ctx context.Context, conn *bus.Conn, file attest.Digest) (*bus.ReleaseStatus, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Contradicted: file})
 	if kind := bus.KindOf(err); kind == bus.KindNotFound || kind == bus.KindInvalid {
@@ -19,9 +20,10 @@ func findContradicting(ctx context.Context, conn *bus.Conn, file attest.Digest) 
 	return reply.Release, err
 }
 
-// WarnIfContradicted calls warn if a publisher has claimed file and the rebuilders have
-// built something else. A user who is about to ship that file without a rebuild must know
-// that it may have been tampered with. name is the file's name for messages.
+// WarnIfContradicted calls warn if the coordinator reports that a publisher has claimed
+// file, and that the rebuilders have built something else. A user who is about to ship that
+// file without a rebuild must know that it may have been tampered with. name is the file's
+// name for messages.
 func WarnIfContradicted(ctx context.Context, conn *bus.Conn, file attest.Digest, name string, warn func(format string, args ...any)) error {
 	status, err := findContradicting(ctx, conn, file)
 	if err != nil {

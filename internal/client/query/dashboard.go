@@ -2,8 +2,9 @@
 // or a [Dashboard] over HTTP. A [Target] is a user's argument: an id, a file, NAME=VERSION
 // or a package URL.
 //
-// The results are not verified: they are the server's data, with control characters
-// removed.
+// The results are the server's data, and are not verified unless a function says so. The
+// texts of [Release], [Listed] and [Explanation] that are meant for display pass through
+// [words.Plain], which replaces control characters.
 package query
 
 import (
@@ -95,7 +96,8 @@ func clean(texts ...*string) {
 	}
 }
 
-// Items implements [Searcher]. A dashboard lists no items.
+// Items implements [Searcher]. It returns an empty list, because only a coordinator can
+// search for indexes, approvals and other items that are not releases.
 func (Dashboard) Items(context.Context, bus.ItemsRequest) (bus.Items, error) { return bus.Items{}, nil }
 
 // Search implements [Searcher].
@@ -108,8 +110,9 @@ func (d Dashboard) Search(ctx context.Context, text string) (bus.Found, error) {
 	return found, err
 }
 
-// ReleasesWith returns the decided releases that contain a file, newest first. It searches one suite, or all
-// suites if suite is "". It sets only id, suite, source, version, architecture, state and reason.
+// ReleasesWith returns the releases whose logged decision contains file, the most recently
+// logged first, up to the dashboard's limit. It searches one suite, or all suites if suite
+// is "". The results lack the request, the attempt and the times.
 func (d Dashboard) ReleasesWith(ctx context.Context, file attest.Digest512, suite string) ([]Listed, error) {
 	var found struct {
 		Releases []Listed `json:"releases"`
@@ -141,8 +144,9 @@ func (d Dashboard) ReleaseFiles(ctx context.Context, id attest.Digest) (_ Listed
 	return r.Listed, names, err
 }
 
-// Evidence downloads the evidence of a release, with the proof for later policies if there are
-// any. The error wraps [monitor.ErrMissing] if there is no evidence yet.
+// Evidence downloads the evidence of a release. If the release's policy has been replaced,
+// it includes the proof that the decision was logged before that. The error wraps
+// [monitor.ErrMissing] if there is no evidence yet.
 func (d Dashboard) Evidence(ctx context.Context, release attest.Digest) ([]byte, error) {
 	return d.source.Get(ctx, fmt.Sprintf("api/v1/releases/%v/evidence?proof=true", release), evidence.MaxBundle)
 }
@@ -164,8 +168,9 @@ func (d Dashboard) Policies(ctx context.Context) ([]*attest.Envelope, error) {
 	return all.Policies, nil
 }
 
-// Certificate downloads the OpenPGP certificate of a signing key. The error wraps
-// [monitor.ErrMissing] if the key has signed nothing yet.
+// Certificate downloads the OpenPGP certificate of a signing key, with its revocations. The
+// error wraps [monitor.ErrMissing] if the dashboard does not know the certificate, as for a
+// key that has signed nothing yet.
 func (d Dashboard) Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
 	return d.source.Get(ctx, "certificates/"+fingerprint+".asc", openpgp.MaxPublishedFile)
 }
@@ -176,8 +181,8 @@ func (d Dashboard) X509Certificate(ctx context.Context, fingerprint string) ([]b
 }
 
 // LeafHash returns the hash of the log entry at index. The error wraps [monitor.ErrMissing]
-// if the log is shorter. It reads no tile, because a cache may still have the tiles of a
-// log that has ended.
+// if the log is shorter. It uses the JSON route instead of the log's tiles, because an HTTP
+// cache may still have the tiles of an earlier log at the same URL.
 func (d Dashboard) LeafHash(ctx context.Context, index int64) (tlog.Hash, error) {
 	var entry struct {
 		Hash tlog.Hash `json:"hash"`

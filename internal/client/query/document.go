@@ -17,12 +17,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// document is a file that reprosign wrote and that refers to a release or another item,
-// such as evidence or a signature. Nothing in it is verified.
+// document is a file that reprosign wrote and that refers to a release, an index or an
+// approval, such as evidence or a signature. A user can pass such a file to a command in
+// place of an id. Nothing in it is verified.
 type document struct {
 	kind string        // for people, such as "a signature"
 	id   attest.Digest // the id that the file refers to; zero if there is none
-	item *bus.Item     // the item, if it can be derived from the file alone
+	item *bus.Item     // the release or approval, if the file alone identifies it
 }
 
 const (
@@ -46,6 +47,8 @@ func readDocument(f io.ReaderAt) (*document, error) {
 	switch {
 	case bytes.HasPrefix(head, []byte("{")):
 		parse = parseJSON
+	// The prefixes are those of an armored signature or signed message, and of a Git tag
+	// object.
 	case bytes.HasPrefix(head, []byte("-----BEGIN PGP SIGN")), bytes.HasPrefix(head, []byte("object ")):
 		parse = parseArmored
 	default:
@@ -65,6 +68,7 @@ func parseJSON(saved []byte) *document {
 	if f, err := evidencefile.Parse(data); err == nil {
 		return documentOfEvidence(f)
 	}
+	// This is the prefix of reprosign's media types. Such a file yields no id.
 	if bytes.Contains(saved, []byte(`"application/vnd.reprosign.`)) {
 		return &document{kind: "a policy, a trust file or unreadable evidence"}
 	}
@@ -130,7 +134,7 @@ func parseArmored(data []byte) *document {
 }
 
 // parseSignature parses binary OpenPGP signatures or an Authenticode signature. It returns
-// nil unless the signature refers to a decision.
+// nil unless the first signature refers to a decision.
 func parseSignature(data []byte) *document {
 	if id, err := (evidence.Signature{Kind: attest.Authenticode, Signature: data}).Decision(); err == nil {
 		return &document{kind: "a signature", id: id}
@@ -144,6 +148,7 @@ func parseSignature(data []byte) *document {
 		return nil
 	}
 	for _, n := range s.Notations {
+		// In the evidence notation, the decision's digest follows the first space.
 		_, digest, _ := strings.Cut(n.Value, " ")
 		if id, err := attest.ParseDigest(digest); err == nil && n.Name == evidence.NotationEvidence {
 			return &document{kind: "a signature", id: id}

@@ -17,23 +17,27 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Explanation is the result of explaining a package or a release.
+// Explanation is the result of reprosign explain, which shows why a package or a release is
+// signed or not.
 type Explanation struct {
 	Target      string       `json:"target"`
 	Notes       []string     `json:"notes"`            // how the release was found
-	Release     *Release     `json:"release,omitzero"` // nil if none was requested, and from a dashboard
+	Release     *Release     `json:"release,omitzero"` // nil if none was found, and in a dashboard's result
 	Withdrawals []Withdrawal `json:"withdrawals"`
-	// Exemptions lists the file's exemptions and, if no decision covers the file, the exemptions of its package's name.
+	// Exemptions lists the admins' permissions for an index to list the file without a
+	// decision to sign it. If there is no such decision, it includes those for the
+	// package's name.
 	Exemptions []Exemption `json:"exemptions,omitempty"`
-	// Differences describes why builds differ. It is nil until the embargo has ended.
+	// Differences describes why builds differ. It is nil while the release's digests are
+	// still secret.
 	Differences *bus.Differences `json:"differences,omitzero"`
 	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
 	// Diagnosis describes which parties' builds differ, once that is public.
 	Diagnosis bus.Diagnosis `json:"diagnosis,omitzero"`
 	// NextStep is the dashboard's advice for a release that ended unsigned.
 	NextStep string `json:"nextStep,omitzero"`
-	// Uncovered is true if no decision covers the target. Release is then only related to
-	// it.
+	// Uncovered is true if the target is in no decided release and is not withdrawn.
+	// Release is then only related to it.
 	Uncovered bool `json:"uncovered,omitzero"`
 	// DiffersFrom is the file of Release that was signed under the target's name, with other content.
 	DiffersFrom *Artifact `json:"differsFrom,omitzero"`
@@ -64,9 +68,9 @@ func ParseReleaseOrSource(s string) (Target, error) {
 	return t, err
 }
 
-// Explain queries the coordinator for the release, withdrawals and exemptions of t. If no
-// decision covers t, it explains a related release, such as the newest release of its
-// source package.
+// Explain queries the coordinator for the release, withdrawals and exemptions of t. If t is
+// a file in no decided release, it looks for a related release, such as the newest release
+// of the file's source package.
 func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 	x := Explanation{Target: words.Plain(t.Given)}
 	status, err := x.find(ctx, q.Conn, t)
@@ -99,7 +103,7 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t Target) (*bus.
 	switch {
 	case errors.Is(err, ErrWithdrawn):
 		x.notef("%s: this file is withdrawn, so no index may list it and no release with it is signed", t.Given)
-		if len(x.Withdrawals) == 0 { // a restore has lost the withdrawal, so only the error names its author
+		if len(x.Withdrawals) == 0 { // lost in a restore from backup; only err still names its author
 			x.notef("%v", err)
 		}
 		return nil, nil
@@ -130,12 +134,13 @@ func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Tar
 	return nil
 }
 
-// findUndecided handles a file that no decision covers. It adds the file's exemptions to x,
-// and returns the first of these releases that exists, or nil:
+// findUndecided handles a file that is in no decided release. It adds the file's exemptions
+// to x, and returns the first of these releases that it finds, or nil:
 //
 //  1. a release that has signed another file of the same name;
-//  2. a release in which the file was claimed, but no rebuilder built it;
-//  3. the newest release of the source that the file's metadata names.
+//  2. a release in which the publisher claimed the file as its own build, but no rebuilder
+//     built it;
+//  3. the result of [NewestOf] for the source that the file's metadata names.
 func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
 	metadata, err := readMetadata(t.File)
 	if err != nil {
@@ -179,7 +184,8 @@ func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Targe
 	return status, err
 }
 
-// NewestOf returns the newest release of a source package, or nil.
+// NewestOf returns a queued request for a source package if there is one, and otherwise the
+// source's newest release. It returns nil if there is neither.
 func NewestOf(ctx context.Context, conn *bus.Conn, source string) (*bus.ReleaseStatus, error) {
 	if source == "" {
 		return nil, nil

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Exemption is the newest exemption of a file, or of its package's name in a suite, as the
-// coordinator reports it. It is not verified.
+// Exemption is the admins' temporary permission for an index to list a file that has no
+// decision to sign it. It is the newest exemption of the file, or of its package's name in
+// a suite, as the coordinator reports it. It is not verified.
 type Exemption struct {
 	Suite string      `json:"suite,omitzero"` // only for an exemption by name
 	Until attest.Time `json:"until"`

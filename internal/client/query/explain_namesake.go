@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	// maxNamesakePages bounds the search among the signed releases of one source, newest first.
+	// maxNamesakePages limits the pages of one source's signed releases that
+	// [findNamesakeOf] reads. A namesake is a signed file that has the same name as a local
+	// file.
 	maxNamesakePages = 20
 	// maxListedNames and maxListBytes limit how much of a list of checksums is read.
 	maxListedNames = 4
@@ -32,7 +34,7 @@ var (
 // dottedNumber matches a part of most version numbers.
 var dottedNumber = regexp.MustCompile(`\d\.\d`)
 
-// Namesake returns the release's file that has the name of a local file, or nil.
+// Namesake returns the release's file whose name is the base name of path, or nil.
 func (d *Release) Namesake(path string) *Artifact {
 	i := slices.IndexFunc(d.Artifacts, func(a Artifact) bool { return a.Name == filepath.Base(path) })
 	if i < 0 {
@@ -44,8 +46,9 @@ func (d *Release) Namesake(path string) *Artifact {
 // clue is a guess at the source and version of the release that contains a file.
 type clue struct {
 	source string
-	// version is the version in the file's metadata, if any. A release also fits if its
-	// version is a part of fileName. If fileName is empty, any version fits.
+	// version is the source's version in the file's metadata, if any. fileName is the name
+	// that the clue comes from; a release also fits if its version occurs in that name. If
+	// fileName is empty, any version fits.
 	version, fileName string
 }
 
@@ -54,16 +57,19 @@ func (c clue) fits(version string) bool {
 	return c.fileName == "" || version == c.version || strings.Contains(c.fileName, strings.TrimPrefix(version, "v"))
 }
 
-// findNamesake returns the newest signed release that has a file with the name of a local file, or
-// nil. Coordinators cannot search for a file's name, so the source and the version come from the
-// file's metadata, from its name, or from the names in it if it is a list of checksums.
+// findNamesake looks for a signed release that has a file with the base name of path, and
+// returns nil if it finds none. Coordinators cannot search by file name, so findNamesake
+// guesses the source and the version, and returns the result of the first guess that
+// succeeds. The guesses come from the file's metadata, from the names in the file if it is
+// a list of checksums, and from its own name.
 func findNamesake(ctx context.Context, conn *bus.Conn, path string, metadata packaging.Description) (*bus.ReleaseStatus, error) {
 	name := filepath.Base(path)
 	var clues []clue
 	if metadata.Source != "" {
 		clues = append(clues, clue{metadata.Source, metadata.SourceVersion, name})
 	}
-	// A list is often named like every other list, so its entries are the better clue.
+	// A list of checksums often has a generic name such as SHA256SUMS, so its entries are
+	// tried first.
 	for _, named := range append(listedNames(path), name) {
 		clues = append(clues, cluesIn(named)...)
 	}
@@ -84,8 +90,9 @@ func findNamesake(ctx context.Context, conn *bus.Conn, path string, metadata pac
 	return nil, nil
 }
 
-// cluesIn returns a clue for each prefix of the file name that could be the name of a
-// source.
+// cluesIn guesses sources from a file name. It takes each prefix that ends where a version
+// seems to start, such as hello in hello-1.2.tar.gz. If the name has no dotted number, it
+// also takes each prefix that ends at a word boundary.
 func cluesIn(name string) []clue {
 	var clues []clue
 	for _, at := range startOfVersion.FindAllStringIndex(name, -1) {
@@ -99,8 +106,9 @@ func cluesIn(name string) []clue {
 	return slices.DeleteFunc(clues, func(c clue) bool { return c.source == "" })
 }
 
-// listedNames returns the first file names in the list of checksums at path. It returns nil
-// for any other file, and for an unreadable file, because the names only guide a search.
+// listedNames returns up to maxListedNames file names from the start of the list of
+// checksums at path. It returns nil for any other file, and for an unreadable file, because
+// the names only guide a search.
 func listedNames(path string) []string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -123,7 +131,8 @@ func listedNames(path string) []string {
 }
 
 // findNamesakeOf returns the newest signed release that fits c and has a file called name,
-// or nil.
+// or nil. It reads at most maxNamesakePages pages of releases, or one page if c fits any
+// version.
 func findNamesakeOf(ctx context.Context, conn *bus.Conn, c clue, name string) (*bus.ReleaseStatus, error) {
 	page := bus.ListRequest{Source: c.source, State: "signed"}
 	for range maxNamesakePages {

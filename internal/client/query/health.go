@@ -19,13 +19,18 @@ const healthPause = 5 * time.Second
 
 // WatchHealth polls a coordinator for findings that concern every user, such as problems
 // that stop signing and upcoming expiries. It polls once before it returns, and then in the
-// background until stop is called. It calls notify once for each finding, never
-// concurrently. It ignores errors: older coordinators refuse the request, and the command
-// itself reports an unavailable coordinator.
+// background until stop is called. If no poll has had a conclusive reply by then, stop may
+// poll once more.
+//
+// WatchHealth calls notify once for each distinct text, never concurrently. It ignores
+// errors: older coordinators refuse the request, and the command itself reports an
+// unavailable coordinator.
 func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding)) (stop func()) {
 	reported := map[string]bool{}
 	poll := func(ctx context.Context) (answered bool) {
 		h, err := conn.Health(ctx, bus.HealthRequest{})
+		// An older coordinator's refusal is conclusive. A reply with health.Checking is
+		// not, because the coordinator's first checks have not finished.
 		answered = err == nil || bus.KindOf(err) == bus.KindInvalid
 		for _, f := range h.Findings {
 			answered = answered && f != health.Checking
@@ -53,9 +58,9 @@ func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding
 	}
 }
 
-// Findings returns the findings on the dashboard's home page: problems that stop signing,
-// and upcoming expiries. Only Text and Advice are set. It returns nil if the dashboard is
-// too old or unavailable.
+// Findings returns those notices of the dashboard's home page that come with advice, such
+// as problems that stop signing and upcoming expiries. Callers should rely only on Text and
+// Advice. It returns nil if the dashboard is too old or unavailable.
 func (d Dashboard) Findings(ctx context.Context) []health.Finding {
 	var home struct {
 		Attention []health.Finding `json:"attention"`
@@ -84,7 +89,8 @@ type MissingAgents struct {
 	reported  []string
 }
 
-// Warn calls warn for the missing agents that a release waits for, once for each agent.
+// Warn calls warn for the missing agents whose votes r is waiting for, if r is in the state
+// building. m reports each agent only once.
 func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.ReleaseStatus, warn func(format string, args ...any)) {
 	if r.State != "building" {
 		return

@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// Items returns the items that text names, as in [bus.ItemsRequest].Named. It returns none
-// for a dashboard or an older coordinator.
+// Items returns the items that text names. An item ([bus.Item]) is a release, an index, an
+// approval or a similar record of the coordinator. text is the start of an id or of a
+// file's SHA-256, or SOURCE=TAG. Items returns none for a dashboard or an older
+// coordinator.
 func Items(ctx context.Context, s Searcher, text string) ([]bus.Item, error) {
 	found, err := s.Items(ctx, bus.ItemsRequest{Named: text})
 	if bus.KindOf(err) == bus.KindInvalid {
@@ -46,8 +48,8 @@ func (e *NoReleaseError) Error() string {
 	return fmt.Sprintf("%s is not a release; it is the %s, which is %s", e.Given, Title(e.Item), words.Plain(e.Item.State))
 }
 
-// Approves returns the title of the approved file or tag if t is a file with an approval or
-// its evidence. Otherwise it returns "".
+// Approves returns the title of the approved file or tag if t is a file that contains an
+// approval, or the evidence of an approval. Otherwise it returns "".
 func (t Target) Approves() string {
 	if d := t.document; d != nil && d.item != nil && d.item.Kind == bus.ItemApproval {
 		return words.Plain(d.item.Title)
@@ -55,8 +57,9 @@ func (t Target) Approves() string {
 	return ""
 }
 
-// identify resolves a full id, or a [document], to the item that it refers to. Any other
-// file stands for its own digest, and t is returned unchanged.
+// identify resolves a full id, or a [document] (a file such as evidence or a signature), to
+// the item that it refers to. It returns t unchanged for an unknown id, and for any other
+// file, which stands for its own digest.
 func (t Target) identify(ctx context.Context, s Searcher) (Target, error) {
 	if t.document != nil {
 		return t.identifyDocument(ctx, s)
@@ -71,12 +74,16 @@ func (t Target) identify(ctx context.Context, s Searcher) (Target, error) {
 	return t.targetOfItems(items)
 }
 
-// itemsWithID returns the items that have a digest as one of their ids, and not as their file.
+// itemsWithID returns the items that the coordinator finds for id, except those whose file
+// has id as its SHA-256.
 func itemsWithID(ctx context.Context, s Searcher, id attest.Digest) ([]bus.Item, error) {
 	items, err := Items(ctx, s, id.String())
 	return slices.DeleteFunc(items, func(item bus.Item) bool { return item.File == id }), err
 }
 
+// identifyDocument resolves t to the item that its document refers to. If the document's
+// file was itself built or approved, t stays unchanged, or is ambiguous if that item is
+// known too.
 func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error) {
 	d := t.document
 	items, err := itemsWithID(ctx, s, d.id)
@@ -104,6 +111,8 @@ func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error
 	return t.targetOfItems(items)
 }
 
+// isKnownFile reports whether the server knows a file with this SHA-256, from a release or
+// from an item other than a lift, which only cancels a withdrawal.
 func isKnownFile(ctx context.Context, s Searcher, sha256 attest.Digest) (bool, error) {
 	items, err := Items(ctx, s, sha256.String())
 	if err != nil {
@@ -117,7 +126,8 @@ func isKnownFile(ctx context.Context, s Searcher, sha256 attest.Digest) (bool, e
 		slices.ContainsFunc(found.Matches, func(m bus.Match) bool { return m.By == bus.MatchedFile && !m.Release.IsZero() }), nil
 }
 
-// chooseItem is [Target.choose] for the items that a short id or the name of a tag has matched.
+// chooseItem returns the target for the items that a short id or the name of a tag has
+// matched. For [ToChange], a short id must have at least search.ShortDigits digits.
 func (t Target) chooseItem(items []bus.Item, purpose Purpose) (Target, error) {
 	if prefix := t.query.Prefix; purpose == ToChange && prefix != "" && len(prefix) < search.ShortDigits {
 		return t, ambiguousItems(items, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)

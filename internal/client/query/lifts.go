@@ -8,20 +8,24 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// OutdatedLift is a lift of a withdrawal that only the admins of an earlier policy have
-// signed. A machine that saw the withdrawal and missed the lift refuses the files until the
-// current admins renew the lift.
+// OutdatedLift is a lift that only the admins of an earlier policy have signed. A lift is
+// an approval that cancels withdrawals, the statements that stop a release or a file. A
+// machine that saw the withdrawal and missed the lift refuses the files until the current
+// admins renew the lift by signing a new one.
 type OutdatedLift struct {
 	attest.Approval
 
-	ID         attest.Digest // of the approval
-	By         []attest.VerifierKey
+	ID attest.Digest // of the approval
+	// the admins who signed it
+	By []attest.VerifierKey
+	// the withdrawal that it cancels
 	Withdrawal *attest.Envelope
 }
 
-// OutdatedLifts returns the outdated lifts among the approvals of a repository's notices.
-// It verifies their signatures, so the coordinator cannot make a withdrawal appear lifted.
-// It finds none if the coordinator is too old to log a renewal.
+// OutdatedLifts returns one OutdatedLift for each withdrawal that a lift in approvals
+// cancels, unless approvals also has a lift of it that is valid under the newest policy.
+// approvals are those that a repository publishes for its users. The lifts' signatures are
+// verified, so the coordinator cannot make a withdrawal appear lifted.
 func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envelope, chain *policy.Chain) ([]OutdatedLift, error) {
 	var renewed []attest.Digest
 	for _, e := range approvals {
@@ -36,6 +40,9 @@ func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envel
 		if len(notRenewed) == 0 {
 			continue
 		}
+		// For the digest of a lift, Withdrawable returns the withdrawals that it has
+		// canceled. An older coordinator, which could not log a renewal either, returns
+		// none.
 		lifted, err := c.Withdrawable(ctx, e.Digest())
 		if err != nil {
 			return nil, err

@@ -13,36 +13,41 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Filter selects releases. Zero values select all.
+// Filter selects releases. A zero field does not restrict the selection.
 type Filter struct {
 	Suite, Source, State string
 	Since                attest.Time // earliest time of opening
-	Limit                int         // most releases to return
+	Limit                int         // the maximum number of releases to return
 }
 
-// Listed is a release in a list. A dashboard's JSON has the same members.
+// Listed is a release in a list, or a request that has no release. A dashboard's JSON has
+// the same members.
 type Listed struct {
-	Release      attest.Digest `json:"release"`
-	Request      attest.Digest `json:"request"`
-	Attempt      int           `json:"attempt"`
+	Release attest.Digest `json:"release"`
+	Request attest.Digest `json:"request"`
+	// which attempt at the request this release is
+	Attempt int `json:"attempt"`
+	// the id of the request's newest attempt
 	Newest       attest.Digest `json:"newest"`
 	Suite        string        `json:"suite"`
 	Source       string        `json:"source"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
 	State        string        `json:"state"`
-	Final        bool          `json:"final"`
-	Reason       string        `json:"reason"`
-	Opened       attest.Time   `json:"opened"`
-	Deadline     attest.Time   `json:"deadline"`
-	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked so
+	// the release has ended
+	Final    bool        `json:"final"`
+	Reason   string      `json:"reason"`
+	Opened   attest.Time `json:"opened"`
+	Deadline attest.Time `json:"deadline"`
+	Insecure bool        `json:"insecure,omitzero"` // its policy is marked insecure
 }
 
 func (r *Listed) clean() {
 	clean(&r.Suite, &r.Source, &r.Version, &r.Architecture, &r.State, &r.Reason)
 }
 
-// List asks a coordinator for releases, newest first.
+// List queries a coordinator for the releases that match f, newest first. Queued requests
+// come in the order of the queue instead.
 func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 	q := bus.ListRequest{Suite: f.Suite, Source: f.Source, State: f.State}
 	insecure := map[attest.Digest]bool{} // by policy
@@ -67,6 +72,7 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 				Architecture: r.Architecture, State: r.State, Final: r.Final, Reason: r.Reason, Opened: r.Opened, Deadline: r.Deadline,
 				Insecure: insecure[r.Policy],
 			})
+			// The next page continues after the last release of this page.
 			q.Opened = r.Opened
 			q.Release = r.Release
 		}
@@ -74,7 +80,7 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 	})
 }
 
-// List returns releases, newest first.
+// List is like the function [List], but queries the dashboard.
 func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
 	path := "api/v1/releases"
 	values := url.Values{"suite": {f.Suite}, "source": {f.Source}, "state": {f.State}}
@@ -96,14 +102,15 @@ func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
 // Lister is [Dashboard.List], or [List] on a connection.
 type Lister func(context.Context, Filter) ([]Listed, error)
 
-// WithEnded calls list, and merges the requests that have ended without a release into the
-// result.
+// WithEnded calls list, and merges into the result the matching requests that have expired
+// or been withdrawn before a release was opened for them.
 func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
 	all, err := list(ctx, f)
 	if err != nil || !slices.Contains([]string{"", "expired", "withdrawn"}, f.State) {
 		return all, err
 	}
-	// Both states come in one list, so the limit is applied afterwards.
+	// The server lists expired and withdrawn requests together. If f selects only one of
+	// these states, the limit can only be applied after filtering.
 	ofEnded := Filter{Suite: f.Suite, Source: f.Source, State: bus.ListEnded, Since: f.Since}
 	if f.State == "" {
 		ofEnded.Limit = f.Limit
@@ -116,6 +123,7 @@ func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
 		return nil, err
 	}
 	for _, r := range ended {
+		// A request without a release has its own digest in the place of the release id.
 		if r.Release == r.Request && (f.State == "" || r.State == f.State) {
 			all = append(all, r)
 		}
