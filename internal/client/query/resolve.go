@@ -190,11 +190,11 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 // mentionOthers calls note for the newest release of each matching request that is not in
 // chosen, up to maxOthers.
 func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, args ...any)) {
-	named := slices.Clone(chosen)
+	seen := slices.Clone(chosen)
 	var others []bus.Match
 	for _, m := range all {
-		if !slices.ContainsFunc(named, func(n bus.Match) bool { return n.Request == m.Request }) {
-			named = append(named, m)
+		if !slices.ContainsFunc(seen, func(n bus.Match) bool { return n.Request == m.Request }) {
+			seen = append(seen, m)
 			others = append(others, m)
 		}
 	}
@@ -238,8 +238,8 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, note func(format strin
 	}
 	// Only the search knows files that were not agreed on. If it fails too, err is the more
 	// useful error.
-	whole := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
-	if other, unknown := whole.Identify(ctx, conn, ToShow, note); unknown == nil {
+	byPrefix := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
+	if other, searchErr := byPrefix.Identify(ctx, conn, ToShow, note); searchErr == nil {
 		if err := other.checkRelease(); err != nil {
 			return nil, err
 		}

@@ -178,16 +178,16 @@ func FileTarget(path string) (Target, error) {
 // bytes, the releases are looked up by its derived value, and the withdrawals of both
 // digests are returned.
 func (t Target) Withdrawable(ctx context.Context, c Coordinator) (*bus.Withdrawable, error) {
-	own, err := c.Withdrawable(ctx, t.Digest)
-	if err != nil || t.Derived.IsZero() || len(own.Holders) > 0 {
-		return own, err
+	exact, err := c.Withdrawable(ctx, t.Digest)
+	if err != nil || t.Derived.IsZero() || len(exact.Holders) > 0 {
+		return exact, err
 	}
-	built, err := c.Withdrawable(ctx, t.Derived)
+	byDerived, err := c.Withdrawable(ctx, t.Derived)
 	if err != nil {
 		return nil, err
 	}
-	built.Withdrawals = append(built.Withdrawals, own.Withdrawals...)
-	return built, nil
+	byDerived.Withdrawals = append(byDerived.Withdrawals, exact.Withdrawals...)
+	return byDerived, nil
 }
 
 // findAttached returns the newest release that decided the derived value of a file with an

@@ -190,21 +190,21 @@ func (e *exchange) storedSignature(ctx context.Context, release query.Listed) (s
 	if report.Request.Suite != e.suite {
 		return nil, nil, notVerified(release, fmt.Errorf("it is about suite %s", report.Request.Suite))
 	}
-	file := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return !attest.IsDerived(f.Name) && e.State.Check(f) == nil })
-	if file < 0 {
+	fileIndex := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return !attest.IsDerived(f.Name) && e.State.Check(f) == nil })
+	if fileIndex < 0 {
 		return nil, nil, notVerified(release, errors.New("it is not about this file"))
 	}
-	signed := slices.IndexFunc(bundle.Signatures, func(s evidence.Signature) bool {
-		return s.Artifact == bundle.Artifacts[file].Name && s.Certificate == e.certificate.Fingerprint()
+	signatureIndex := slices.IndexFunc(bundle.Signatures, func(s evidence.Signature) bool {
+		return s.Artifact == bundle.Artifacts[fileIndex].Name && s.Certificate == e.certificate.Fingerprint()
 	})
 	switch {
-	case signed < 0 && report.Unsigned():
+	case signatureIndex < 0 && report.Unsigned():
 		return nil, nil, explainUnsigned(release)
-	case signed < 0:
+	case signatureIndex < 0:
 		return nil, nil, failure.Advise(refusef(otherKey, "%s was signed, but not by certificate %s", releaseTitle(release), e.certificate.Fingerprint()),
 			"a new key signs only later releases; use the account of the earlier key, or submit a new version")
 	}
-	signature = bundle.Signatures[signed].Signature
+	signature = bundle.Signatures[signatureIndex].Signature
 	if _, err := openpgp.VerifyState(e.certificate, signature, e.State); err != nil {
 		return nil, nil, notVerified(release, err)
 	}
