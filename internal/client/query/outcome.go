@@ -21,15 +21,18 @@ const pollInterval = time.Second
 // Comparing a small package takes seconds.
 const ComparisonWait = time.Minute
 
-// Inquiry queries a coordinator for the details that explain the outcome of releases.
+// Inquiry queries a coordinator for the details that explain the outcome of releases. If
+// builds differ, these are the diagnosis, which tells whose builds differ, and the
+// comparison, which tells how the files differ. Both can arrive shortly after a release has
+// ended, so an Inquiry may wait for them.
 type Inquiry struct {
 	Conn *bus.Conn
 	// Dashboard is the URL under which the user reaches the dashboard. If it is empty, the
-	// coordinator's is used.
+	// URL that the coordinator reports is used.
 	Dashboard string
 	// Until is the deadline for waiting for an expected vote or comparison. Waiting is
-	// called before each pause, with a description of the awaited event. It may be nil if
-	// Until has passed.
+	// called before each pause, with a description of the awaited event. Waiting may be nil
+	// if Until has passed.
 	Until   time.Time
 	Waiting func(d *Release, expected string)
 }
@@ -53,8 +56,10 @@ func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) 
 	return d, q.Complete(ctx, d)
 }
 
-// awaitDiagnosis waits for a vote that is about to show who differs. If all operators must agree, the
-// first vote against the claim ends the release, and the second vote often comes a moment later.
+// awaitDiagnosis waits, at most until q.Until, for a vote that is about to show whose build
+// differs. If all operators must agree, the first vote that contradicts the publisher's own
+// build ends the release. Only a second vote shows which of the two is the outlier, and it
+// often comes a moment later.
 func (q Inquiry) awaitDiagnosis(ctx context.Context, d *Release) error {
 	if !d.Diagnosis.Pending {
 		return nil
@@ -75,7 +80,8 @@ func (q Inquiry) awaitDiagnosis(ctx context.Context, d *Release) error {
 	return nil
 }
 
-// isAboutToCount reports whether a rebuilder is at work, or has sent a vote that is not diagnosed yet.
+// isAboutToCount reports whether a rebuilder is building the release, has queued it, or has
+// sent a vote that is not disclosed yet.
 func isAboutToCount(v bus.VoteStatus) bool {
 	return v.Now == "building" || v.Now == "queued" || v.View == "reported"
 }
@@ -123,8 +129,9 @@ func (q Inquiry) Link(ctx context.Context, releases []*Release) error {
 	return err
 }
 
-// dashboardURL returns the dashboard's URL without a final slash, or "" if it is unknown. The coordinator
-// reports it only with the status of a release.
+// dashboardURL returns q.Dashboard or else the URL that the coordinator reports, without a
+// final slash, or "" if there is neither. The coordinator reports the URL only with the
+// status of a release, so any known release id is needed.
 func (q Inquiry) dashboardURL(ctx context.Context, release attest.Digest) (string, error) {
 	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: release, Dashboard: true})
 	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the request
@@ -139,7 +146,8 @@ func (d *Release) link(dashboard string) {
 	}
 }
 
-// cleanDifferences removes control characters from all texts, and puts base before each URL.
+// cleanDifferences replaces control characters in the texts of d, and puts base before its
+// relative URLs.
 func cleanDifferences(d *bus.Differences, base string) {
 	link := func(url *string) {
 		if *url != "" {

@@ -18,40 +18,46 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// Release is the status of a release, as commands print it in JSON. It has artifacts only once it
-// is decided.
+// Release is the status of a release, as commands print it in JSON. It has artifacts only
+// once the signer has decided to sign them. For a request that has no release, the field
+// Release equals Request.
 type Release struct {
-	Schema       string              `json:"schema"`
-	Release      attest.Digest       `json:"release"`
-	Request      attest.Digest       `json:"request"`
-	Attempt      int                 `json:"attempt"`
+	Schema  string        `json:"schema"`
+	Release attest.Digest `json:"release"`
+	Request attest.Digest `json:"request"`
+	Attempt int           `json:"attempt"`
+	// the id of the request's newest attempt
 	Newest       attest.Digest       `json:"newest"`
 	Suite        string              `json:"suite"`
 	Source       string              `json:"source"`
 	Version      string              `json:"version"`
 	Architecture string              `json:"architecture"`
-	Build        string              `json:"build,omitzero"`       // as in [Target]
+	Build        string              `json:"build,omitzero"`       // "any" or "all", if one name stands for both builds of a Debian source
 	Git          *evidence.Git       `json:"git,omitzero"`         // set by [DescribeFully]
-	Outside      *outsidetag.Outside `json:"outside_tag,omitzero"` // with Git
+	Outside      *outsidetag.Outside `json:"outside_tag,omitzero"` // build inputs that are not in the Git tag; set with Git
 	Policy       Policy              `json:"policy"`
 	State        string              `json:"state"`
-	Final        bool                `json:"final"`
-	Ground       string              `json:"ground,omitzero"`
-	Insecure     bool                `json:"insecure,omitzero"` // the policy is marked insecure; set by [DescribeFully]
-	Reason       string              `json:"reason"`
-	Diagnosis    bus.Diagnosis       `json:"diagnosis,omitzero"`
-	Opened       attest.Time         `json:"opened"`
-	Deadline     attest.Time         `json:"deadline"`
-	Votes        []Vote              `json:"votes"`
-	Artifacts    []Artifact          `json:"artifacts"`
-	BuiltOnce    []string            `json:"built_once,omitzero"` // artifacts that are not reproduced; set by [DescribeFully]
-	Log          *Log                `json:"log,omitzero"`
+	// the release has ended
+	Final bool `json:"final"`
+	// why the logged decision permits signing
+	Ground   string `json:"ground,omitzero"`
+	Insecure bool   `json:"insecure,omitzero"` // the policy is marked insecure; set by [DescribeFully]
+	Reason   string `json:"reason"`
+	// whose builds differ
+	Diagnosis bus.Diagnosis `json:"diagnosis,omitzero"`
+	Opened    attest.Time   `json:"opened"`
+	Deadline  attest.Time   `json:"deadline"`
+	Votes     []Vote        `json:"votes"`
+	Artifacts []Artifact    `json:"artifacts"`
+	BuiltOnce []string      `json:"built_once,omitzero"` // artifacts that only one party has built; set by [DescribeFully]
+	// nil until the decision is in the log
+	Log *Log `json:"log,omitzero"`
 	// These are set only by commands that explain an outcome, and only if they are known.
 	Cause       string           `json:"cause,omitzero"` // the likely cause in one sentence, if files differ
 	Page        string           `json:"page,omitzero"`  // URL on the dashboard
 	Differences *bus.Differences `json:"-"`
 
-	Code policy.ReasonCode `json:"-"` // of Reason; its texts are not cleaned
+	Code policy.ReasonCode `json:"-"` // Reason in structured form; may contain control characters
 }
 
 // Policy is the policy of a release, under which N of M operators must agree.
@@ -66,8 +72,9 @@ type Policy struct {
 type Vote struct {
 	Rebuilder string `json:"rebuilder"`
 	Operator  string `json:"operator"`
-	View      string `json:"view"`
-	Now       string `json:"-"` // as in [bus.VoteStatus]
+	// such as pending, agrees or differs
+	View string `json:"view"`
+	Now  string `json:"-"` // what a pending rebuilder is doing, such as building or offline
 }
 
 // Artifact is a decided file.
@@ -78,7 +85,9 @@ type Artifact struct {
 	SHA256     attest.Digest    `json:"sha256"`
 	SHA512     attest.Digest512 `json:"sha512"`
 	Signatures []Signature      `json:"signatures"`
-	// Qualified is its name in votes and in the log, if that is not Name.
+	// Qualified is the file's name in votes and in the log, if that differs from Name. A
+	// name that can occur in every release is extended there, as in
+	// hello@1.2@amd64@SHA256SUMS.
 	Qualified string `json:"qualified_name,omitzero"`
 }
 
@@ -95,7 +104,8 @@ type Log struct {
 }
 
 // Describe converts a coordinator's status into a [Release]. Its texts go to terminals and
-// pages, so control characters are removed here, once for all forms of output.
+// pages, so their control characters are replaced here, once for all forms of output. Code
+// is copied as it is.
 func Describe(r *bus.ReleaseStatus) *Release {
 	d := &Release{
 		Schema: "reprosign/release/v1", Release: r.Release, Request: r.Request, Attempt: r.Attempt, Newest: r.Newest,
@@ -147,6 +157,7 @@ func (d *Release) Advice() string {
 		return "an admin resumes the queue with reprosign restore --resume on the coordinator; until then, --urgent does not open it"
 	case d.State == bus.StateQueued:
 		return fmt.Sprintf("reprosign wait %v returns when it is signed; its publisher can move it to the front with reprosign retry %[1]v --urgent", d.Release)
+	// The request has expired in the queue, before a release was opened.
 	case d.Release == d.Request && d.State == "expired":
 		return "submit it again when the policy allows it"
 	case d.State == "held":
@@ -166,12 +177,14 @@ func (d *Release) Advice() string {
 	return fmt.Sprintf("reprosign wait %v returns when it is signed", d.Release)
 }
 
-// isWithdrawnWithDifferences reports whether the release was withdrawn before a decision, and its builds differ.
+// isWithdrawnWithDifferences reports whether the release was withdrawn without a decision
+// in the log, and its builds differ.
 func (d *Release) isWithdrawnWithDifferences() bool {
 	return d.State == "withdrawn" && d.Log == nil && d.Diagnosis.Kind != ""
 }
 
-// LacksDownload reports whether the release is open, and a rebuilder could not download an input.
+// LacksDownload reports whether the release is in the state building, and its reason says
+// that a rebuilder could not download an input.
 func (d *Release) LacksDownload() bool {
 	return d.State == "building" && reason.OfRelease(d.Reason, d.Code).Download != ""
 }
@@ -179,8 +192,9 @@ func (d *Release) LacksDownload() bool {
 // EndedUnsigned reports whether the release has ended without signatures that can be relied on.
 func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
-// ContradictsClaim reports whether the release has ended unsigned because builds differ, so
-// that the rebuilt files may differ from a claim.
+// ContradictsClaim reports whether the release has ended unsigned because builds differ:
+// from each other, from the publisher's claim (the digests of its own build), or from the
+// published files.
 func (d *Release) ContradictsClaim() bool {
 	return d.EndedUnsigned() && (d.Code.Differ || d.Code.Kind == policy.ReasonClaimDiffers || d.Code.Kind == policy.ReasonPublishedDiffers)
 }
@@ -189,7 +203,7 @@ func (d *Release) ContradictsClaim() bool {
 // The caller's hints follow the release's own.
 func (d *Release) NotSigned(hints ...string) error {
 	err := failure.New(failure.Refused, &NotSignedError{d})
-	for _, hint := range slices.Backward(append(d.hints(), hints...)) { // the outermost is printed first
+	for _, hint := range slices.Backward(append(d.hints(), hints...)) { // the advice that is added last is printed first
 		err = failure.Advise(err, "%s", hint)
 	}
 	return err
@@ -224,7 +238,7 @@ func (e *NotSignedError) Error() string {
 	if e.Release.State == "stolen" {
 		return e.Release.Title() + " depends on a stolen key: " + e.Release.Reason
 	}
-	state := e.Release.State + ": "                             // the reason of a withdrawal begins with it too
+	state := e.Release.State + ": "                             // a withdrawal's Reason already has this prefix
 	if e.Release.State == "withdrawn" && e.Release.Log != nil { // it was decided, and may have been signed
 		return e.Release.Title() + " must not be used: " + state + strings.TrimPrefix(e.Release.Reason, state)
 	}

@@ -19,14 +19,17 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// maxCandidates is how many releases an error lists.
+// maxCandidates is the maximum number of matches that the error for an ambiguous name
+// lists.
 const maxCandidates = 20
 
-// maxOthers is how many matches are named beside the match that is shown.
+// maxOthers is the maximum number of further matches that are mentioned beside the chosen
+// one.
 const maxOthers = 3
 
-// ParseRelease is [ParseTarget], but also takes the start of a digest, NAME=VERSION and a package
-// URL, unless a file has that name. Such a target has no digest until [Target.Resolve].
+// ParseRelease parses an argument that names a release. It is like [ParseTarget], but also
+// accepts the start of a digest, NAME=VERSION and a package URL, unless a file has that
+// name. Such a target has no digest until [Target.Resolve] has searched for it on a server.
 func ParseRelease(s string) (Target, error) {
 	q, err := search.Parse(s)
 	_, digestErr := userfile.ParseDigest(s)
@@ -44,7 +47,7 @@ func ParseRelease(s string) (Target, error) {
 	return Target{Given: s, query: q}, nil
 }
 
-// ParseName is [ParseRelease] for a command that takes no files.
+// ParseName is like [ParseRelease], but never treats s as a file.
 func ParseName(s string) (Target, error) {
 	if digest, err := userfile.ParseDigest(s); err == nil {
 		return Target{Given: s, Digest: digest}, nil
@@ -67,17 +70,22 @@ func (t Target) Unresolved() bool { return t.Digest.IsZero() && t.query != searc
 type Purpose int
 
 const (
-	// ToShow resolves a package to its newest try, and a file to the release that built it.
+	// ToShow is for commands that only display a release. Among several requests for the
+	// same build it takes the server's first match, and the start of a file's digest
+	// resolves to the file's release.
 	ToShow Purpose = iota
-	// ToWait is like ToShow, but a file is not resolved to a release, because that release
-	// may be signed with other bytes. It accepts only names that can be compared with the
-	// evidence afterwards.
+	// ToWait is for commands that wait for signatures. A file's digest stays a file's
+	// digest, because its release may be signed with other bytes. Only releases are
+	// searched, and a full digest or a file is not looked up at all.
 	ToWait
-	// ToChange is like ToWait, but requires a version or 12 digits, and only one request may match.
+	// ToChange is for commands that change something, such as a withdrawal. A file's digest
+	// stays a file's digest. A name must include a version, a short id must have 12 digits,
+	// and only one request may match.
 	ToChange
 )
 
-// Searcher finds releases and other items. [bus.Conn] implements it.
+// Searcher finds releases, and other items such as indexes and approvals. [bus.Conn] and
+// [Dashboard] implement it.
 type Searcher interface {
 	Search(ctx context.Context, text string) (bus.Found, error)
 	Items(ctx context.Context, q bus.ItemsRequest) (bus.Items, error)
@@ -100,8 +108,10 @@ func (t Target) checkRelease() error {
 }
 
 // Identify resolves t, and returns it with its digest set. It calls note with remarks on
-// the match, such as which release was chosen. Evidence, signatures and approvals resolve
-// to the item that they refer to. Other files and unknown digests are returned unchanged.
+// the match, such as which release was chosen. Except for [ToWait], a file with evidence, a
+// signature or an approval resolves to the item that it refers to. Other files and unknown
+// digests are returned unchanged.
+//
 // If nothing matches a name, the error wraps [ErrUnknown]. If the match is ambiguous, the
 // error is a usage error that lists the candidates.
 func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, note func(format string, args ...any)) (Target, error) {
@@ -112,8 +122,11 @@ func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, note 
 	return resolved[0], nil
 }
 
-// ResolveAll is [Target.Resolve] for a command that takes several releases. A name may also mean
-// both builds of a Debian source, any and all, as it does for submit. It stops at the first error.
+// ResolveAll is [Target.Resolve] for a command that takes several releases. It stops at the
+// first error.
+//
+// Except for [ToChange], one name may yield both builds of a Debian source: "any" for the
+// architecture-specific packages, and "all" for the architecture-independent ones.
 func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpose, note func(format string, args ...any)) ([]Target, error) {
 	var all []Target
 	for _, t := range targets {
@@ -142,7 +155,8 @@ func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothPa
 	return []Target{t}, err
 }
 
-// search is [Target.resolve] for a name or a short id. Releases come before other items.
+// search is [Target.resolve] for a name or a short id. It looks for other items only if no
+// release matches.
 func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, note func(format string, args ...any)) ([]Target, error) {
 	found, err := s.Search(ctx, t.query.String())
 	if bus.KindOf(err) == bus.KindInvalid {
@@ -165,6 +179,8 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 	if err != nil {
 		return nil, withNotes(err, found.Notes)
 	}
+	// Doubtful means that the server could not check a part of the package URL. Its notes
+	// say which.
 	if matches[0].Doubtful {
 		note("%s", words.Plain(strings.Join(found.Notes, "; ")))
 	}
@@ -187,7 +203,7 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 	return resolved, nil
 }
 
-// mentionOthers calls note for the newest release of each matching request that is not in
+// mentionOthers calls note for the first match of each request in all that is not in
 // chosen, up to maxOthers.
 func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, args ...any)) {
 	seen := slices.Clone(chosen)
@@ -206,8 +222,9 @@ func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, 
 	}
 }
 
-// withMatch returns t resolved to m. Depending on purpose, a matched file resolves to its
-// own digest or to its release.
+// withMatch returns t resolved to m. A matched file resolves to its release for [ToShow],
+// and otherwise to its own digest. So does a withdrawn file that has no release, for any
+// purpose: it keeps its own digest.
 func (t Target) withMatch(m bus.Match, purpose Purpose) Target {
 	switch {
 	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
@@ -236,7 +253,8 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, note func(format strin
 	if !errors.Is(err, ErrUnknown) {
 		return status, err
 	}
-	// Only the search knows files that were not agreed on. If it fails too, err is the more
+	// Find knows only the files of decided releases. The search also knows files that
+	// rebuilders built but did not agree on. If the search fails too, err is the more
 	// useful error.
 	byPrefix := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
 	if other, searchErr := byPrefix.Identify(ctx, conn, ToShow, note); searchErr == nil {
@@ -265,9 +283,11 @@ func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.
 	case len(matches) == 0:
 		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
 			"until a release is decided, it is found only by its id and by its source; reprosign list shows releases")
+	// the builds of one source version; accept them all
 	case bothParts && len(search.Distinct(matches, search.SameSource)) == 1:
 	case len(matches) > 1:
 		return nil, ambiguousError(matches, "%s has %d matches", t.Given, len(matches))
+	// a single match is enough; the remaining cases apply to ToChange
 	case purpose != ToChange:
 	case q.Prefix != "" && len(q.Prefix) < search.ShortDigits:
 		return nil, ambiguousError(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
@@ -334,7 +354,8 @@ func Verdict(state string, insecure bool) string {
 }
 
 // Names reports whether the name and version in t match a release with the given source,
-// version and files. It returns true for a target without a name.
+// version and file names. They may match the source or any of the files. It returns true
+// for a target without a name.
 func (t Target) Names(source, version string, files []string) bool {
 	q := t.query
 	fits := func(name, version string) bool { return name == q.Name && (q.Version == "" || version == q.Version) }

@@ -12,9 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// RevocationWarnings returns a warning for each certificate that has signed d and whose
-// revocation invalidates these signatures. Evidence contains no revocations, so it queries
-// the coordinator.
+// RevocationWarnings returns a warning for each OpenPGP certificate that has signed d and
+// whose revocation invalidates these signatures. Evidence contains no revocations, so it
+// queries the coordinator. If the query fails, it returns a warning about that, unless the
+// coordinator is too old for the query.
 func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnings []string) {
 	if !slices.ContainsFunc(d.Artifacts, func(a Artifact) bool { return len(a.Signatures) > 0 }) {
 		return nil
@@ -48,8 +49,9 @@ func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnin
 	return warnings
 }
 
-// adviceAfterRevocation returns the advice for the publisher: to get the files signed
-// again, unless another key has signed them all.
+// adviceAfterRevocation returns the end of the warning. It tells the publisher to get the
+// files signed again, unless each signed file also has a signature by an OpenPGP key that
+// is not in revoked. An X.509 signature for Secure Boot is no substitute.
 func adviceAfterRevocation(d *Release, revoked map[string]openpgp.Revocation) string {
 	isValid := func(s Signature) bool {
 		_, isRevoked := revoked[s.Fingerprint]

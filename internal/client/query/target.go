@@ -24,33 +24,38 @@ var (
 	// ErrUnknown means that the coordinator reports no such release. It does not
 	// distinguish an artifact that is not decided yet from an artifact that never will be.
 	ErrUnknown = errors.New("no such release, or no decided release with this artifact")
-	// ErrWithdrawn means that an admin withdrew a file that is in no decision.
+	// ErrWithdrawn means that a file is in no decided release, and has been withdrawn.
 	ErrWithdrawn = errors.New("will not be signed")
 )
 
-// shortID matches the start of a digest.
+// shortID matches 6 to 63 hexadecimal digits, which look like the start of a digest.
 var shortID = regexp.MustCompile(`^[0-9a-fA-F]{6,63}$`)
 
-// Target identifies a release by its id, by an artifact's digest, or by the artifact file
-// itself.
+// Target is a command's argument that identifies a release: its id, an artifact's digest,
+// the artifact file itself, or search terms such as NAME=VERSION.
 type Target struct {
 	Given string // the argument as the user typed it
 	File  string // the path, if it is a file that can be read again
 	// Digest is the SHA-256 of the file. If the user gave a digest, it may be a release id,
 	// an artifact's SHA-256 or the digest of a request, since these have the same form.
 	Digest attest.Digest
-	// Derived is the SHA-256 of the file's derived value, which the decision also lists. It
-	// is zero unless the file seems to have been signed by reprosign attach.
+	// Derived is the SHA-256 of the file's derived value: the part that an embedded
+	// signature covers, such as an rpm header. Embedding a signature changes Digest but not
+	// this value, which the decision also lists. It is zero unless the file seems to have
+	// been signed by reprosign attach.
 	Derived attest.Digest
-	// Request is the digest of the release's request, if the caller has submitted it.
+	// Request is the digest of the release's request, if the caller has submitted it or a
+	// search has matched it.
 	Request attest.Digest
-	// Build is any or all, if one name or one submission stands for both builds of a Debian source.
+	// Build is "any" (architecture-specific packages) or "all" (architecture-independent
+	// packages), if one name or one submission stands for both builds of a Debian source.
 	Build string
-	// Item is the result of [Target.Identify] for an id or a document. Digest then
-	// identifies the item's file or its release.
+	// Item is the release, index or approval that [Target.Identify] has found among the
+	// coordinator's items, or nil. Digest is then the item's file or, if it has none, its
+	// id.
 	Item *bus.Item
 
-	document  *document    // set if the file is a document that refers to something else
+	document  *document    // set if the file is evidence, a signature or a similar reference
 	isRelease bool         // Digest is known to be a release id
 	query     search.Query // the search terms, if they were given instead of a digest or a file
 }
@@ -95,7 +100,8 @@ func parseEach(args []string, parse func(string) (Target, error)) ([]Target, err
 	return targets, nil
 }
 
-// MayBeRelease reports whether the digest was typed or looked up, and not computed from a file.
+// MayBeRelease reports whether Digest can be a release id. That is not so if it was
+// computed from a file, or belongs to an Item that is no release.
 func (t Target) MayBeRelease() bool {
 	_, err := userfile.ParseDigest(t.Given)
 	return t.isRelease || t.Item == nil && (err == nil || t.query != search.Query{})
@@ -104,7 +110,7 @@ func (t Target) MayBeRelease() bool {
 // IsRelease reports whether the digest is known to be a release id.
 func (t Target) IsRelease() bool { return t.isRelease }
 
-// Describe is [Describe] for the target's release, with the name of its build.
+// Describe calls the function [Describe], and sets the result's Build from t.
 func (t Target) Describe(r *bus.ReleaseStatus) *Release {
 	d := Describe(r)
 	d.Build = t.Build
@@ -134,6 +140,7 @@ func (t Target) Find(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, er
 		reply, err := c.Status(ctx, q)
 		switch {
 		case bus.KindOf(err) == bus.KindNotFound:
+		// The coordinator reports a withdrawn file as a conflict.
 		case bus.KindOf(err) == bus.KindConflict:
 			return nil, failure.Advise(failure.Newf(failure.Refused, "%s %w: %w", t.Given, ErrWithdrawn, err),
 				"build another file, or have the admins lift the withdrawal")
@@ -165,6 +172,8 @@ func FileTarget(path string) (Target, error) {
 	if t.Digest, _, err = osfile.ReadDigest(f); err != nil {
 		return Target{}, fmt.Errorf("hashing %s: %w", path, err)
 	}
+	// An error only means that the file is of no kind that can have an embedded signature,
+	// or cannot be read as one.
 	if file, unfit := derive.ReadSigned(f); unfit == nil && file.LooksAttached() {
 		t.Derived, _, err = osfile.ReadDigest(file.Value())
 		return t, err
@@ -173,10 +182,10 @@ func FileTarget(path string) (Target, error) {
 	return t, err
 }
 
-// Withdrawable returns the decided releases that contain the target, and the withdrawals
-// that cover it. If the target has an attached signature and no release contains its exact
-// bytes, the releases are looked up by its derived value, and the withdrawals of both
-// digests are returned.
+// Withdrawable returns decided releases that contain the target, up to [bus.MaxHolders],
+// and the withdrawals that cover it. If the target has an attached signature and no release
+// contains its exact bytes, the releases are looked up by its derived value, and the
+// withdrawals of both digests are returned.
 func (t Target) Withdrawable(ctx context.Context, c Coordinator) (*bus.Withdrawable, error) {
 	exact, err := c.Withdrawable(ctx, t.Digest)
 	if err != nil || t.Derived.IsZero() || len(exact.Holders) > 0 {
@@ -190,9 +199,10 @@ func (t Target) Withdrawable(ctx context.Context, c Coordinator) (*bus.Withdrawa
 	return byDerived, nil
 }
 
-// findAttached returns the newest release that decided the derived value of a file with an
-// attached signature. It prefers a release that has an artifact with the file's name. The
-// lookup uses Withdrawable, because a status request finds files only as they were built.
+// findAttached returns the release of a file with an attached signature. Among the releases
+// that [Coordinator.Withdrawable] lists for t.Derived, it takes the last decided one that
+// has an artifact with the file's name, or else the last decided one. A status request
+// cannot be used, because it finds files only as they were built.
 func (t Target) findAttached(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, error) {
 	if t.File == "" { // a pipe cannot be read again for comparison with the evidence
 		return nil, fmt.Errorf("%s has an attached signature; name the file itself, not a pipe", t.Given)

@@ -1,6 +1,7 @@
 // Package refresh downloads from a dashboard the data that offline verification may lack:
-// newer policies, and the proofs that old evidence needs under them. It implements
-// reprosign evidence update.
+// newer policies, and the proofs that old evidence needs under them. Such a proof shows
+// that a decision was logged before its policy was replaced, so that keys of an old policy
+// cannot make new evidence. The package implements reprosign evidence update.
 package refresh
 
 import (
@@ -27,7 +28,7 @@ import (
 // ended.
 type Updater struct {
 	dashboard query.Dashboard
-	// Evidence must verify with the user's trust file, and with the newest policy that follows from it.
+	// trusts is the result of [Trusts]. Evidence must verify with each of them.
 	trusts []evidence.Trust
 }
 
@@ -57,14 +58,17 @@ func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust
 	return []evidence.Trust{newest, trust}, nil
 }
 
+// sharesPolicy reports whether any policy of t is among policies. If none is, the dashboard
+// belongs to another installation.
 func sharesPolicy(t evidence.Trust, policies []*attest.Envelope) bool {
 	return slices.ContainsFunc(append(slices.Clone(t.History), t.Policy), func(ours *attest.Envelope) bool {
 		return slices.ContainsFunc(policies, func(theirs *attest.Envelope) bool { return ours.Digest() == theirs.Digest() })
 	})
 }
 
-// Update rewrites the evidence file at path if it needs a new proof, and reports whether it
-// did. The new content is verified first. After an error the file is unchanged.
+// Update rewrites the evidence file at path if its proof is missing, outdated or damaged,
+// and reports whether it did. The new content is verified first, and replaces the file
+// atomically.
 func (u *Updater) Update(ctx context.Context, path string) (bool, error) {
 	if userfile.IsPiped(path) {
 		return false, failure.Usagef("%s cannot be replaced; save the evidence in a file", path)

@@ -24,8 +24,9 @@ import (
 // after 5 seconds.
 const DefaultTimeout = 4 * time.Second
 
-// Service is the configuration that the operator sets in the SSH forced command. A request
-// cannot change it.
+// Service answers requests of Signstar, Arch Linux's signing service, with signatures that
+// reprosign has already made. Its fields are the configuration that the operator sets in
+// the SSH forced command. A request cannot change them.
 type Service struct {
 	Dashboard string // URL
 	Trust     string // path of the trust file
@@ -62,7 +63,7 @@ type exchange struct {
 	suite       string
 	dashboard   query.Dashboard
 	certificate *openpgp.Certificate
-	trusts      []evidence.Trust // the newest policy, and the pinned one
+	trusts      []evidence.Trust // the trust file extended to the newest policy, and the file as it is
 }
 
 // open loads the certificate, the trust file and the dashboard's policies. It checks that
@@ -96,6 +97,8 @@ func (e *exchange) open(ctx context.Context, s Service, now time.Time) error {
 		return failure.Advise(fmt.Errorf("policy %d: %w", chain.Newest().Serial, err),
 			"the operator must correct --suite or --certificate in the forced command, as after a rotation")
 	}
+	// The dashboard may know a revocation that the local file lacks. It does not know a
+	// certificate that has signed nothing yet.
 	served, err := e.dashboard.Certificate(ctx, e.certificate.Fingerprint())
 	if err != nil && !errors.Is(err, monitor.ErrMissing) {
 		return err
@@ -121,7 +124,8 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	}
 	var revocations openpgp.Revocations
 	revocations.Collect(data)
-	// The files of reprosign trust export have human-readable text before the armor.
+	// The files of reprosign trust export have human-readable text before the armor, which
+	// is cut off here. Without armor, the index is -1 and nothing is cut.
 	armor := bytes.Index(data, []byte("\n-----BEGIN PGP PUBLIC KEY BLOCK-----"))
 	if !bytes.HasPrefix(data, []byte("-----BEGIN")) && utf8.Valid(data) {
 		data = data[armor+1:]
@@ -190,6 +194,8 @@ func (e *exchange) storedSignature(ctx context.Context, release query.Listed) (s
 	if report.Request.Suite != e.suite {
 		return nil, nil, notVerified(release, fmt.Errorf("it is about suite %s", report.Request.Suite))
 	}
+	// Find the artifact that matches the request's SHA-512 state. Derived values, such as
+	// rpm headers, are listed as artifacts too, but are not files.
 	fileIndex := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return !attest.IsDerived(f.Name) && e.State.Check(f) == nil })
 	if fileIndex < 0 {
 		return nil, nil, notVerified(release, errors.New("it is not about this file"))
