@@ -65,17 +65,17 @@ func explainUnsigned(r query.Listed) error {
 // explainUndecided returns the refusal for a file that is in no decision of the suite. To
 // give a useful reason, it guesses the file's release from the file name.
 func (e *exchange) explainUndecided(ctx context.Context) error {
-	r, named, err := e.releaseByName(ctx)
+	r, foundByName, err := e.releaseByName(ctx)
 	if err != nil {
 		return err
 	}
 	elsewhere, err := e.dashboard.ReleasesWith(ctx, e.SHA512, "")
-	switch own := slices.IndexFunc(elsewhere, func(r query.Listed) bool { return r.Suite == e.suite }); {
+	switch inOwnSuite := slices.IndexFunc(elsewhere, func(r query.Listed) bool { return r.Suite == e.suite }); {
 	case err != nil:
 		return err
-	case own >= 0: // it was decided just now
-		return explainUnsigned(elsewhere[own])
-	case named:
+	case inOwnSuite >= 0: // it was decided just now
+		return explainUnsigned(elsewhere[inOwnSuite])
+	case foundByName:
 		return e.explainByName(r)
 	}
 	open, err := e.openWithVersion(ctx)

@@ -74,8 +74,8 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	defer f.Close()
 	file, err := matchFile(report, cmp.Or(DecidedName(report, name), name), f)
 	if err != nil {
-		if right := renamedFrom(report, name, f); right != "" {
-			return failure.Advise(err, "the content is correct, but the name is not; if you renamed the file, use reprosign verify --name %s", right)
+		if decidedName := renamedFrom(report, name, f); decidedName != "" {
+			return failure.Advise(err, "the content is correct, but the name is not; if you renamed the file, use reprosign verify --name %s", decidedName)
 		}
 		return err
 	}

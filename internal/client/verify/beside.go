@@ -55,7 +55,7 @@ func EvidenceBeside(path, name string) (string, error) {
 // artifact.
 func evidenceListing(file, name string) (paths []string) {
 	digests := map[string]attest.Digest{}
-	hasValue := map[string]bool{}
+	hasDerivedValue := map[string]bool{}
 	isListed := map[attest.Digest]bool{} // RELEASE.rpm-evidence.json counts only without RELEASE.evidence.json
 	dir := filepath.Dir(file)
 	entries, _ := os.ReadDir(dir)
@@ -76,13 +76,13 @@ func evidenceListing(file, name string) (paths []string) {
 		paths = append(paths, path)
 		isListed[release] = true
 		digests[path] = a.SHA256
-		hasValue[path] = slices.ContainsFunc(b.Artifacts, func(v attest.Artifact) bool { return v.Name == v.Derivation().NameFor(a.Name) })
+		hasDerivedValue[path] = slices.ContainsFunc(b.Artifacts, func(v attest.Artifact) bool { return v.Name == v.Derivation().NameFor(a.Name) })
 	}
 	if len(paths) > 1 && !userfile.IsPiped(file) {
 		digest, _ := userfile.Digest(file) // if it fails, no release is preferred
 		paths = prefer(paths, func(path string) bool { return digests[path] == digest })
 	}
-	return prefer(paths, func(path string) bool { return hasValue[path] })
+	return prefer(paths, func(path string) bool { return hasDerivedValue[path] })
 }
 
 // prefer returns the elements of all that satisfy better, or all of them if none does. It

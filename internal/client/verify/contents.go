@@ -100,8 +100,8 @@ func parseContents(b *evidence.Bundle) (Contents, error) {
 		c.Votes = append(c.Votes, Rebuild{plain(r.Rebuilder), string(r.Outcome), string(r.Isolation), r.Finished, r.Outcome == attest.Built && r.Set != d.Set})
 	}
 	for _, s := range b.Signatures {
-		file, over := attest.SplitDerived(s.Artifact)
-		c.Signatures = append(c.Signatures, SignedArtifact{plain(file), plain(s.Certificate), plain(string(over))})
+		file, derivation := attest.SplitDerived(s.Artifact)
+		c.Signatures = append(c.Signatures, SignedArtifact{plain(file), plain(s.Certificate), plain(string(derivation))})
 	}
 	return c, nil
 }
