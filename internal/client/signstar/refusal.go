@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// The kinds of refusals. Scripts read them, so docs/guides/signstar.md lists them.
+// These are the reasons for which a Signstar client gets no signature. An error's text
+// begins with one of them. Scripts read them, so docs/guides/signstar.md lists them.
 const (
 	unknown     = "unknown file"
 	waiting     = "waiting for votes"
@@ -39,7 +40,7 @@ func refusef(kind, format string, args ...any) error {
 	return &refusal{fmt.Errorf(kind+": "+format, args...)}
 }
 
-// Unwrap implements errors.Unwrap.
+// Unwrap returns the underlying error.
 func (r *refusal) Unwrap() error { return r.error }
 
 func releaseTitle(r query.Listed) string {
@@ -73,7 +74,7 @@ func (e *exchange) explainUndecided(ctx context.Context) error {
 	switch inOwnSuite := slices.IndexFunc(elsewhere, func(r query.Listed) bool { return r.Suite == e.suite }); {
 	case err != nil:
 		return err
-	case inOwnSuite >= 0: // it was decided just now
+	case inOwnSuite >= 0: // it was decided since the first lookup
 		return explainUnsigned(elsewhere[inOwnSuite])
 	case foundByName:
 		return e.explainByName(r)
@@ -93,8 +94,8 @@ func (e *exchange) explainUndecided(ctx context.Context) error {
 }
 
 // explainByName returns a refusal that describes the state of r, the release that matches
-// the file's name. The refusal does not depend on the file's content, so it cannot reveal a
-// rebuilder's vote.
+// the file's name. Until r's files are public, the refusal does not depend on the file's
+// content, so it cannot reveal a rebuilder's vote.
 func (e *exchange) explainByName(r query.Listed) error {
 	refuse := func(kind, advice string) error {
 		return failure.Advise(refusef(kind, "judging by its name, the file belongs to %s: %s", releaseTitle(r), r.Reason), "%s", advice)
@@ -128,7 +129,8 @@ func explainByVersion(r query.Listed) error {
 	return failure.Advise(refusef(kind, "judging by its version, the file may belong to %s: %s", releaseTitle(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
 }
 
-// isPublic reports whether a release is decided, and the embargo on its files is over.
+// isPublic reports whether a release is logged or signed. The digests of its files are then
+// no longer secret.
 func isPublic(r query.Listed) bool { return r.State == "logged" || r.State == "signed" }
 
 // versioned matches names such as hello-1.2.tar.gz and hello_1.2_linux_amd64.
@@ -145,7 +147,8 @@ func (e *exchange) parseName() packaging.FileName {
 	return file
 }
 
-// maxOpen is how many of the newest releases in each state are compared with the version of a file.
+// maxOpen is how many of the newest releases in each state [exchange.openWithVersion]
+// examines.
 const maxOpen = 200
 
 // openWithVersion returns the suite's open releases whose version matches the version in
@@ -158,13 +161,15 @@ func (e *exchange) openWithVersion(ctx context.Context) ([]query.Listed, error) 
 		return nil, nil
 	}
 	var named, others []query.Listed
-	for _, state := range []string{"building", "held", "agreed"} { // in the order in which a release passes them
+	for _, state := range []string{"building", "held", "agreed"} { // in this order, so that a release that advances meanwhile is not missed
 		open, err := e.dashboard.List(ctx, query.Filter{Suite: e.suite, State: state, Limit: maxOpen})
 		if err != nil {
 			return nil, err
 		}
 		for _, r := range open {
 			switch {
+			// Skip other versions. FullVersion adds the release's epoch if the rest is
+			// equal.
 			case packaging.FullVersion(file.Version, r.Version) != r.Version:
 			case strings.Contains(file.Name, r.Source):
 				named = append(named, r)
@@ -176,8 +181,8 @@ func (e *exchange) openWithVersion(ctx context.Context) ([]query.Listed, error) 
 	return append(named, others...), nil
 }
 
-// releaseByName returns the suite's newest release that matches the package name and
-// version in the file name, preferring a release for the file's architecture. If that
+// releaseByName searches the suite for the package name and version in the file name. It
+// returns the first match for the file's architecture, or else the first match. If that
 // release's files are public, found is true only if they include the file name.
 //
 // The search is by name because no public data links a digest to a release before the
@@ -196,6 +201,8 @@ func (e *exchange) releaseByName(ctx context.Context) (_ query.Listed, found boo
 	if len(matches) == 0 {
 		return query.Listed{}, false, nil
 	}
+	// A Debian source can have two builds: Part "any" has the architecture-specific
+	// packages, and Part "all" has the architecture-independent ones.
 	best := slices.IndexFunc(matches, func(m bus.Match) bool {
 		if file.Architecture == packaging.Independent {
 			return m.Part != "any"

@@ -1,9 +1,10 @@
-// Package signstar answers the signing requests of Signstar's clients
-// (docs/guides/signstar.md). It implements reprosign signstar.
+// Package signstar answers the signing requests of clients of Signstar, Arch Linux's
+// signing service (docs/guides/signstar.md). It implements reprosign signstar.
 //
-// A request contains the SHA-512 state of a file. The response is the stored signature for
-// that file, which is verified first. A request never causes a new signature to be made,
-// and the package needs no secret.
+// A request contains the SHA-512 state of a file: the internal state of the hash function
+// after it has read the file. The response is the stored signature for that file, which is
+// verified first. A request never causes a new signature to be made, and the package needs
+// no secret.
 package signstar
 
 import (
@@ -46,14 +47,17 @@ const (
 	outputType = "OpenPGPv4"
 )
 
-// Offsets in the state of the Rust crate sha2 0.11. Its numbers are little-endian.
+// The layout of a SHA-512 state as the Rust crate sha2 0.11 serializes it, in bytes. Its
+// numbers are little-endian.
 const (
 	blocksOffset = 64 // after eight chaining words: the number of whole blocks, in 128 bits
 	fillOffset   = 80 // how many bytes of the buffer are used
+	// the input after the last whole block, padded to 127 bytes
 	bufferOffset = 81
 	stateSize    = 208
 )
 
+// isVersion1 reports whether a string has the form of a semantic version 1.x.y.
 var isVersion1 = regexp.MustCompile(`^1(\.(0|[1-9][0-9]*)){2}(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`).MatchString
 
 // Request asks for the signature of a file.
@@ -119,7 +123,7 @@ func parse(data []byte) (Request, error) {
 		Required struct {
 			Input struct {
 				Type    string   `json:"type"`
-				Content []*uint8 `json:"content"` // a []byte would be base64, and take null for 0
+				Content []*uint8 `json:"content"` // an array of numbers; pointers, so that null is not read as 0
 			} `json:"input"`
 			Output struct {
 				Type string `json:"type"`
@@ -172,6 +176,9 @@ func convertState(content []byte) (Request, error) {
 	case len(bytes.Trim(content[bufferOffset+fill:], "\x00")) != 0:
 		return Request{}, errors.New("the unused bytes of the buffer are not zero")
 	}
+	// Go's layout is a magic string, the eight chaining words, a buffer of 128 bytes, and
+	// the length in bytes, all big-endian. Rust's buffer is one byte shorter, so a zero is
+	// appended.
 	state := []byte("sha\x07")
 	for at := 0; at < blocksOffset; at += 8 {
 		state = binary.BigEndian.AppendUint64(state, binary.LittleEndian.Uint64(content[at:]))

@@ -8,10 +8,12 @@ import (
 
 // Anchored is the position of a release's decision in an external transparency log.
 type Anchored struct {
-	Release  attest.Digest `json:"release"`
-	Log      string        `json:"log"` // the origin of the log
-	Index    int64         `json:"index"`
-	TreeSize int64         `json:"tree_size"`
+	Release attest.Digest `json:"release"`
+	Log     string        `json:"log"` // the origin of the log
+	// of the entry in that log
+	Index int64 `json:"index"`
+	// the size of that log in the inclusion proof
+	TreeSize int64 `json:"tree_size"`
 }
 
 // Anchor verifies the evidence at the path bundle. It then checks that the Sigstore bundle

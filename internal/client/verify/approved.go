@@ -17,7 +17,7 @@ import (
 type Approvals struct {
 	Accept bool
 	// Watch, if set, wraps the reader of an approved file. Hashing a disk image takes
-	// minutes, so the wrapper may show progress, or abort by returning an error.
+	// minutes, so the wrapper may show progress, or abort by failing a read.
 	Watch func(path string, size int64, file io.Reader) io.Reader
 }
 
@@ -33,26 +33,32 @@ func (a Approvals) checkAccepted(report *evidence.ApprovedReport) error {
 
 // Approval is the decision about a file or a tag that people approved and nobody rebuilt.
 type Approval struct {
-	ID           attest.Digest       `json:"id"`
-	Summary      string              `json:"summary"` // "approved by 2 of 3, not rebuilt"
-	Kind         attest.ApprovedKind `json:"kind"`
-	Suite        string              `json:"suite"`
-	Name         string              `json:"name"`
-	Source       string              `json:"source,omitzero"` // of a tag
-	Commit       string              `json:"commit,omitzero"` // of a tag
-	Size         int64               `json:"size"`
-	SHA256       attest.Digest       `json:"sha256"`
-	Reason       string              `json:"reason"`
-	At           attest.Time         `json:"at"`
-	Until        attest.Time         `json:"until"`
-	Approvers    []string            `json:"approvers"`
-	Threshold    int                 `json:"threshold"`
-	Eligible     int                 `json:"eligible"`
-	Signer       string              `json:"signer"`
-	Decided      attest.Time         `json:"decided"`
-	PolicySerial uint64              `json:"policy_serial"`
-	Certificate  string              `json:"fpr"`
+	ID      attest.Digest       `json:"id"`
+	Summary string              `json:"summary"` // "approved by 2 of 3, not rebuilt"
+	Kind    attest.ApprovedKind `json:"kind"`
+	Suite   string              `json:"suite"`
+	Name    string              `json:"name"`
+	Source  string              `json:"source,omitzero"` // of a tag
+	Commit  string              `json:"commit,omitzero"` // of a tag
+	Size    int64               `json:"size"`
+	SHA256  attest.Digest       `json:"sha256"`
+	Reason  string              `json:"reason"`
+	// when the approval was created
+	At attest.Time `json:"at"`
+	// when the approval expires
+	Until     attest.Time `json:"until"`
+	Approvers []string    `json:"approvers"`
+	// how many approvers had to sign
+	Threshold int `json:"threshold"`
+	// how many people were allowed to approve
+	Eligible     int         `json:"eligible"`
+	Signer       string      `json:"signer"`
+	Decided      attest.Time `json:"decided"`
+	PolicySerial uint64      `json:"policy_serial"`
+	// fingerprint of the signing key
+	Certificate string `json:"fpr"`
 
+	// describes the file or tag, for Title
 	subject string
 }
 
@@ -93,6 +99,8 @@ func approvedResult(report *evidence.ApprovedReport) Result {
 	}
 }
 
+// openApproved verifies the evidence of an approval, and returns an [Evidence] that checks
+// files against it. data is the content of the file at path.
 func openApproved(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
 	bundle, report, err := verifyApproved(path, data, trust)
 	if err != nil {

@@ -19,13 +19,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// openRelease parses and verifies the evidence of a release. data is the content of the
-// file at path.
+// openRelease parses and verifies the evidence of a release, and returns an [Evidence] that
+// checks files against it. data is the content of the file at path.
 func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
 	bundle, err := evidence.Parse(data)
 	if err != nil {
 		return nil, invalid(path, err)
 	}
+	// A release with rpm packages can have two evidence files, which complement each other.
 	bundle = completeBundle(bundle, path)
 	report, err := evidence.Verify(bundle, trust)
 	if err != nil {
@@ -63,8 +64,9 @@ func File(report *evidence.Report, path string) error {
 	return new(Result).checkArtifact(report, path, "")
 }
 
-// checkArtifact implements [File], and records the steps and caveats in r. If name is not
-// empty, it is used instead of the file's own name.
+// checkArtifact implements [File], and records in r the steps and the caveats (warnings
+// that do not fail the verification). If name is not empty, it is used instead of the
+// file's own name.
 func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {
 	name = cmp.Or(name, nameOfFile(report, path))
 	f, err := userfile.Open(path)
@@ -87,6 +89,8 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	r.Attached = file.attached
 	r.addComparison(report)
 	r.addSignatures(file)
+	// Signatures for rpm packages and EFI programs belong inside the file. Warn if the file
+	// has none attached.
 	switch short := outputname.Short(r.Artifact.Name); {
 	case r.Attached != "":
 	case derive.HasSignatureFor(report, r.Artifact.Name):
@@ -130,8 +134,8 @@ func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packagi
 }
 
 // checkSignatureInEvidence returns an error unless signature is byte-identical to a
-// signature over artifact in b, or to all of them concatenated. Comparing bytes is enough,
-// because a certificate signs an artifact only once.
+// signature over artifact in b, or to all of them concatenated. The signatures in b are
+// checked along with the file, so comparing bytes is enough.
 func checkSignatureInEvidence(b *evidence.Bundle, artifact string, signature []byte) error {
 	if isSignatureOver(b.Signatures, artifact, BinaryEnding, signature) {
 		return nil
@@ -145,8 +149,8 @@ func checkSignatureInEvidence(b *evidence.Bundle, artifact string, signature []b
 	return fmt.Errorf("%w: detached signature: it differs from the signature in the evidence, which is by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
 }
 
-// renamedFrom returns the name under which f's content was decided, or "" if it matches no
-// artifact. It also returns "" if name belongs to an artifact of the release, because
+// renamedFrom returns the name of the release's artifact that has f's content, or "" if
+// there is none. It also returns "" if name belongs to an artifact of the release, because
 // somebody may have swapped two files.
 func renamedFrom(report *evidence.Report, name string, f *os.File) string {
 	if hasArtifact(report, name) {

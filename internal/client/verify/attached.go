@@ -13,6 +13,11 @@ import (
 )
 
 // match describes the artifact of a release that a file has matched.
+//
+// Signatures for rpm packages and for Secure Boot are attached: they are embedded in the
+// file after the build, which changes its bytes. They cover a derived value, the rpm header
+// or the Authenticode digest, which attaching does not change and on which the rebuilders
+// have voted too.
 type match struct {
 	evidence.File
 
@@ -30,6 +35,8 @@ func matchFile(report *evidence.Report, name string, f *os.File) (match, error) 
 		return match{}, mismatch
 	}
 	file, err := derive.ReadSigned(f)
+	// Mention why the file could not be parsed only if the release has a signature to
+	// attach to it.
 	if err != nil && derive.HasSignatureFor(report, name) {
 		return match{}, fmt.Errorf("%w; %w", mismatch, err)
 	}

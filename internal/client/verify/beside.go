@@ -28,9 +28,9 @@ func TagEvidence(tag string) string {
 var ErrNoEvidence = errors.New("name a file and its evidence; get the evidence with reprosign wait --evidence, or from the page of the release or approval")
 
 // EvidenceBeside returns the path of the evidence for the file at path. That is
-// PATH.evidence.json if it exists, and otherwise the RELEASE.evidence.json in the same
-// directory that lists name, preferring a release with the file's digest. It fails if there
-// is no candidate, or more than one.
+// PATH.evidence.json if it exists. Otherwise it is the evidence file of a release in the
+// same directory that lists name, as [evidenceListing] selects it. It fails if there is no
+// such file, or more than one.
 //
 // An empty name defaults to the base name of path. The evidence is not verified.
 func EvidenceBeside(path, name string) (string, error) {
@@ -49,15 +49,17 @@ func EvidenceBeside(path, name string) (string, error) {
 	}
 }
 
-// evidenceListing returns the paths of the release evidence files in file's directory that
-// list an artifact called name. It skips unreadable files. If several match, it prefers
-// releases with file's digest, and then releases that also have a derived value for the
-// artifact.
+// evidenceListing returns the paths of the files RELEASE.evidence.json and
+// RELEASE.rpm-evidence.json in file's directory that list an artifact called name. It skips
+// unreadable files. If several match, it prefers releases with file's digest. It then
+// prefers releases that also have a derived value for the artifact: the part of an rpm
+// package or EFI program that an embedded signature covers.
 func evidenceListing(file, name string) (paths []string) {
 	digests := map[string]attest.Digest{}
 	hasDerivedValue := map[string]bool{}
-	isListed := map[attest.Digest]bool{} // RELEASE.rpm-evidence.json counts only without RELEASE.evidence.json
+	isListed := map[attest.Digest]bool{} // one file per release; RELEASE.evidence.json sorts first and wins
 	dir := filepath.Dir(file)
+	// an unreadable directory has no evidence
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		release, ok := ReleaseOfEvidence(e.Name())
@@ -76,6 +78,7 @@ func evidenceListing(file, name string) (paths []string) {
 		paths = append(paths, path)
 		isListed[release] = true
 		digests[path] = a.SHA256
+		// A derived value is listed as an artifact with the name FILE/DERIVATION.
 		hasDerivedValue[path] = slices.ContainsFunc(b.Artifacts, func(v attest.Artifact) bool { return v.Name == v.Derivation().NameFor(a.Name) })
 	}
 	if len(paths) > 1 && !userfile.IsPiped(file) {
@@ -94,8 +97,8 @@ func prefer[T any](all []T, better func(T) bool) []T {
 	return slices.DeleteFunc(all, func(v T) bool { return !better(v) })
 }
 
-// DetachedBeside looks at PATH.asc and PATH.sig. It returns each of these paths whose file contains
-// only signatures that the bundle has for the artifact.
+// DetachedBeside returns those of PATH.asc and PATH.sig whose content is exactly one of b's
+// signatures over artifact, or all of them concatenated.
 func DetachedBeside(path, artifact string, b *evidence.Bundle) (paths []string) {
 	for _, ending := range []string{ArmoredEnding, BinaryEnding} {
 		if info, err := os.Stat(path + ending); err != nil || !info.Mode().IsRegular() {

@@ -13,10 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// addUncheckedListCaveat adds a caveat if f is a checksum list with an entry that is not in
-// the decision. It skips releases under version 2 of the Git tag rules, whose rebuilders
-// reject such lists. For any other recipe, a vote may come from an older rebuilder that
-// does not check them.
+// addUncheckedListCaveat adds a warning to r if f, the content of the artifact a, is a
+// checksum list such as SHA256SUMS, and has an entry for a file that is not in the decision
+// (the signer's list of agreed files). A signature on such a list would vouch for a file
+// that nobody rebuilt.
+//
+// It skips releases from Git tags under version 2 or later of the build rules, because
+// their rebuilders reject such lists. For any other recipe, a vote may come from an older
+// rebuilder that does not check them.
 func (r *Result) addUncheckedListCaveat(report *evidence.Report, f io.ReaderAt, a attest.Artifact) error {
 	if a.Kind != packaging.File || tagpackage.Applies(report.Request.Recipe) {
 		return nil
@@ -26,6 +30,7 @@ func (r *Result) addUncheckedListCaveat(report *evidence.Report, f io.ReaderAt, 
 		if err != nil {
 			return err
 		}
+		// An entry that is only a digest has no name, and may match any file.
 		listed := func(b attest.Agreed) bool {
 			return (e.Name == "" || e.Name == b.Name) && (bytes.Equal(e.Digest, b.SHA256[:]) || bytes.Equal(e.Digest, b.SHA512[:]))
 		}

@@ -10,20 +10,25 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// Justified is a complaint that proves that a decision leaves out a counted statement.
+// Justified describes a valid complaint. A complaint is a rebuilder's proof that a decision
+// left out its statement, such as a vote, although the coordinator had signed a receipt
+// that it counted the statement.
 type Justified struct {
-	Release   attest.Digest  `json:"release"`
-	Rebuilder string         `json:"rebuilder"`
-	Statement attest.Digest  `json:"statement"` // the statement that the decision omits
-	Outcome   attest.Outcome `json:"outcome"`
-	Dissents  bool           `json:"dissents"` // the statement is a vote for other files than the decided ones
-	TooLate   bool           `json:"too_late"` // witnesses saw the decision too late, so it permits no signature
-	WhyLate   string         `json:"-"`
+	Release   attest.Digest `json:"release"`
+	Rebuilder string        `json:"rebuilder"`
+	Statement attest.Digest `json:"statement"` // the statement that the decision omits
+	// the result of the build in that statement
+	Outcome  attest.Outcome `json:"outcome"`
+	Dissents bool           `json:"dissents"` // the statement is a vote for other files than the decided ones
+	TooLate  bool           `json:"too_late"` // witnesses saw the decision too late, so it permits no signature
+	// the explanation of TooLate
+	WhyLate string `json:"-"`
 }
 
-// Complaint checks the file at the path complaint, which comes from a rebuilder's spool,
-// against the evidence at the path bundle. It also accepts the evidence of a decision that
-// witnesses saw too late. An unjustified complaint yields a failure.Unverified error.
+// Complaint checks the file at the path complaint, which comes from a rebuilder's spool
+// directory, against the evidence at the path bundle. It also accepts evidence without
+// signatures of a decision that witnesses saw too late. An unjustified complaint yields a
+// [failure.Unverified] error.
 func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error) {
 	b, err := ReadBundle(bundle)
 	if err != nil {

@@ -10,31 +10,39 @@ import (
 
 const nothingVerified = "nothing was verified"
 
-// Contents summarizes the statements in the evidence of a release.
+// Contents summarizes the statements in the evidence of a release, for display. Unless
+// Verified is true, its values are only what the file asserts.
 type Contents struct {
-	Verified     bool              `json:"verified"` // the evidence was verified; no file was checked
-	Signed       bool              `json:"signed"`
-	Caveats      []string          `json:"caveats"`
-	Release      attest.Digest     `json:"release"`
-	Attempt      int               `json:"attempt"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	Git          *evidence.Git     `json:"git,omitzero"`
-	Publisher    string            `json:"publisher"`
-	Coordinator  string            `json:"coordinator"`
-	Opened       attest.Time       `json:"opened"`
-	Policy       uint64            `json:"policy"`
-	Signer       string            `json:"signer"`
-	Decided      attest.Time       `json:"decided"`
-	Ground       string            `json:"ground"`
-	N            int               `json:"n"`
-	M            int               `json:"m"`
-	Witnesses    []Witness         `json:"witnesses"` // only if verified
-	Votes        []Rebuild         `json:"votes"`
-	Artifacts    []attest.Artifact `json:"artifacts"`
-	Signatures   []SignedArtifact  `json:"signatures"`
+	Verified bool `json:"verified"` // the evidence was verified; no file was checked
+	// the evidence contains signatures
+	Signed bool `json:"signed"`
+	// warnings for the reader
+	Caveats []string      `json:"caveats"`
+	Release attest.Digest `json:"release"`
+	// which attempt at the request this release is
+	Attempt      int           `json:"attempt"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Git          *evidence.Git `json:"git,omitzero"`
+	Publisher    string        `json:"publisher"`
+	Coordinator  string        `json:"coordinator"`
+	Opened       attest.Time   `json:"opened"`
+	// the serial of the release's policy
+	Policy  uint64      `json:"policy"`
+	Signer  string      `json:"signer"`
+	Decided attest.Time `json:"decided"`
+	// why the decision permits signing, such as "quorum"
+	Ground string `json:"ground"`
+	// how many operators had to agree
+	N int `json:"n"`
+	// how many operators could vote
+	M          int               `json:"m"`
+	Witnesses  []Witness         `json:"witnesses"` // only if verified
+	Votes      []Rebuild         `json:"votes"`
+	Artifacts  []attest.Artifact `json:"artifacts"`
+	Signatures []SignedArtifact  `json:"signatures"`
 }
 
 // Rebuild is a rebuilder's statement in a bundle.
@@ -50,11 +58,13 @@ type Rebuild struct {
 type SignedArtifact struct {
 	Artifact    string `json:"artifact"`
 	Fingerprint string `json:"fpr"`
-	// Attachable names the derived value that is signed, if the signature goes into the file.
+	// Attachable is set if the signature is meant to be embedded in the file. It names the
+	// part of the file that is signed, such as the rpm header or the Authenticode digest.
 	Attachable string `json:"attachable,omitzero"`
 }
 
-// ContentsOf parses the statements in a bundle. The report is nil if the bundle was not verified.
+// ContentsOf summarizes the statements in b. report is the result of verifying b, or nil if
+// b was not verified.
 func ContentsOf(b *evidence.Bundle, report *evidence.Report) (Contents, error) {
 	c, err := parseContents(b)
 	if err != nil {
