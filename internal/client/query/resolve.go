@@ -222,9 +222,8 @@ func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, 
 	}
 }
 
-// withMatch returns t resolved to m. A matched file resolves to its release for [ToShow],
-// and otherwise to its own digest. So does a withdrawn file that has no release, for any
-// purpose: it keeps its own digest.
+// withMatch returns t resolved to m. A matched file resolves to its release if it has one
+// and purpose is [ToShow]. Otherwise it resolves to its own digest.
 func (t Target) withMatch(m bus.Match, purpose Purpose) Target {
 	switch {
 	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
