@@ -62,7 +62,7 @@ type List struct {
 	Until        attest.Time        `json:"until,omitzero"`
 	Later        bool               `json:"-"` // not the first page
 
-	asked query // the request's parameters, for the URLs of other pages
+	params query // the request's parameters, for the URLs of other pages
 }
 
 // Count is the number of releases in a state.
@@ -110,16 +110,16 @@ func (b *Board) list(r *http.Request) (any, error) {
 	l := List{
 		Schema: "reprosign.releases.v1", Suite: f.Suite, State: f.State, Source: f.Source, Version: f.Version, Architecture: f.Architecture,
 		Rebuilder: f.Rebuilder, Since: f.Since, Until: f.Until, Later: !f.Before.Opened.IsZero(),
-		Result: f.Result, Published: f.Published, LastTries: f.LastTries, Suites: []string{}, asked: q.with("before", ""),
+		Result: f.Result, Published: f.Published, LastTries: f.LastTries, Suites: []string{}, params: q.with("before", ""),
 	}
-	l.count(counts)
+	l.setCounts(counts)
 	more := len(found) > limit
 	if l.Releases, err = b.summaries(r.Context(), found[:min(len(found), limit)]); err != nil {
 		return nil, err
 	}
 	if more {
 		last := found[limit-1]
-		l.Next = l.asked.with("before", formatPosition(coordinator.Position{Opened: last.Opened, Release: last.Release})).encode()
+		l.Next = l.params.with("before", formatPosition(coordinator.Position{Opened: last.Opened, Release: last.Release})).encode()
 	}
 	if votes, err := q.flag("votes"); !votes || err != nil {
 		return l, err
@@ -168,20 +168,20 @@ func (b *Board) addVotes(ctx context.Context, releases []Summary) error {
 	}
 	votes, err := b.reader.VotesOf(ctx, ids)
 	for i, id := range ids {
-		of, _, _ := voteMatrix(&coordinator.View{Votes: votes[id]}, nil)
-		releases[i].Votes = &of
+		rows, _, _ := voteMatrix(&coordinator.View{Votes: votes[id]}, nil)
+		releases[i].Votes = &rows
 	}
 	return err
 }
 
-func (l *List) count(counts map[string]map[coordinator.State]int) {
+func (l *List) setCounts(counts map[string]map[coordinator.State]int) {
 	sum := map[coordinator.State]int{}
-	for suite, of := range counts {
+	for suite, byState := range counts {
 		l.Suites = append(l.Suites, suite)
 		if l.Suite != "" && l.Suite != suite {
 			continue
 		}
-		for state, n := range of {
+		for state, n := range byState {
 			sum[state] += n
 		}
 	}
@@ -197,15 +197,15 @@ func (l List) Only(state coordinator.State) string {
 	if state == l.State {
 		state = ""
 	}
-	return l.asked.with("state", string(state)).with("result", "").with("published", "").encode()
+	return l.params.with("state", string(state)).with("result", "").with("published", "").encode()
 }
 
 // WithTries returns the query string of the first page with the parameter "tries" set to
 // which: "all" or "last".
-func (l List) WithTries(which string) string { return l.asked.with("tries", which).encode() }
+func (l List) WithTries(which string) string { return l.params.with("tries", which).encode() }
 
 // Newest returns the query part of the URL of the first page.
-func (l List) Newest() string { return l.asked.encode() }
+func (l List) Newest() string { return l.params.encode() }
 
 // ResultWords returns the result by which the list is filtered, as pages call it.
 func (l List) ResultWords() string {

@@ -33,7 +33,7 @@ const (
 func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published ...attest.Artifact) (votes []Vote, files []string, more int) {
 	votes = []Vote{}
 	reference := digests(published) // the agreed files if there are any, else the published files
-	whole := false                  // whether a file that is not in the reference differs
+	referenceIsComplete := false    // whether a file that is not in the reference differs
 	var builds []map[string]attest.Digest
 	for _, from := range v.Votes {
 		votes = append(votes, Vote{
@@ -42,7 +42,7 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 		if built := digests(sets[from.Set]); len(built) > 0 {
 			builds = append(builds, built)
 			if from.View == policy.ViewAgrees {
-				reference, whole = built, true
+				reference, referenceIsComplete = built, true
 			}
 		}
 	}
@@ -50,11 +50,11 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 		return votes, nil, 0
 	}
 	alike, unlike := splitByAgreement(builds, digests(published))
-	if !whole && !v.Claimed { // without an agreed set or a claim, the reference is the files that all builds share
+	if !referenceIsComplete && !v.Claimed { // without an agreed set or a claim, the reference is the files that all builds share
 		for _, name := range alike {
 			reference[name] = builds[0][name]
 		}
-		whole = true
+		referenceIsComplete = true
 	}
 	sortByRank(unlike, sets)
 	sortByRank(alike, sets)
@@ -64,7 +64,7 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 	for i := range votes {
 		if built := digests(sets[votes[i].Set]); len(built) > 0 {
 			for _, name := range files {
-				votes[i].Artifacts = append(votes[i].Artifacts, compareCell(name, built, reference, whole))
+				votes[i].Artifacts = append(votes[i].Artifacts, compareCell(name, built, reference, referenceIsComplete))
 			}
 		}
 	}
@@ -99,12 +99,12 @@ func splitByAgreement(builds []map[string]attest.Digest, published map[string]at
 
 // compareCell compares the file name in built with reference. If reference lacks the file,
 // the result is "differs" if whole is true, and otherwise [viewBuilt].
-func compareCell(name string, built, reference map[string]attest.Digest, whole bool) Cell {
+func compareCell(name string, built, reference map[string]attest.Digest, referenceIsComplete bool) Cell {
 	digest, ok := built[name]
 	switch {
 	case !ok:
 		return Cell{Name: name, View: viewAbsent}
-	case reference[name].IsZero() && !whole:
+	case reference[name].IsZero() && !referenceIsComplete:
 		return Cell{Name: name, View: viewBuilt, SHA256: digest}
 	case digest == reference[name]:
 		return Cell{Name: name, View: policy.ViewAgrees, SHA256: digest}
