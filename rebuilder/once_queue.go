@@ -21,6 +21,7 @@ const redeliveryTime = bus.AckWait + 5*time.Second
 type heldTask struct {
 	bus.TaskMessage
 
+	// stopExtending stops renewing the task's acknowledgement deadline on the bus.
 	stopExtending func()
 }
 
@@ -35,11 +36,13 @@ type queue struct {
 	redeliveryDeadline time.Time
 	held               atomic.Int64 // number of tasks that this run holds
 
+	// taking serializes calls to next, and guards the four fields below.
 	taking sync.Mutex
-	// redelivered holds redelivered tasks, which an earlier run did not finish. One of them may
-	// crash the machine each time, so they come after the new tasks, and in random order.
+	// redelivered holds the tasks that the bus had delivered before, such as to an earlier
+	// run. One of them may crash the machine each time, so they come after the new tasks,
+	// and in random order.
 	redelivered   []heldTask
-	late          []heldTask // tasks of decided releases, which come last
+	late          []heldTask // tasks of releases whose outcome is already settled; they come last
 	heldElsewhere int        // tasks that were held elsewhere when the queue ran empty
 	waitLogged    bool       // the wait for those tasks has been logged
 
@@ -96,7 +99,10 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 		switch waited := time.Since(idle); {
 		case backlog.New > 0 && waited > q.Patience:
 			return nil, bus.Errorf(bus.KindUnavailable, "the bus has tasks for rebuilder %s, but delivered none within %v", q.Name, q.Patience)
+		// New tasks are waiting, so request one again.
 		case backlog.New > 0:
+		// There is other work, so do not wait. If only late tasks remain, this returns nil,
+		// and next picks one of them.
 		case len(q.redelivered)+len(q.late) > 0:
 			return takeAny(&q.redelivered), nil
 		case waited < time.Second: // the bus counts acknowledgements a moment after it gets them

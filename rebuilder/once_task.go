@@ -19,9 +19,9 @@ func (j *job) String() string {
 	return fmt.Sprintf("release %s (%s %s %s)", j.id.Short(), j.request.Source, j.request.Version, j.request.Architecture)
 }
 
-// runTask processes one task as far as this run can, and counts it in the summary. ended is
-// true if no later run should get the task. An error ends the run. Canceling ctx cancels
-// only the build: a result that exists by then is still delivered.
+// runTask processes one task as far as this run, one call to [Agent.Once], can. ended is
+// true if no later run should get the task. An error ends the run. Canceling ctx cancels a
+// running build, but the statement about a finished build is still delivered.
 func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error) {
 	j, err := r.verifyTask(ctx, task)
 	if _, later := errors.AsType[*retryLaterError](err); later {
@@ -53,8 +53,6 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	case err != nil:
 		return false, fmt.Errorf("%v: %w", j, err)
 	}
-	// Upload the outputs now, because the process may be killed during its next build. The
-	// end of the run tries again, and reports errors.
 	if built, _ := r.Spool.has(j.id, outputsDir); built && ended {
 		if err := r.offer(ctx, bus.Offer{Release: j.id, Leaving: true}); err != nil {
 			r.Log.WarnContext(ctx, "uploading outputs failed, retrying at the end of the run", slog.Any("release", j.id), slog.Any("reason", err))
