@@ -61,9 +61,14 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	return ended, nil
 }
 
-// deliverFinalStatement delivers the rebuilder's one final statement about j's release. It
-// builds only if neither the spool nor the coordinator has such a statement. ended is false
-// if the task must be left to the next run.
+// deliverFinalStatement delivers the rebuilder's one final statement about j's release: its
+// vote, or its report that the build failed or timed out. ended is false if the task must
+// be left to the next run.
+//
+// A run may start with an empty spool (its directory of tasks and statements). So each
+// final statement is first deposited: the coordinator stores an encrypted copy, and the
+// first copy wins. deliverFinalStatement builds only if it finds a final statement neither
+// in the spool nor at the coordinator.
 func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool, err error) {
 	ctx := context.WithoutCancel(builds)
 	_, hasFinal, err := r.Spool.LastWord(j.id)
@@ -77,6 +82,8 @@ func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool,
 		return false, errEnded
 	}
 	deposit := func(d bus.Deposit) (bus.Deposited, error) { return r.Bus.Deposit(ctx, r.Name, d) }
+	// A deposit without a statement stores nothing, and only queries what the coordinator
+	// has.
 	stored, err := deposit(bus.Deposit{Release: j.id})
 	if err != nil {
 		return false, fmt.Errorf("asking for an earlier statement: %w", err)
@@ -144,9 +151,10 @@ func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool,
 	return true, nil
 }
 
-// reportFault reports a fault of this machine, after which the release is left to the next
-// run. The coordinator accepts only a few statements per release, so each cause is
-// published only once across runs. reported lists the causes that it already has.
+// reportFault counts a fault of this machine, after which the release is left to the next
+// run, and reports it to the coordinator. The coordinator accepts only a few statements per
+// release. So nothing is sent if reported, the causes that the coordinator already has,
+// contains this cause or has maxReports entries.
 func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	r.countTask(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",

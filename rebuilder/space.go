@@ -19,9 +19,11 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// runWithSpace runs a job's back-end. The agent cannot know how much space a build needs. So if the
-// build fills a disk, the agent frees twice the space that the build had, and runs it again. It reports
-// the full disk only when it can free no more, or when the runs have taken as long as one build may.
+// runWithSpace runs a job's back-end, and makes room for it on the disks. The agent (the
+// rebuilder's process) cannot know how much space a build needs. So if the build fills a
+// disk, the agent deletes files to double the free space that the build started with, and
+// runs it again. It gives up when it gains no space, when ctx ends, or when the runs
+// together have taken as long as one build may.
 func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 	a.freeSpace(ctx, nil)
 	started := time.Now()
@@ -43,6 +45,8 @@ func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 		if cause != attest.CauseDisk || ctx.Err() != nil || time.Since(started) >= a.Timeout {
 			return report
 		}
+		// If the spool, where the agent stores outputs, was full, only its disk needs more
+		// space.
 		if isAboutFileIn(a.Spool.dir, report.Err) {
 			freeBefore = spoolFreeBefore
 		}
@@ -58,19 +62,22 @@ func isAboutFileIn(dir string, err error) bool {
 	return ok && strings.HasPrefix(failed.Path, filepath.Clean(dir)+"/")
 }
 
-// growSpace tries to double the space that a build had, and reports whether it has gained any. It
-// gains nothing if it deletes only the caches that the same build has filled.
+// growSpace tries to double freeBefore, the free space with which a build started. It
+// reports whether files were deleted and one of those disks now has more space than that.
+// Deleting only the caches that the same build has filled gains nothing.
 //
-// deletionsBefore is the count of deletions when the build began. What another slot has deleted since
-// then counts too, because builds that fill a disk together all need the space that the first one frees.
+// deletionsBefore is the count of deletions when the build began. Deletions for other
+// builds since then count too, because builds that fill a disk together all need the space
+// that the first one frees.
 func (a *Agent) growSpace(ctx context.Context, freeBefore diskspace.Space, deletionsBefore int64) bool {
 	a.freeSpace(ctx, freeBefore.Doubled(sandbox.DefaultDiskBytes))
 	now := diskspace.Free(append([]string{a.Spool.dir}, a.Directories...)...)
 	return a.deletions.Load() > deletionsBefore && now.Exceeds(freeBefore)
 }
 
-// freeSpace deletes caches, and then the outputs of finished releases, until each disk has its reserve
-// and the wanted space. It deletes nothing on a disk that has both.
+// freeSpace deletes files on the disks that have less free space than wanted, which may be
+// nil, or than the reserve of [diskspace.IsShort]. It deletes the back-ends' caches first,
+// then build environments, and then the outputs of finished releases.
 func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) {
 	a.freeing.Lock()
 	defer a.freeing.Unlock()
@@ -93,6 +100,7 @@ func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) {
 	}
 	count, err = a.deleteOutputs(ctx, isShort)
 	logDeletion("outputs of finished releases", count, err)
+	// The spare file reserves the space that the agent needs to start on a full disk.
 	if !diskspace.IsShort(a.Spool.dir, nil) {
 		logDeletion("spare file", 0, a.Spool.holdSpare())
 	}
@@ -123,8 +131,9 @@ func (a *Agent) deleteCaches(isShort func(string) bool) (count int, err error) {
 	return count, nil
 }
 
-// deleteOutputs deletes the outputs and logs of finished releases: first the uploaded releases and then
-// the others, each from the oldest. Their statements stay, so the agent never builds them again.
+// deleteOutputs deletes the outputs and logs of finished releases while the spool's disk is
+// short of space. Releases whose outputs were uploaded go first, and the oldest go first
+// within each group. Their statements stay, so the agent does not build them again.
 func (a *Agent) deleteOutputs(ctx context.Context, isShort func(string) bool) (count int, _ error) {
 	if !isShort(a.Spool.dir) {
 		return 0, nil
@@ -138,7 +147,7 @@ func (a *Agent) deleteOutputs(ctx context.Context, isShort func(string) bool) (c
 		finished, err := a.isFinished(ctx, b.release)
 		if err != nil {
 			errs = append(errs, err)
-			break // Each further question would wait for the coordinator too.
+			break // Further requests would probably time out too.
 		}
 		if !finished {
 			continue
@@ -171,8 +180,9 @@ func uploadedFirst(builds []storedBuild) []storedBuild {
 	return slices.Concat(uploaded, others)
 }
 
-// isFinished reports whether a release no longer waits for votes or signatures. That includes a release
-// that the coordinator has lost in a restore.
+// isFinished reports whether a release no longer waits for votes or signatures. That
+// includes a release that the coordinator does not know, as after a restore from a backup,
+// and one in the state "stolen", which was signed on the strength of a stolen key.
 func (a *Agent) isFinished(ctx context.Context, release attest.Digest) (bool, error) {
 	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if bus.KindOf(err) == bus.KindNotFound {

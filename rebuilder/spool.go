@@ -17,23 +17,25 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// Spool stores an agent's tasks and statements on disk, one directory per release:
+// Spool stores the tasks and statements of an agent (one process of a rebuilder) on disk,
+// in one directory per release. Its main files are:
 //
 //	<release id>/task.json      the task, made durable before the build begins
 //	<release id>/result.json    the unsigned build result, while it may still be signed
 //	<release id>/vote.json      the newest signed statement, with its artifact list
-//	<release id>/tries.json     the tries that failed by a fault of the machine
-//	<release id>/receipt.json   the coordinator's receipt or rejection
-//	<release id>/decision.json  a decision that does not list the statement
-//	<release id>/complaint.json the complaint about that decision, with its proof
+//	<release id>/tries.json     the builds that failed by a fault of the machine
+//	<release id>/receipt.json   the coordinator's signed receipt or rejection
+//	<release id>/decision.json  a signer's decision that does not list the statement
+//	<release id>/complaint.json the public complaint about that decision, with its proof
 //	<release id>/published.json the complaint's position in the log
 //	<release id>/out/           the outputs
 //	<release id>/evidence/, inputs.json, log   records of how they were built
 //	<release id>/uploaded       an empty file, once outputs have been uploaded
-//	late/<release id>           the task of a decided release that is not built yet
+//	late/<release id>           a task that is put off because its release is decided
 //	policies/                   the policies that the agent knows
 //	place.json                  how far the agent has read the log
-//	spare                       reserves the space that the next start needs
+//	checkpoint.txt              the log's checkpoint that the agent verified last
+//	spare                       reserves the disk space that the next start needs
 //	agent                       the agent's name in heartbeats
 //
 // The statement in vote.json is final if it is a vote, or reports that the source does not
@@ -52,13 +54,13 @@ type Spool struct {
 	statementMu sync.Mutex // serializes changes to statements and their receipts
 
 	mu          sync.Mutex
-	pending     map[attest.Digest]pending       // statements without a receipt, by digest
+	pending     map[attest.Digest]pending       // statements that await a receipt, by digest
 	messages    map[attest.Digest]attest.Digest // message digest → statement digest, for the pending statements
 	omitted     map[attest.Digest]attest.Digest // statement → release whose decision does not list it
 	unpublished map[attest.Digest]bool          // releases with a complaint that the log does not show
 
-	results        map[attest.Digest]keptResult // by request
-	unwritten      map[attest.Digest]tries      // records that could not be written to disk, by release
+	results        map[attest.Digest]keptResult // the release that has a stored result, by request digest
+	unwritten      map[attest.Digest]tries      // contents of tries.json that could not be written, by release
 	statementTimes map[attest.Digest]time.Time  // times of recent statements, by release; nil until recent is called
 }
 
@@ -76,8 +78,8 @@ const (
 	fileMode  = 0o600
 )
 
-// OpenSpool opens or creates the spool in dir, and locks it. It fails if the spool is
-// already in use. If a stored file is damaged, the error names the file and its release.
+// OpenSpool opens or creates the spool in dir, locks it, and loads the unfinished work. It
+// fails if the spool is already in use, or if a file that it loads is damaged.
 func OpenSpool(dir string) (*Spool, error) {
 	if err := makePrivate(dir); err != nil {
 		return nil, fmt.Errorf("opening spool: %w", err)
@@ -124,12 +126,14 @@ func (s *Spool) load(release attest.Digest) error {
 	}
 	v, err := s.Message(release)
 	if errors.Is(err, fs.ErrNotExist) {
+		// There is no statement yet. Read the task only to detect damage early.
 		_, err = s.Task(release)
 		return err
 	}
 	if err != nil {
 		return err
 	}
+	// The zero time makes the statement due for resending at once.
 	s.markPending(release, v, time.Time{})
 	return nil
 }
@@ -151,7 +155,7 @@ func (s *Spool) Replay() error {
 	})
 }
 
-// Begun reports whether release was started in this spool, by this or an earlier process.
+// Begun reports whether the spool has the task of release, which [Spool.Start] stores.
 func (s *Spool) Begun(release attest.Digest) (bool, error) { return s.has(release, taskFile) }
 
 // Start durably records that release is being built, and removes the result and outputs of
@@ -174,6 +178,8 @@ func (s *Spool) Start(release attest.Digest, task bus.Task) error {
 	if err != nil {
 		return err
 	}
+	// The task is already stored, so this is a retry. Running lets [Spool.Interrupted]
+	// detect a crash during it.
 	if begun {
 		t, err := s.tries(release)
 		if err != nil {

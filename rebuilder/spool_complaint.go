@@ -14,21 +14,26 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
+// If a logged decision omits a statement that the coordinator confirmed with a signed
+// receipt, the rebuilder publishes a complaint in the log. The spool, the rebuilder's
+// directory of state, records each step in a file of the release: the decision, the
+// complaint, and the complaint's publication. logPositionFile is at the top of the spool.
 const (
 	decisionFile    = "decision.json"
 	complaintFile   = "complaint.json"
 	publishedFile   = "published.json"
 	logPositionFile = "place.json"
 
+	// maxLogPosition is the maximum size of logPositionFile, in bytes.
 	maxLogPosition = 16 << 10
 )
 
-// logPosition records how far an agent has read the log. It describes the tree of the
-// entries read so far, which was verified against a checkpoint.
+// logPosition records how far the rebuilder has read the log. It describes the Merkle tree
+// of the entries read so far, which was verified against a checkpoint.
 type logPosition struct {
 	Origin string          `json:"origin"`
 	Size   int64           `json:"size"`
-	Edge   []attest.Digest `json:"edge"` // the tree's right edge
+	Edge   []attest.Digest `json:"edge"` // the subtree hashes needed to append further entries
 }
 
 // published is the content of publishedFile: a complaint's digest and its index in the log.
@@ -48,6 +53,7 @@ func (s *Spool) loadComplaint(release attest.Digest) error {
 		}
 	}
 	switch {
+	// A published complaint needs no more work.
 	case exists[publishedFile]:
 	case exists[complaintFile]:
 		if _, err := s.Complaint(release); err != nil {
@@ -74,7 +80,8 @@ func (s *Spool) hasUnpublishedComplaint(release attest.Digest) bool {
 	return s.unpublished[release]
 }
 
-// Unheard returns the releases whose complaint is not in the log yet, sorted by id.
+// Unheard returns the releases whose complaint has not been seen in the log yet, sorted by
+// id.
 func (s *Spool) Unheard() []attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,9 +90,9 @@ func (s *Spool) Unheard() []attest.Digest {
 	return releases
 }
 
-// Lacking returns the statements that their release's decision omits, each mapped to its
-// release. A statement is listed from [Spool.PutDecision] until [Spool.PutComplaint] or
-// [Spool.DropDecision].
+// Lacking returns the statements that a stored decision omits and that have no complaint
+// yet, each mapped to its release. [Spool.PutDecision] adds a statement, and
+// [Spool.PutComplaint] and [Spool.DropDecision] remove it.
 func (s *Spool) Lacking() map[attest.Digest]attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,8 +105,9 @@ func (s *Spool) clearOmitted(release attest.Digest) {
 	maps.DeleteFunc(s.omitted, func(_, r attest.Digest) bool { return r == release })
 }
 
-// PutDecision stores the decision e about release, which omits the spool's statement. A
-// complaint needs the statement's receipt, which may arrive only later.
+// PutDecision stores the decision e about release, which omits the spool's statement. The
+// decision must be kept because a complaint needs the statement's receipt, which may arrive
+// later.
 func (s *Spool) PutDecision(release, statement attest.Digest, e *attest.Envelope) error {
 	data, err := e.Encode()
 	if err != nil {

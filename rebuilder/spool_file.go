@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// removedPrefix marks a release's directory that is being removed. Without it a
-// crash could leave a task without its statement, as if a build had been
+// removedPrefix marks a release's directory that is being removed. The [Spool] keeps each
+// release's task and statement as files in one such directory. If they were deleted in
+// place, a crash could leave a task without its statement, as if a build had been
 // interrupted.
 const removedPrefix = ".removed-"
 
@@ -50,8 +51,8 @@ func read[T any](s *Spool, release attest.Digest, name string, parse func([]byte
 	return v, nil
 }
 
-// each calls f for every release that was started. It continues after errors, and returns
-// them joined.
+// each calls f for every release whose task is stored. It continues after errors, and
+// returns them joined.
 func (s *Spool) each(f func(attest.Digest) error) error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {

@@ -19,14 +19,20 @@ const (
 	maxResult  = 4 * bus.MaxVote // maximum size of that file, in bytes
 )
 
-// result is the outcome of a build. It is not signed, so it does not commit the agent to
-// anything.
+// result is the outcome of a build, as the [Spool] stores it on disk. It is not signed, so
+// it does not commit the rebuilder to anything.
+//
+// A publisher's request can have several attempts, each of which is a release with its own
+// opening (the coordinator's signed start of the release). A stored result can be signed
+// for a later attempt, which saves a build.
 type result struct {
-	// Statement is the payload of a rebuild statement. Signing changes only its release.
+	// Statement is the encoded, unsigned [attest.Rebuild]. Signing replaces only its
+	// release id.
 	Statement []byte           `json:"statement"`
 	Artifacts attest.Artifacts `json:"artifacts,omitempty"`
 	States    []attest.State   `json:"states,omitempty"`
-	// Names lists the file and package names that the build has checked against the suite's tag rules.
+	// Names lists the file and package names that were checked against the names that the
+	// suite reserves for other sources. They are checked again before the result is reused.
 	Names []string `json:"names,omitempty"`
 }
 
@@ -55,7 +61,7 @@ func (a *Agent) resultOf(j *job, report backend.Report) (result, error) {
 	return res, err
 }
 
-// keptResult identifies the release for which the spool has the newest result of a request.
+// keptResult identifies the release whose stored result is the current one for a request.
 type keptResult struct {
 	release      attest.Digest
 	opening      attest.Opening
