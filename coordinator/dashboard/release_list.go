@@ -40,27 +40,33 @@ var states = []coordinator.State{
 	coordinator.Held, coordinator.Conflict, coordinator.Expired, coordinator.Withdrawn, coordinator.Stolen,
 }
 
-// List holds the contents of the page that lists releases.
+// List holds the contents of the page that lists releases, which the API also serves as
+// JSON.
+//
+// A version can be built several times, for example with different recipes. Each of these
+// releases is called a try, and the list can hide the tries that a later one has replaced.
 type List struct {
 	Schema   string    `json:"schema"`
 	Suites   []string  `json:"suites"`
-	Counts   []Count   `json:"counts"` // of the suites listed
+	Counts   []Count   `json:"counts"` // for Suite, or for all suites if it is empty
 	Releases []Summary `json:"releases"`
 	// Next is the query part of the URL of the next page, empty on the last page.
 	Next string `json:"next,omitzero"`
 	// The filters of the list. Empty fields have no effect.
-	Suite        string             `json:"suite,omitzero"`
-	State        coordinator.State  `json:"state,omitzero"`
-	Source       string             `json:"source,omitzero"`
-	Version      string             `json:"version,omitzero"`
-	Architecture string             `json:"architecture,omitzero"`
-	Rebuilder    string             `json:"rebuilder,omitzero"`
-	Result       coordinator.Result `json:"result,omitzero"`
-	Published    standing.Rating    `json:"published,omitzero"`
-	LastTries    bool               `json:"lastTries,omitzero"` // Releases and Counts leave out replaced tries
-	Since        attest.Time        `json:"since,omitzero"`
-	Until        attest.Time        `json:"until,omitzero"`
-	Later        bool               `json:"-"` // not the first page
+	Suite        string            `json:"suite,omitzero"`
+	State        coordinator.State `json:"state,omitzero"`
+	Source       string            `json:"source,omitzero"`
+	Version      string            `json:"version,omitzero"`
+	Architecture string            `json:"architecture,omitzero"`
+	Rebuilder    string            `json:"rebuilder,omitzero"`
+	// Result filters by the outcome of a package's newest version, and Published by the
+	// outcome of its published version.
+	Result    coordinator.Result `json:"result,omitzero"`
+	Published standing.Rating    `json:"published,omitzero"`
+	LastTries bool               `json:"lastTries,omitzero"` // hide undecided tries that a later try follows
+	Since     attest.Time        `json:"since,omitzero"`
+	Until     attest.Time        `json:"until,omitzero"`
+	Later     bool               `json:"-"` // not the first page
 
 	params query // the request's parameters, for the URLs of other pages
 }
@@ -71,6 +77,7 @@ type Count struct {
 	N     int               `json:"n"`
 }
 
+// list serves one page of the releases that match the request's [listParameters].
 func (b *Board) list(r *http.Request) (any, error) {
 	q, err := listParameters.read(r)
 	if err != nil {
@@ -85,11 +92,13 @@ func (b *Board) list(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// By default, the HTML page shows only the last try of each package. The JSON lists
-	// every release, for compatibility.
+	// By default, the HTML page hides replaced tries. The JSON lists every release, for
+	// compatibility.
 	f.LastTries = q["tries"] == "last" || q["tries"] == "" && kindOf(r.URL.Path) == kindPage
 	// Read one extra release to learn whether there is a next page.
 	found, err := b.reader.Releases(r.Context(), f, limit+1)
+	// Sources and architectures are case-sensitive, so try them in lower case only if
+	// nothing matched as typed.
 	if low, changed := q.lower("source", "architecture"); err == nil && len(found) == 0 && changed {
 		q = low
 		f.Source = low["source"]
@@ -159,8 +168,8 @@ func filterOf(q query) (f coordinator.Filter, err error) {
 	return f, err
 }
 
-// addVotes sets the Votes field of each of releases. The reader has already applied the
-// embargo.
+// addVotes sets the Votes field of each of releases. The reader has already removed the
+// digests that are still secret.
 func (b *Board) addVotes(ctx context.Context, releases []Summary) error {
 	ids := make([]attest.Digest, len(releases))
 	for i, r := range releases {
@@ -174,6 +183,7 @@ func (b *Board) addVotes(ctx context.Context, releases []Summary) error {
 	return err
 }
 
+// setCounts sets l.Suites and l.Counts from the numbers of releases by suite and state.
 func (l *List) setCounts(counts map[string]map[coordinator.State]int) {
 	sum := map[coordinator.State]int{}
 	for suite, byState := range counts {
@@ -191,8 +201,9 @@ func (l *List) setCounts(counts map[string]map[coordinator.State]int) {
 	}
 }
 
-// Only returns the query part of the URL that shows only releases in this state. If the list
-// shows only this state already, the URL shows all states.
+// Only returns the query part of the URL that shows only releases in this state. If the
+// list shows only this state already, the URL shows all states. Either way, the URL drops
+// the filters "result" and "published".
 func (l List) Only(state coordinator.State) string {
 	if state == l.State {
 		state = ""
@@ -215,7 +226,7 @@ func (l List) ResultWords() string {
 	return string(l.Result)
 }
 
-// Filtered reports whether the list has a filter.
+// Filtered reports whether the list has a filter other than LastTries.
 func (l List) Filtered() bool {
 	return l.Suite != "" || l.Source != "" || l.State != "" || l.Version != "" || l.Architecture != "" || l.Rebuilder != "" ||
 		l.Result != "" || l.Published != "" || !l.Since.IsZero() || !l.Until.IsZero()
@@ -227,6 +238,8 @@ func formatPosition(p coordinator.Position) string {
 	return fmt.Sprintf("%d.%v", int64(p.Opened), p.Release)
 }
 
+// parsePosition parses a cursor. It accepts only the exact form that [formatPosition]
+// writes.
 func parsePosition(text string) (coordinator.Position, error) {
 	const decimal, bits = 10, 40
 	seconds, id, _ := strings.Cut(text, ".")
