@@ -53,6 +53,9 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	case err != nil:
 		return false, fmt.Errorf("%v: %w", j, err)
 	}
+	// Upload the outputs now, because the process may be killed during its next build. The
+	// end of the run tries again, and reports errors. Leaving tells the coordinator that
+	// this process may not be running when a publisher wants the files.
 	if built, _ := r.Spool.has(j.id, outputsDir); built && ended {
 		if err := r.offer(ctx, bus.Offer{Release: j.id, Leaving: true}); err != nil {
 			r.Log.WarnContext(ctx, "uploading outputs failed, retrying at the end of the run", slog.Any("release", j.id), slog.Any("reason", err))

@@ -160,7 +160,8 @@ func (s *Spool) loadResult(release attest.Digest) error {
 	return err
 }
 
-// isLater reports whether an opening follows another opening of the same request.
+// isLater reports whether o follows than, another opening of the same request. Openings are
+// ordered by policy serial, and then by attempt number.
 func isLater(o, than attest.Opening) bool {
 	if o.PolicySerial != than.PolicySerial {
 		return o.PolicySerial > than.PolicySerial
@@ -196,8 +197,8 @@ func (s *Spool) keptResults() []keptResult {
 	return slices.Collect(maps.Values(s.results))
 }
 
-// dropResult removes a result that will not be signed again, and gives up its release; see
-// [Spool.giveUp].
+// dropResult removes a result that will not be signed again. It also removes the release's
+// directory, unless the release has a receipt or a final statement.
 func (s *Spool) dropResult(k keptResult) error {
 	s.mu.Lock()
 	if s.results[k.opening.Request].release == k.release {

@@ -15,22 +15,26 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Retention limits of a spool.
+// Retention limits of a [Spool], the directory in which a rebuilder keeps its builds and
+// statements. A statement is final if it is a vote, or reports that the source failed to
+// build or timed out. A receipt is the coordinator's signed confirmation of a statement.
 const (
 	// KeepStatements is how long a statement stays after its receipt: a
 	// coordinator that was restored from a backup may need it again.
 	KeepStatements = 90 * 24 * time.Hour
-	// KeepOutputs is how long outputs, evidence and log stay after the release's deadline,
-	// when the release has been decided or never will be.
+	// KeepOutputs is how long outputs, evidence and log may stay after the release's
+	// deadline, by which the release has been decided or never will be. They are deleted
+	// earlier if space is short.
 	KeepOutputs = 7 * 24 * time.Hour
 	// DefaultKeep is the default limit on the total size of outputs, evidence and logs, in
 	// bytes. It is enough for a few hundred typical packages, or one of the largest.
 	DefaultKeep = 20 << 30
 )
 
-// Clean removes the files whose retention time has passed. It keeps a statement
-// indefinitely if it has no receipt, or if its complaint is not in the log yet. An error
-// for one release does not stop the cleaning of the others.
+// Clean removes the files whose retention time has passed. It keeps a final statement
+// indefinitely if it has no receipt, or if the rebuilder's complaint that a decision omits
+// it is not in the log yet. An error for one release does not stop the cleaning of the
+// others.
 func (s *Spool) Clean(now time.Time) error {
 	return s.each(func(release attest.Digest) error {
 		if err := s.cleanRelease(release, now); err != nil {
@@ -69,8 +73,9 @@ func (s *Spool) cleanRelease(release attest.Digest, now time.Time) error {
 	return s.removeBuildFiles(release)
 }
 
-// Shrink removes outputs, evidence and logs of the oldest builds until all together take at most
-// limit bytes. It keeps the files of a release that may be built again.
+// Shrink removes the outputs, evidence and logs of the oldest builds until the remaining
+// ones take at most limit bytes. It counts and removes only builds that have a final
+// statement.
 func (s *Spool) Shrink(limit int64) error {
 	builds, err := s.storedBuilds()
 	errs := []error{err}
@@ -90,7 +95,8 @@ func (s *Spool) Shrink(limit int64) error {
 
 // storedBuild describes the files of a build that has its final statement.
 type storedBuild struct {
-	release  attest.Digest
+	release attest.Digest
+	// ended is when the final statement was stored.
 	ended    time.Time
 	size     int64
 	uploaded bool
@@ -135,7 +141,8 @@ func (s *Spool) markUploaded(release attest.Digest) {
 	_ = s.write(release, uploadedFile, nil) // Without the mark, the outputs are only deleted later.
 }
 
-// removePartialOutputs removes the outputs of a build that a fault has ended. No statement names them.
+// removePartialOutputs removes the outputs of a build that ended with a fault of the
+// machine. No statement names them.
 func (s *Spool) removePartialOutputs(release attest.Digest) error {
 	return os.RemoveAll(s.path(release, outputsDir))
 }
@@ -193,4 +200,5 @@ func (s *Spool) holdSpare() error {
 	return durable.Replace(path, content, fileMode)
 }
 
+// releaseSpare deletes the spare file, which frees its space.
 func (s *Spool) releaseSpare() error { return os.RemoveAll(filepath.Join(s.dir, spareFile)) }
