@@ -59,8 +59,8 @@ func (s *Spool) Put(release attest.Digest, v bus.EncodedVote) error {
 	}
 	// The receipt of an earlier statement is removed first, so that the agent never mistakes it for the
 	// receipt of the new statement.
-	answered, err := s.has(release, receiptFile)
-	if answered && err == nil {
+	hasReceipt, err := s.has(release, receiptFile)
+	if hasReceipt && err == nil {
 		err = errors.Join(os.Remove(s.path(release, receiptFile)), durable.SyncDirectory(s.path(release)))
 	}
 	if err != nil {
@@ -109,8 +109,8 @@ func (s *Spool) abandon(release attest.Digest) error {
 func (s *Spool) markPendingIfUnanswered(release attest.Digest, v bus.EncodedVote) (bool, error) {
 	s.statementMu.Lock()
 	defer s.statementMu.Unlock()
-	answered, err := s.has(release, receiptFile)
-	if answered || err != nil {
+	hasReceipt, err := s.has(release, receiptFile)
+	if hasReceipt || err != nil {
 		return false, err
 	}
 	s.markPending(release, v, time.Now())
@@ -178,12 +178,12 @@ func (s *Spool) Vote(release attest.Digest) (bus.Vote, error) {
 
 // Pending returns the statements that have waited for a receipt for at least the duration quiet. Statements
 // from an earlier run of the agent are always included. The result maps each statement to its release.
-func (s *Spool) Pending(quiet time.Duration) map[attest.Digest]attest.Digest {
+func (s *Spool) Pending(minWait time.Duration) map[attest.Digest]attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := make(map[attest.Digest]attest.Digest, len(s.pending))
 	for statement, p := range s.pending {
-		if time.Since(p.since) >= quiet {
+		if time.Since(p.since) >= minWait {
 			out[statement] = p.release
 		}
 	}
@@ -202,14 +202,14 @@ func (s *Spool) Waiting(statement attest.Digest) bool {
 // the digest of the statement, or the digest of the whole message if the coordinator could not read it.
 // Acknowledge reports whether a statement of this spool was waiting for the answer. After [Spool.Replay], the
 // spool keeps the first receipt.
-func (s *Spool) Acknowledge(what attest.Digest, receipt *attest.Envelope) (bool, error) {
+func (s *Spool) Acknowledge(digest attest.Digest, receipt *attest.Envelope) (bool, error) {
 	s.statementMu.Lock()
 	defer s.statementMu.Unlock()
 	s.mu.Lock()
-	if statement, ok := s.messages[what]; ok {
-		what = statement
+	if statement, ok := s.messages[digest]; ok {
+		digest = statement
 	}
-	p, ok := s.pending[what]
+	p, ok := s.pending[digest]
 	s.mu.Unlock()
 	if !ok {
 		return false, nil
@@ -229,7 +229,7 @@ func (s *Spool) Acknowledge(what attest.Digest, receipt *attest.Envelope) (bool,
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.pending, what)
+	delete(s.pending, digest)
 	delete(s.messages, p.message)
 	return true, nil
 }

@@ -62,11 +62,11 @@ func (s *Spool) putTries(release attest.Digest, t tries) error {
 func (s *Spool) giveUp(release attest.Digest) error {
 	s.statementMu.Lock()
 	defer s.statementMu.Unlock()
-	answered, err := s.has(release, receiptFile)
+	hasReceipt, err := s.has(release, receiptFile)
 	if err != nil {
 		return err
 	}
-	if !answered {
+	if !hasReceipt {
 		return s.abandon(release)
 	}
 	t, err := s.tries(release)
@@ -82,8 +82,8 @@ func (s *Spool) giveUp(release attest.Digest) error {
 func (s *Spool) Interrupted() ([]attest.Digest, error) {
 	var out []attest.Digest
 	err := s.each(func(release attest.Digest) error {
-		_, said, err := s.LastWord(release)
-		if said || err != nil {
+		_, hasFinal, err := s.LastWord(release)
+		if hasFinal || err != nil {
 			return err
 		}
 		if finished, err := s.has(release, resultFile); finished || err != nil {

@@ -96,8 +96,8 @@ func (s *Spool) keepKnown(trust *policy.Chain) error {
 	}
 	known := trust.Since(0)
 	for i, v := range known {
-		at, kept := slices.BinarySearch(serials, v.Serial)
-		if kept {
+		at, stored := slices.BinarySearch(serials, v.Serial)
+		if stored {
 			continue
 		}
 		if at == len(serials) && i > 0 && !v.Succeeds(known[i-1]) {

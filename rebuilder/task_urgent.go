@@ -59,6 +59,6 @@ func (a *Agent) yieldsToUrgent(ctx context.Context, release attest.Digest) bool 
 	if err != nil || slices.Contains(reply.Urgent, release) {
 		return false
 	}
-	inWork := a.activeReleases()
-	return slices.ContainsFunc(a.urgent.fresh(reply.Urgent), func(urgent attest.Digest) bool { return !slices.Contains(inWork, urgent) })
+	active := a.activeReleases()
+	return slices.ContainsFunc(a.urgent.fresh(reply.Urgent), func(urgent attest.Digest) bool { return !slices.Contains(active, urgent) })
 }

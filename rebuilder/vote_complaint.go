@@ -19,11 +19,11 @@ import (
 // handleDecision handles the logged decision e. If the spool has a statement about the
 // release and the decision omits it, handleDecision stores the decision and calls dispute.
 func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
-	claimed, err := attest.ParseDecision(e.Payload)
+	unverified, err := attest.ParseDecision(e.Payload)
 	if err != nil {
 		return nil //nolint:nilerr // not a valid decision
 	}
-	hasStatement, err := a.Spool.has(claimed.Release, voteFile)
+	hasStatement, err := a.Spool.has(unverified.Release, voteFile)
 	if err != nil || !hasStatement {
 		return err
 	}
@@ -31,23 +31,23 @@ func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 	case a.decisionLogged <- struct{}{}:
 	default: // a signal is already pending
 	}
-	v, err := a.Spool.Vote(claimed.Release)
+	v, err := a.Spool.Vote(unverified.Release)
 	if err != nil {
 		return err
 	}
-	version, known := a.Trust.ByDigest(claimed.Policy)
+	version, known := a.Trust.ByDigest(unverified.Policy)
 	if !known {
 		if err := a.refreshPolicies(ctx); err != nil {
 			return err
 		}
-		version, known = a.Trust.ByDigest(claimed.Policy)
+		version, known = a.Trust.ByDigest(unverified.Policy)
 	}
 	if !known {
-		return a.reportInvalidEntry(ctx, "decision about release %s under policy %d, which does not follow from the pinned one, or is older", claimed.Release, claimed.PolicySerial)
+		return a.reportInvalidEntry(ctx, "decision about release %s under policy %d, which does not follow from the pinned one, or is older", unverified.Release, unverified.PolicySerial)
 	}
 	decision, err := attest.OpenDecision(e, version.SignerKey)
 	if err != nil {
-		return a.reportInvalidEntry(ctx, "decision about release %s: %w", claimed.Release, err)
+		return a.reportInvalidEntry(ctx, "decision about release %s: %w", unverified.Release, err)
 	}
 	if slices.Contains(decision.Votes, v.Envelope.Digest()) {
 		return nil
@@ -87,7 +87,7 @@ func (a *Agent) disputeAll() error {
 func (a *Agent) dispute(release attest.Digest) error {
 	a.complaintMu.Lock()
 	defer a.complaintMu.Unlock()
-	if made, err := a.Spool.has(release, complaintFile); made || err != nil {
+	if hasComplaint, err := a.Spool.has(release, complaintFile); hasComplaint || err != nil {
 		return err
 	}
 	receipt, err := a.Spool.Receipt(release)
