@@ -13,12 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// pending is a statement for which the spool has no receipt yet. The agent resends it until a receipt or a
-// rejection arrives.
+// pending is a statement that awaits its receipt, the coordinator's signed confirmation.
+// The [Spool] stores statements and receipts on disk, so that the agent (the rebuilder's
+// process) can resend a statement until a receipt or a rejection arrives.
 type pending struct {
 	release attest.Digest
+	// message is the digest of the whole bus message that carries the statement.
 	message attest.Digest
-	since   time.Time // zero for a statement from an earlier run of the agent
+	since   time.Time // when the wait began; zero after a restart or [Spool.Replay]
 }
 
 // markPending records that a statement is waiting for its receipt.
@@ -45,8 +47,9 @@ func (s *Spool) clearPending(release attest.Digest) {
 	})
 }
 
-// Put stores a signed statement durably, in the form in which it is sent. It replaces an earlier report of a
-// fault, but refuses to replace a final statement.
+// Put stores a signed statement durably, in the form in which it is sent, and marks it as
+// pending. It replaces an earlier report of a fault of the machine. It refuses to replace a
+// final statement: a vote, or a report that the build failed or timed out.
 func (s *Spool) Put(release attest.Digest, v bus.EncodedVote) error {
 	s.statementMu.Lock()
 	defer s.statementMu.Unlock()
@@ -176,8 +179,9 @@ func (s *Spool) Vote(release attest.Digest) (bus.Vote, error) {
 	})
 }
 
-// Pending returns the statements that have waited for a receipt for at least the duration quiet. Statements
-// from an earlier run of the agent are always included. The result maps each statement to its release.
+// Pending returns the statements that have awaited a receipt for at least minWait, each
+// mapped to its release. Statements that were pending at the agent's start, or that
+// [Spool.Replay] marked, count as having waited forever.
 func (s *Spool) Pending(minWait time.Duration) map[attest.Digest]attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,7 +194,7 @@ func (s *Spool) Pending(minWait time.Duration) map[attest.Digest]attest.Digest {
 	return out
 }
 
-// Waiting reports whether a statement of this spool has no receipt.
+// Waiting reports whether statement is pending, that is, awaits a receipt or rejection.
 func (s *Spool) Waiting(statement attest.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -198,10 +202,10 @@ func (s *Spool) Waiting(statement attest.Digest) bool {
 	return ok
 }
 
-// Acknowledge stores a receipt or rejection, after which the agent no longer resends the statement. what is
-// the digest of the statement, or the digest of the whole message if the coordinator could not read it.
-// Acknowledge reports whether a statement of this spool was waiting for the answer. After [Spool.Replay], the
-// spool keeps the first receipt.
+// Acknowledge stores a receipt or rejection for a pending statement, which is then no
+// longer resent. It reports whether digest named a pending statement. digest is that of the
+// statement, or of the whole message if the coordinator could not read it. If a receipt is
+// already stored, as after [Spool.Replay], the spool keeps that one.
 func (s *Spool) Acknowledge(digest attest.Digest, receipt *attest.Envelope) (bool, error) {
 	s.statementMu.Lock()
 	defer s.statementMu.Unlock()

@@ -12,7 +12,9 @@ const (
 	maxTriesSize = 4 << 10 // maximum size of that file, in bytes
 )
 
-// tries records the failed tries to build a release, which ended by faults of the machine.
+// tries records the runs of a release's build, called tries, that ended with a fault of the
+// machine, such as a full disk. The rebuilder uses it to schedule the next try and to limit
+// its fault reports. The [Spool] stores it in triesFile, in the release's directory.
 type tries struct {
 	Failed  int          `json:"failed"`
 	Running bool         `json:"running,omitzero"` // a further try has begun and not ended
@@ -56,9 +58,10 @@ func (s *Spool) putTries(release attest.Digest, t tries) error {
 	return err
 }
 
-// giveUp records that release will not be built here again. It removes the release's
-// directory, unless the release has a receipt or a final statement, in which case its log
-// may still be requested.
+// giveUp cleans up after a release that the rebuilder stops working on. It removes the
+// release's directory, unless the release has a receipt from the coordinator or a final
+// statement (a vote, or a report of a failed or timed-out build). In those cases its build
+// log may still be requested.
 func (s *Spool) giveUp(release attest.Digest) error {
 	s.statementMu.Lock()
 	defer s.statementMu.Unlock()
@@ -73,12 +76,14 @@ func (s *Spool) giveUp(release attest.Digest) error {
 	if err != nil || !t.Running {
 		return err
 	}
+	// Otherwise the next start would take the try for one that a crash interrupted.
 	t.Running = false
 	return s.putTries(release, t)
 }
 
-// Interrupted returns the releases whose build was started, but has neither a result nor a
-// fault report.
+// Interrupted returns the releases whose latest try began, but left no result, no final
+// statement and no record of a fault. When the rebuilder starts, these are the builds that
+// a crash interrupted.
 func (s *Spool) Interrupted() ([]attest.Digest, error) {
 	var out []attest.Digest
 	err := s.each(func(release attest.Digest) error {
@@ -94,7 +99,9 @@ func (s *Spool) Interrupted() ([]attest.Digest, error) {
 			return err
 		}
 		reported, err := s.has(release, voteFile)
-		// A release's first try writes no triesFile, and earlier versions never wrote one.
+		// Running is set only for retries. An interrupted first try leaves neither a
+		// recorded failure nor a statement. The statement is checked too, because earlier
+		// versions reported faults without writing triesFile.
 		if t.Running || t.Failed == 0 && !reported {
 			out = append(out, release)
 		}

@@ -13,9 +13,12 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// handleTask processes one task, and tells the bus whether to deliver it again. ctx belongs to the
-// subscription. The work runs in the context builds, so that a running build can finish after the subscription
-// has ended.
+// handleTask processes one task, the coordinator's message to build a release, and tells
+// the bus whether to deliver it again. It may then go to any agent, that is, any process of
+// this rebuilder.
+//
+// ctx belongs to the subscription. The work runs in the context builds, so that a running
+// build can finish after the subscription has ended.
 func (a *Agent) handleTask(ctx, builds context.Context, m bus.TaskMessage) {
 	if ctx.Err() != nil {
 		// This agent is stopping. Another agent of the rebuilder may take the task.
@@ -164,9 +167,9 @@ func keepTaskAlive(m bus.TaskMessage) (stop func()) {
 	}
 }
 
-// runJob builds a release if necessary, and publishes the agent's final statement about it. After a fault of
-// this machine, it returns how long to wait before the task is delivered again, to this agent or to another
-// agent of the rebuilder.
+// runJob builds a release if necessary, and publishes the rebuilder's final statement about
+// it: its vote, or its report that the build failed or timed out. If again is not zero, as
+// after a fault of this machine, the task should be delivered again after that time.
 func (a *Agent) runJob(ctx context.Context, j *job, mode queueing) (again time.Duration, err error) {
 	_, hasFinal, err := a.Spool.LastWord(j.id)
 	if err != nil {
@@ -208,16 +211,21 @@ func (a *Agent) runJob(ctx context.Context, j *job, mode queueing) (again time.D
 		return 0, a.drop(ctx, j.id, err)
 	}
 	if kept, _ := a.Spool.has(j.id, resultFile); kept {
-		// The agent acknowledges the task in spite of the error. Otherwise every machine of the rebuilder
-		// would build the release while the coordinator is unavailable.
+		// The spool, the agent's directory of state, has the build's result, which
+		// pendingResultsLoop will turn into a statement. So acknowledge the task in spite
+		// of the error. Otherwise every machine of the rebuilder would build the release
+		// while the coordinator is unavailable.
 		a.Log.WarnContext(ctx, "the result stays in the spool until it can be deposited", slog.Any("release", j.id), slog.Any("reason", err))
 		return 0, nil
 	}
 	return 0, err
 }
 
-// makeFinalStatement stores the rebuilder's final statement about a release in the spool. It builds the
-// release unless another agent of the rebuilder has already made that statement.
+// makeFinalStatement stores the rebuilder's final statement about a release in the spool.
+// Agents agree on that statement by depositing an encrypted copy at the coordinator, where
+// the first deposit wins. If there is no deposit and no usable stored result,
+// makeFinalStatement builds the release. It returns errAnswered if the coordinator already
+// has the published statement.
 func (a *Agent) makeFinalStatement(ctx context.Context, j *job) error {
 	// The agent asks first only to save a build. If it gets no answer, the deposit after the build still
 	// ensures that the rebuilder makes only one statement.
@@ -252,12 +260,14 @@ func (a *Agent) publishFinalStatement(ctx context.Context, release attest.Digest
 // that is stopping still delivers its result.
 func (a *Agent) publishStatement(ctx context.Context, release attest.Digest, v bus.EncodedVote) {
 	if err := a.Bus.PublishVote(context.WithoutCancel(ctx), a.Name, v); err != nil {
-		// resendLoop sends the statement as soon as the bus is available again.
+		// resendLoop retries the statements in the spool that have no receipt.
 		a.Log.WarnContext(ctx, "publishing failed, the statement stays in the spool", slog.Any("release", release), slog.Any("reason", err))
 	}
 }
 
-// build builds a release, and records the build in the metrics and in the agent's log.
+// build builds a release, and records the build in the metrics and in the agent's log. It
+// records no outcome for a build that was canceled through no fault of the source or the
+// machine.
 func (a *Agent) build(ctx context.Context, j *job) backend.Report {
 	log := a.Log.With(slog.Any("release", j.id), slog.String("source", j.request.Source), slog.String("version", j.request.Version))
 	log.InfoContext(ctx, "building", slog.String("backend", j.request.Recipe.Backend), slog.Any("isolation", a.Sandbox.Level()))

@@ -18,12 +18,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// lateDir holds the tasks of decided releases until they are built, in files named by
-// release id. They are not left on the bus, which would keep redelivering thousands of
-// them.
+// lateDir holds the late tasks, in files named by release id. It is in the spool, the
+// directory of state of the agent (the rebuilder's process).
+//
+// A task is late if its release is already decided. The agent still builds it, because its
+// vote can confirm or contradict the decision, but only when no other task waits. Late
+// tasks are not left on the bus, which would keep redelivering thousands of them.
 const lateDir = "late"
 
-// lateTask is a task in lateDir that is waiting for a slot.
+// lateTask is a task in lateDir that is waiting for a slot, the capacity for one build.
 type lateTask struct {
 	release attest.Digest
 	due     time.Time
@@ -120,9 +123,10 @@ func (a *Agent) buildLate(ctx context.Context) bool {
 	}
 	task, err := a.Spool.lateTask(release)
 	if errors.Is(err, fs.ErrNotExist) {
-		return true // the bus has delivered the task twice
+		return true // the task was queued twice, and is already done
 	}
 	if err == nil {
+		// Redelivered selects the longer pause if the task must be postponed.
 		if again := a.processTask(ctx, bus.TaskMessage{Task: task, Redelivered: true}, mustBuild); again > 0 {
 			a.late.add(release, time.Now().Add(again))
 			return true

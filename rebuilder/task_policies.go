@@ -15,20 +15,24 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// policiesDir holds the policies that the agent knows. Each is stored as <serial>.json, in
-// the envelope that its admins signed.
+// policiesDir is the directory in the [Spool] for the policies that the agent (the
+// rebuilder's process) knows. Each is stored as <serial>.json, in the envelope that its
+// admins signed.
+//
+// The agent starts from the pinned policy, which its operator has configured as trusted,
+// and learns newer policies that the admins of their predecessors have signed.
 const policiesDir = "policies"
 
 // unreadableFile, in policiesDir, holds a policy that the admins signed and that this
 // program, or an earlier version, could not read.
 const unreadableFile = "unreadable.json"
 
-// Recall adds the policies that the agent learned before its restart to trust, a chain that
-// ends with the pinned policy. So nobody can roll the agent back to an earlier policy by
-// withholding newer ones. Any policy of the stored chain may be pinned, but Recall returns
-// an error if the pinned policy contradicts them.
+// Recall adds to trust the policies that the agent learned before its restart, so that
+// nobody can roll the agent back by withholding newer policies. trust must end with the
+// pinned policy. Any policy of the stored chain may be pinned, but Recall returns an error
+// if the pinned policy contradicts them.
 //
-// If the agent had received a policy that it still cannot read, the error is
+// If the agent had received a policy that it still cannot read, the error wraps
 // [policy.ErrUnreadable]. The caller must then not act under the older policies.
 func (s *Spool) Recall(trust *policy.Chain) error {
 	pinned := trust.Newest().Serial
@@ -41,8 +45,8 @@ func (s *Spool) Recall(trust *policy.Chain) error {
 	return s.keepKnown(trust)
 }
 
-// RecallPolicies adds the policies in a spool's directory to a chain that ends with the pinned
-// one. It changes no file, and may be called while an agent uses the spool.
+// RecallPolicies adds the policies of the spool in dir to trust, which must end with the
+// pinned policy. It changes no file, and may be called while an agent uses the spool.
 func RecallPolicies(dir string, trust *policy.Chain) error {
 	s := &Spool{dir: dir}
 	serials, err := s.policies()
@@ -63,7 +67,10 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 		if serial >= pinned {
 			err = trust.Add(e)
 		}
-		if serial < pinned || errors.Is(err, policy.ErrNotSigned) { // it may have been pinned itself
+		// Add accepts neither a policy before the pinned one, nor one that lacks
+		// signatures. The latter may be stored because it was once pinned itself. The agent
+		// has trusted both before, so the weaker checks of Adopt suffice.
+		if serial < pinned || errors.Is(err, policy.ErrNotSigned) {
 			_, err = trust.Adopt(e)
 		}
 		if err != nil {
@@ -118,9 +125,10 @@ func isCompleteChain(trust *policy.Chain) bool {
 	})
 }
 
-// recallUnreadable retries the policy in unreadableFile, if there is one. It adds the
-// policy to trust unless its serial is below pinned, and then removes the file. If the
-// policy is still unreadable, it returns that error and keeps the file.
+// recallUnreadable retries the policy in unreadableFile, if there is one, because the
+// program may have been upgraded. It adds the policy to trust, unless its serial is below
+// pinned or it lacks admin signatures, and then removes the file. On an error, such as a
+// policy that is still unreadable, it keeps the file.
 func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 	path := filepath.Join(s.dir, policiesDir, unreadableFile)
 	data, err := os.ReadFile(path)
@@ -137,7 +145,7 @@ func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 	if head, err := policy.ReadHead(e.Payload); err != nil || head.Serial >= pinned {
 		err := trust.Add(e)
 		if errors.Is(err, policy.ErrNotSigned) {
-			return os.Remove(path) // its own admins did not sign, so it was never in force
+			return os.Remove(path) // too few admins signed it, so it was never in force
 		}
 		if err != nil {
 			return fmt.Errorf("policy in %s: %w", path, err)

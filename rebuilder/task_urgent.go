@@ -10,6 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
+// A publisher can mark a release as urgent, so that it is built first. The bus delivers
+// tasks in order. So the agent (the rebuilder's process) yields: it returns other tasks to
+// the bus until it gets the urgent one.
 const (
 	// yieldPause is the delay before the bus redelivers a task that has yielded to an
 	// urgent release.
@@ -46,9 +49,10 @@ func (u *urgency) fresh(waiting []attest.Digest) (fresh []attest.Digest) {
 	return fresh
 }
 
-// yieldsToUrgent reports whether the task of release should be returned to the bus, so that
-// the bus, which delivers in order, reaches the task of an urgent release. It returns false
-// if the coordinator does not respond.
+// yieldsToUrgent reports whether the task of release should be returned to the bus. That is
+// so if release is not urgent itself, and an urgent release is waiting that this agent is
+// not working on and has known for less than yieldTime. It returns false if the coordinator
+// does not respond.
 //
 // The response is not signed. A coordinator that lies gains nothing, because it could also
 // withhold the task.

@@ -14,13 +14,17 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// job is a verified task.
+// job is a verified task. A task tells the agent (the rebuilder's process) to build a
+// release. It consists of the publisher's signed request and the opening, with which the
+// coordinator starts one attempt at that request.
 type job struct {
+	// id is the release id, which is the digest of the opening.
 	id      attest.Digest
 	task    bus.Task
 	request attest.Request
 	opening attest.Opening
-	source  attest.Digest
+	// source is the digest of the recipe's sources.
+	source attest.Digest
 	// archives and suite are the policy's rules for build environments, tags and file names.
 	archives []policy.Archive
 	suite    *policy.Suite
@@ -38,8 +42,9 @@ func (j *job) checkFileName(source, name string) error {
 	return j.suite.CheckFileName(source, name)
 }
 
-// jobOf parses a task from the spool. It verifies no signature, because the agent verified the task before it
-// began the build.
+// jobOf parses a task that the agent has stored on disk. It verifies no signature, because
+// the agent verified the task before it began the build. It leaves the job's archives and
+// suite unset.
 func jobOf(t bus.Task) (*job, error) {
 	j := &job{id: t.Opening.Digest(), task: t}
 	var err error
@@ -64,9 +69,10 @@ type retryLaterError struct{ err error }
 func (e *retryLaterError) Error() string { return e.err.Error() }
 func (e *retryLaterError) Unwrap() error { return e.err }
 
-// verifyTask checks a task's opening and request against the agent's own copy of the policy. The agent runs
-// nothing from the task before this has passed. It refuses a release that could never be decided, because an
-// attacker could otherwise keep the agent busy with useless builds.
+// verifyTask checks a task's opening and request against the agent's own copy of the
+// policy. The agent runs nothing from the task before this has passed. It also refuses a
+// task under an outdated policy or past its deadline, with which an attacker could keep the
+// agent busy with useless builds.
 func (a *Agent) verifyTask(ctx context.Context, t bus.Task) (*job, error) {
 	unverified, err := attest.ParseOpening(t.Opening.Payload)
 	if err != nil {
@@ -114,11 +120,12 @@ func (a *Agent) verifyTask(ctx context.Context, t bus.Task) (*job, error) {
 	return j, err
 }
 
-// errForOthers marks a valid task that is meant for other rebuilders. This is normal, because the bus delivers
-// every task to all rebuilders.
+// errForOthers marks a task whose policy does not ask this rebuilder to vote. This is
+// normal, because the bus delivers every task to all rebuilders.
 var errForOthers = errors.New("the release is for other rebuilders")
 
-// checkInvited returns an error if the policy would not count this agent's vote on a job.
+// checkInvited returns an error unless the policy asks this rebuilder to vote on j, with
+// the agent's key, and that key is valid both at the time at and at the release's opening.
 func (a *Agent) checkInvited(p *policy.Version, s *policy.Suite, j *job, at attest.Time) error {
 	architecture := j.request.Architecture
 	for _, r := range p.Invited(s, architecture) {

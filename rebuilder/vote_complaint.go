@@ -16,8 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// handleDecision handles the logged decision e. If the spool has a statement about the
-// release and the decision omits it, handleDecision stores the decision and calls dispute.
+// handleDecision handles the logged decision e. A decision lists the statements that the
+// signer considered. If it omits one for which the coordinator signed a receipt, the
+// rebuilder can prove that in the log with a complaint.
+//
+// If e is valid and omits the statement in the spool (the rebuilder's directory of state),
+// handleDecision stores e and calls dispute.
 func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 	unverified, err := attest.ParseDecision(e.Payload)
 	if err != nil {
@@ -27,6 +31,8 @@ func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 	if err != nil || !hasStatement {
 		return err
 	}
+	// Wake the loop that uploads build logs, which the coordinators request once a release
+	// is decided.
 	select {
 	case a.decisionLogged <- struct{}{}:
 	default: // a signal is already pending
@@ -80,10 +86,11 @@ func (a *Agent) disputeAll() error {
 	return nil
 }
 
-// dispute signs a complaint about the stored decision on release, if a receipt confirms the
-// statement as counted and the decision had no valid reason to omit it. It stores the
+// dispute signs a complaint about the stored decision on release, if the receipt confirms
+// the statement as counted and the decision had no valid reason to omit it. It stores the
 // complaint durably before it can be sent, and stores at most one for a release. If the
-// receipt or the key is not available yet, it returns nil, and is called again later.
+// complaint would be unjustified, it drops the stored decision. If the receipt or the key
+// is not available yet, it returns nil, and is called again later.
 func (a *Agent) dispute(release attest.Digest) error {
 	a.complaintMu.Lock()
 	defer a.complaintMu.Unlock()
@@ -150,6 +157,7 @@ func (a *Agent) checkJustified(release attest.Digest, decision *attest.Envelope,
 	if err != nil {
 		return err
 	}
+	// An unknown policy is nil here, and Judge then finds the complaint unjustified.
 	version, _ := a.Trust.ByDigest(opening.Policy)
 	_, err = policy.Dispute{
 		Policy: version, Newest: a.Trust.Newest(), Opening: task.Opening, Request: task.Request, Decision: decision,
@@ -180,8 +188,9 @@ func (a *Agent) complaintLoop(ctx context.Context) error {
 	}
 }
 
-// sendComplaints signs the complaints that were waiting for the key, and sends every
-// complaint that is not in the log yet.
+// sendComplaints signs the complaints that were waiting for the key, and sends the
+// complaints that have not been seen in the log yet. It stops if the coordinator is
+// unavailable.
 func (a *Agent) sendComplaints(ctx context.Context) error {
 	var undelivered []error
 	if a.complaintNeedsKey.Swap(false) {
@@ -205,9 +214,9 @@ func (a *Agent) sendComplaints(ctx context.Context) error {
 	return errors.Join(undelivered...)
 }
 
-// handleRecord checks whether the record in e logs one of this agent's complaints, together
-// with the receipt and statement that justify it. If so, it marks the complaint as
-// published.
+// handleRecord checks whether e is a coordinator's record that logs one of this rebuilder's
+// complaints, together with the receipt and statement that justify it. If so, it marks the
+// complaint as published.
 func (a *Agent) handleRecord(e translog.Entry) error {
 	unheard := a.Spool.Unheard()
 	if len(unheard) == 0 {
@@ -222,9 +231,12 @@ func (a *Agent) handleRecord(e translog.Entry) error {
 		if err != nil {
 			return err
 		}
+		// A complaint record names three envelopes, in this order.
 		if !record.Brings(0, ours.Complaint) || !record.Brings(1, ours.Receipt) || !record.Brings(2, ours.Statement) {
 			continue
 		}
+		// The record has only their digests. The log must also serve the envelopes
+		// themselves.
 		for i, d := range record.Bodies {
 			if !slices.ContainsFunc(e.Bodies, func(b *attest.Envelope) bool { return record.Brings(i, b) }) {
 				return alarm("body %s of our complaint is missing", d.Short())

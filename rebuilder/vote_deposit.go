@@ -12,13 +12,17 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// depositLabel is the message whose signature is the secret for a rebuilder's deposits.
-// Every other message that an attestation key signs begins with "DSSEv1", so this signature
-// is never published.
+// depositLabel is the message whose signature is the secret from which the keys for a
+// rebuilder's deposits are derived. A deposit is an encrypted copy of a statement, which a
+// process of the rebuilder stores at the coordinator before it publishes the statement. The
+// first deposit for a release wins, so the processes cannot cast two different votes.
+//
+// The messages that are signed for statements begin with "DSSEv1", so no statement reveals
+// this signature.
 const depositLabel = "reprosign deposit key v1"
 
-// depositCipher returns the cipher for the deposits of one key about one release. Signing keys
-// are deterministic, so every run derives the same one.
+// depositCipher returns the cipher for the deposits of one key about one release. The key's
+// signatures are deterministic, so every process with that key derives the same cipher.
 func depositCipher(key attest.SigningKey, release attest.Digest) (cipher.AEAD, error) {
 	secret, err := key.Sign([]byte(depositLabel))
 	if err != nil {
