@@ -20,8 +20,8 @@ import (
 // particular, a rejection of the same bytes under another rebuilder's name does not count.
 func (a *Agent) handleReceipt(e *attest.Envelope) error {
 	keys := a.Trust.Newest().CoordinatorKey
-	receipt, notReceipt := attest.OpenReceipt(e, keys)
-	if notReceipt == nil && receipt.Rebuilder == a.Name {
+	receipt, receiptErr := attest.OpenReceipt(e, keys)
+	if receiptErr == nil && receipt.Rebuilder == a.Name {
 		for _, d := range slices.Concat(receipt.Counted, receipt.Late) {
 			ours, err := a.Spool.Acknowledge(d, e)
 			if err != nil {
@@ -37,8 +37,8 @@ func (a *Agent) handleReceipt(e *attest.Envelope) error {
 		}
 		return nil
 	}
-	rejection, notRejection := attest.OpenRejection(e, keys)
-	if notRejection == nil && rejection.Rebuilder == a.Name {
+	rejection, rejectionErr := attest.OpenRejection(e, keys)
+	if rejectionErr == nil && rejection.Rebuilder == a.Name {
 		ours, err := a.Spool.Acknowledge(rejection.Statement, e)
 		if ours && err == nil {
 			a.metrics.receipts.WithLabelValues("rejected").Inc()
@@ -47,8 +47,8 @@ func (a *Agent) handleReceipt(e *attest.Envelope) error {
 		return err
 	}
 	a.metrics.failures.WithLabelValues("receipt").Inc()
-	reason := errors.Join(notReceipt, notRejection)
-	if notReceipt == nil || notRejection == nil {
+	reason := errors.Join(receiptErr, rejectionErr)
+	if receiptErr == nil || rejectionErr == nil {
 		reason = errors.New("it is for another rebuilder")
 	}
 	a.Log.Warn("message on the receipt subject ignored", slog.Any("reason", reason))
@@ -68,8 +68,8 @@ func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 			a.metrics.failures.WithLabelValues("policies").Inc()
 			a.Log.WarnContext(ctx, "refreshing policies failed, retrying", slog.Any("reason", err))
 		}
-		quiet := min(time.Since(started), pauses.First)
-		if err := a.resendPending(ctx, quiet); err != nil && ctx.Err() == nil {
+		minWait := min(time.Since(started), pauses.First)
+		if err := a.resendPending(ctx, minWait); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("chase").Inc()
 			a.Log.WarnContext(ctx, "requesting receipts or resending statements failed, retrying", slog.Any("reason", err))
 		}
@@ -83,8 +83,8 @@ func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 // receiptDue returns the age at which a statement without a receipt is presumed lost. It
 // grows with Patience if that is well above the default.
 func (a *Agent) receiptDue() time.Duration {
-	const usual = 3 * time.Second
-	return min(a.Patience, usual*max(1, a.Patience/DefaultPatience))
+	const base = 3 * time.Second
+	return min(a.Patience, base*max(1, a.Patience/DefaultPatience))
 }
 
 // waitUntilOverdue waits until a receipt is overdue, or Patience has elapsed. The pauses
@@ -101,13 +101,13 @@ func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) erro
 
 // resendPending asks for the receipts of the statements that have waited for at least the duration quiet, and
 // resends the statements that still have none.
-func (a *Agent) resendPending(ctx context.Context, quiet time.Duration) error {
-	asked := a.Spool.Pending(quiet)
-	if err := a.fetchReceipts(ctx, slices.Collect(maps.Keys(asked))); err != nil {
+func (a *Agent) resendPending(ctx context.Context, minWait time.Duration) error {
+	overdue := a.Spool.Pending(minWait)
+	if err := a.fetchReceipts(ctx, slices.Collect(maps.Keys(overdue))); err != nil {
 		return err
 	}
 	var unsent []error
-	for statement, release := range asked {
+	for statement, release := range overdue {
 		if !a.Spool.Waiting(statement) || a.dropReport(ctx, release) {
 			continue
 		}

@@ -31,8 +31,8 @@ func (a *Agent) sendCheckpoint(ctx context.Context) (stop func()) {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	var showing sync.WaitGroup
-	showing.Go(func() {
+	var sender sync.WaitGroup
+	sender.Go(func() {
 		for pauses := a.resubscribe; ; {
 			_, err := a.Bus.Health(ctx, bus.HealthRequest{Checkpoint: note})
 			if bus.KindOf(err) != bus.KindUnavailable || pauses.Wait(ctx) != nil {
@@ -42,6 +42,6 @@ func (a *Agent) sendCheckpoint(ctx context.Context) (stop func()) {
 	})
 	return func() {
 		cancel()
-		showing.Wait()
+		sender.Wait()
 	}
 }

@@ -199,8 +199,8 @@ func inDevtoolsDirectories(job Job) bool {
 // localeOf returns the LANG of the original build. devtools changed it in version 20220609.
 func localeOf(job Job) string {
 	tool, version := job.Recipe.Parameters["buildtool"], job.Recipe.Parameters["buildtoolver"]
-	ofDevtools := slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == pacman.ConfigName })
-	if ofDevtools && (tool != "devtools" || oldDevtools.MatchString(version) && version < "20220609") {
+	hasMakepkgConfig := slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == pacman.ConfigName })
+	if hasMakepkgConfig && (tool != "devtools" || oldDevtools.MatchString(version) && version < "20220609") {
 		return "en_US.UTF-8"
 	}
 	return "C.UTF-8"
