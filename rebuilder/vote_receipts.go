@@ -14,10 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// handleReceipt handles a receipt or rejection, whether it was pushed or requested. Only a
-// message that a coordinator of the newest policy has signed, and that is addressed to this
-// rebuilder, stops the resending of a statement. Anything else is logged and ignored. In
-// particular, a rejection of the same bytes under another rebuilder's name does not count.
+// handleReceipt handles a receipt or rejection, the coordinator's signed response to a
+// statement. The agent (the rebuilder's process) keeps each statement on disk, in its
+// spool, and resends it until it has such a response.
+//
+// A message counts only if a coordinator of the newest policy has signed it and it is
+// addressed to this rebuilder. Anything else is logged and ignored, including a rejection
+// of the same bytes under another rebuilder's name.
 func (a *Agent) handleReceipt(e *attest.Envelope) error {
 	keys := a.Trust.Newest().CoordinatorKey
 	receipt, receiptErr := attest.OpenReceipt(e, keys)
@@ -55,10 +58,9 @@ func (a *Agent) handleReceipt(e *attest.Envelope) error {
 	return nil
 }
 
-// resendLoop fetches new policies, asks the coordinator for missing receipts, and resends the statements that
-// the coordinator does not have. It does this at the start, and again whenever [Agent.waitUntilOverdue]
-// returns. The first round includes every statement from before the start. It leaves out later statements,
-// whose receipts may be on their way.
+// resendLoop fetches new policies, asks the coordinator for missing receipts, and resends
+// the statements that still have none. It does this at once, and again whenever
+// [Agent.waitUntilOverdue] returns. started is when the agent started.
 func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 	pauses := retry.Pauses{First: a.receiptDue(), Longest: a.Patience}
 	for {
@@ -68,6 +70,8 @@ func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 			a.metrics.failures.WithLabelValues("policies").Inc()
 			a.Log.WarnContext(ctx, "refreshing policies failed, retrying", slog.Any("reason", err))
 		}
+		// Skip recent statements, whose receipts may be on their way, but never those from
+		// before the start.
 		minWait := min(time.Since(started), pauses.First)
 		if err := a.resendPending(ctx, minWait); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("chase").Inc()
@@ -80,8 +84,9 @@ func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 	}
 }
 
-// receiptDue returns the age at which a statement without a receipt is presumed lost. It
-// grows with Patience if that is well above the default.
+// receiptDue returns the age at which a statement without a receipt is presumed lost. That
+// is three seconds for each whole DefaultPatience in [Config.Patience], but at least three
+// seconds, and never more than Patience.
 func (a *Agent) receiptDue() time.Duration {
 	const base = 3 * time.Second
 	return min(a.Patience, base*max(1, a.Patience/DefaultPatience))
@@ -99,8 +104,9 @@ func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) erro
 	return ctx.Err()
 }
 
-// resendPending asks for the receipts of the statements that have waited for at least the duration quiet, and
-// resends the statements that still have none.
+// resendPending asks for the receipts of the statements that have waited for at least
+// minWait, and resends the statements that still have none. It drops a fault report instead
+// if its release has ended.
 func (a *Agent) resendPending(ctx context.Context, minWait time.Duration) error {
 	overdue := a.Spool.Pending(minWait)
 	if err := a.fetchReceipts(ctx, slices.Collect(maps.Keys(overdue))); err != nil {

@@ -12,11 +12,17 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// depositTimeout limits how long a permanent agent waits for the answer to a deposit.
+// depositTimeout limits how long a permanent agent, one that runs with [Agent.Run], waits
+// for the response to a deposit.
 const depositTimeout = 10 * time.Second
 
-// depositFunc makes a deposit, and returns the first deposit for the release. If d has no statement, it only
-// looks up the first deposit.
+// depositFunc makes a deposit, and returns what the coordinator has stored for the release.
+// If d has no statement, it only looks that up.
+//
+// A rebuilder may run as several agents (processes), but must make only one final statement
+// about a release: its vote, or its report that the build failed or timed out. So an agent
+// deposits an encrypted copy at the coordinator before it publishes the statement, and the
+// first deposit wins.
 type depositFunc func(d bus.Deposit) (bus.Deposited, error)
 
 // errAnswered means that this agent publishes nothing about a release, because the coordinator already has the
@@ -30,9 +36,10 @@ func (e *faultError) Error() string { return e.report.Err.Error() }
 
 // depositor returns the function with which a permanent agent makes deposits.
 //
-// If the coordinator cannot store a deposit, the function treats the agent's own statement as the first, so
-// that the agent publishes it. An older coordinator without deposits must still get the vote. A coordinator
-// that does not know the release answers the vote with a signed rejection.
+// If the coordinator is too old for deposits, or accepts none for the release
+// ([bus.KindNotFound]), the function treats the agent's own statement as the first, so that
+// the agent publishes it. An older coordinator must still get the vote, and one that does
+// not know the release responds with a signed rejection. Other errors are returned.
 func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFunc {
 	return func(d bus.Deposit) (bus.Deposited, error) {
 		// An agent that is stopping must still deliver its result.
@@ -47,10 +54,11 @@ func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFun
 	}
 }
 
-// signAndDeposit signs a build's result, deposits it, and stores the rebuilder's final statement in the spool.
-// The caller publishes it. If another agent of the rebuilder made its deposit first, that agent's statement is
-// stored instead, and own is false. If the key in ssh-agent is unavailable, signAndDeposit waits for it, at
-// most until the given time.
+// signAndDeposit signs a build's result, deposits it, and stores the rebuilder's final
+// statement in the spool, the agent's directory of state. The caller publishes it. If an
+// earlier deposit exists, own is false, and [Agent.adoptDeposit] handles that deposit
+// instead. If the key in ssh-agent is unavailable, signAndDeposit waits for it, at most
+// until the time until.
 func (a *Agent) signAndDeposit(ctx context.Context, j *job, res result, until time.Time, deposit depositFunc) (own bool, err error) {
 	var v bus.EncodedVote
 	var sealed []byte
@@ -91,8 +99,9 @@ func (a *Agent) statementFault(ctx context.Context, j *job, err error) error {
 // final statement.
 func hasFinalStatement(stored bus.Deposited) bool { return stored.Answered || stored.Sealed != nil }
 
-// adoptDeposit stores the statement that was deposited first in the spool. It returns errAnswered if the
-// coordinator already has that statement.
+// adoptDeposit decrypts the statement that was deposited first, and stores it in the spool.
+// If the coordinator has already received the published statement, it drops the agent's own
+// result instead, and returns errAnswered.
 func (a *Agent) adoptDeposit(j *job, stored bus.Deposited) error {
 	if stored.Answered {
 		if err := a.Spool.dropResult(keptResult{release: j.id, opening: j.opening}); err != nil {

@@ -33,12 +33,14 @@ func (a *Agent) reportInvalidEntry(ctx context.Context, format string, args ...a
 	return nil
 }
 
-// logReader follows the log for an agent. It handles entries as they arrive, and verifies
-// them once they reach the size of a checkpoint. Only then does it store its position, so
-// that unverified entries are read again after a restart.
+// logReader follows the log for an agent (the rebuilder's process), which looks for
+// decisions that omit its statements, and for its own complaints about them. It handles
+// entries as they arrive, and verifies them once they reach the size of a checkpoint, the
+// log's signed size and root hash. Only then does it store its position on disk, in the
+// spool, so that unverified entries are read again after a restart.
 type logReader struct {
 	agent *Agent
-	// the last verified position
+	// position is the last verified position.
 	position   logPosition
 	tree       translog.Range      // the tree of all entries read so far
 	next       translog.Checkpoint // the checkpoint to verify tree against; its size is zero if there is none
@@ -63,6 +65,8 @@ func (a *Agent) watchLog(ctx context.Context) error {
 	return err
 }
 
+// resumeLogReader returns a reader at the stored position, or at the newest entry if none
+// is stored.
 func (a *Agent) resumeLogReader(ctx context.Context) (*logReader, error) {
 	kept, err := a.Spool.logPosition()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -97,6 +101,8 @@ func (a *Agent) startLogReader(ctx context.Context) (*logReader, error) {
 	return r, nil
 }
 
+// resumeRange restores a Merkle tree of size entries from edge, the subtree hashes that are
+// needed to append further entries.
 func resumeRange(size int64, edge []attest.Digest) (translog.Range, error) {
 	hashes := make([]tlog.Hash, len(edge))
 	for i, h := range edge {
@@ -166,6 +172,7 @@ func (r *logReader) handleReply(ctx context.Context, reply bus.LogReply) error {
 			return err
 		}
 	}
+	// Store the checkpoint only once the entries have been verified up to its size.
 	if r.position.Size != newest.Size || r.lastStored == newest {
 		return nil
 	}
@@ -195,7 +202,8 @@ func (r *logReader) verifyCheckpoint(ctx context.Context, note []byte) (translog
 }
 
 // verifyProgress does nothing until the tree has the size of r.next. Then it compares their
-// roots, stores the position, and makes newest the next checkpoint to reach.
+// roots and stores the position. newest becomes the next checkpoint to reach, unless the
+// tree already has its size, in which case its root is compared too.
 func (r *logReader) verifyProgress(newest translog.Checkpoint) error {
 	if r.tree.Size() != r.next.Size {
 		return nil
@@ -210,6 +218,7 @@ func (r *logReader) verifyProgress(newest translog.Checkpoint) error {
 			return alarm("two checkpoints of size %d are signed over different entries; save them and show them to the admins", newest.Size)
 		}
 	}
+	// This position is already stored. An empty log's position may not be.
 	if r.position.Size == r.tree.Size() && r.position.Size > 0 {
 		return nil
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// checkpointFile holds the newest checkpoint of the log that the agent has verified.
+// checkpointFile holds the newest checkpoint (the log's signed size and root hash) that the
+// rebuilder has verified against the log's entries. It is in the spool, the rebuilder's
+// directory of state.
 const checkpointFile = "checkpoint.txt"
 
 func (s *Spool) putCheckpoint(note []byte) error {
@@ -21,10 +23,10 @@ func (s *Spool) putCheckpoint(note []byte) error {
 	return nil
 }
 
-// sendCheckpoint sends the coordinator the newest checkpoint that the agent has verified.
-// If the whole installation was replaced by an old copy, only an outside party can detect
-// that. It retries in the background while no coordinator is available, until stop is
-// called.
+// sendCheckpoint sends the stored checkpoint, if there is one, to the coordinator, as part
+// of a health request. If the whole installation was replaced by an old copy, only a
+// checkpoint from an outside party can reveal that. sendCheckpoint works in the background,
+// and retries while no coordinator is available, until stop is called.
 func (a *Agent) sendCheckpoint(ctx context.Context) (stop func()) {
 	note, err := os.ReadFile(filepath.Join(a.Spool.dir, checkpointFile))
 	if err != nil { // nothing else depends on the file

@@ -20,8 +20,10 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// archlinuxParameters are the recipe's parameters. Their values come from the .BUILDINFO of a
-// package, and go into the .BUILDINFO of the rebuilt package.
+// archlinuxParameters are the parameters of a recipe for an Arch Linux package. The
+// back-end imitates the original build, which devtools, Arch's packaging tools, normally
+// ran. These parameters come from the .BUILDINFO of the original package, and go into that
+// of the rebuilt package:
 //
 //	source_date_epoch  time of the build, in seconds since 1970
 //	packager           who built it
@@ -30,12 +32,13 @@ import (
 //	buildenv, options  BUILDENV and OPTIONS of makepkg.conf
 //	buildtool          what called makepkg, and buildtoolver its version
 //
-// The others are not in a .BUILDINFO.
+// The others are not in a .BUILDINFO:
 //
-//	check              yes: run the function check of the PKGBUILD
+//	check              "yes" runs the function check of the PKGBUILD
 //	executable         sources that get the mode 755, separated by spaces
-//	escaped            yes: [pacman.EscapeName] made the names of the sources
-//	git                fixed: each source REPOSITORY.git.refs names a repository that the rebuilder downloads
+//	escaped            "yes" means that [pacman.EscapeName] made the names of the sources
+//	git                "fixed" makes each source REPOSITORY.git.refs a pin, a file that names
+//	                   a Git repository for the rebuilder to download
 //	locks              lock files whose packages the build gets, each as SOURCE/PATH, separated by spaces
 var archlinuxParameters = map[string]parameter{
 	"source_date_epoch": {pattern: fullMatch(`0|[1-9][0-9]{0,11}`), required: true},
@@ -196,7 +199,10 @@ func inDevtoolsDirectories(job Job) bool {
 	return job.Recipe.Parameters["builddir"] == buildPath && startdirOf(job) == devtoolsStart
 }
 
-// localeOf returns the LANG of the original build. devtools changed it in version 20220609.
+// localeOf returns the LANG that the original build presumably had. devtools switched from
+// en_US.UTF-8 to C.UTF-8 in version 20220609. A recipe that brings its own makepkg.conf
+// gets the old value if it names an earlier devtools, or does not name devtools as its
+// build tool.
 func localeOf(job Job) string {
 	tool, version := job.Recipe.Parameters["buildtool"], job.Recipe.Parameters["buildtoolver"]
 	hasMakepkgConfig := slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == pacman.ConfigName })
@@ -276,9 +282,10 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	return site.run(ctx, log, archlinuxScript, append([]string{site.path(inPath), start, build, check}, files...), func(spec *sandbox.Spec) {
 		spec.Mounts = append(spec.Mounts, mounts...)
 		if inDevtoolsDirectories(job) {
-			// Unless a packager sets SRCDEST, devtools mounts the PKGBUILD's directory
-			// there too.
+			// Unless a packager sets SRCDEST, devtools mounts the PKGBUILD's directory,
+			// which is mounts[0], there too.
 			spec.Mounts = append(spec.Mounts, sandbox.Mount{Host: mounts[0].Host, Inside: devtoolsSources, Writable: true})
+			// Move the output directory to where devtools has PKGDEST.
 			spec.Mounts[slices.IndexFunc(spec.Mounts, func(m sandbox.Mount) bool { return m.Host == site.Out })].Inside = devtoolsPackages
 		}
 		spec.Account = devtoolsAccount

@@ -14,8 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// repositoriesDir is the directory among the inputs that holds the repository of each pin,
-// under the name of the pin's source. No source can have this name.
+// repositoriesDir is the directory among the inputs that holds the Git repositories that a
+// PKGBUILD needs. The recipe names each with a pin: a small source file REPOSITORY.git.refs
+// that has the repository's URL and fixes its content. Each repository is stored under the
+// name of its pin. No source can be named like this directory.
 const repositoriesDir = ".repositories"
 
 // isPin reports whether s is a pin: a source that names a Git repository for the rebuilder
@@ -88,8 +90,8 @@ func fetchRepository(ctx context.Context, s attest.Source, site *Site) (*gitsour
 	if err == nil {
 		return mirror, nil
 	}
-	// A server's behavior does not show whether the source builds, so neither case is
-	// reported as a failed build.
+	// The server may be unreachable, or may contradict the pin. Neither shows whether the
+	// source builds, so both are reported as a failed download.
 	why := because(attest.CauseDownload, "let this rebuilder reach the repository; git's message is in its log")
 	why[attest.EnvironmentFound] = "the Git repository " + pin.URL + " could not be downloaded"
 	if errors.Is(err, gitsource.ErrContradiction) {

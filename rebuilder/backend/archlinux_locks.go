@@ -16,9 +16,13 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
+// locksOf returns the lock files, such as Cargo.lock or go.sum, that the recipe of an Arch
+// Linux package names, each as SOURCE/PATH. The build has no network, so the rebuilder
+// downloads the dependencies that they list beforehand.
 func locksOf(job Job) []string { return strings.Fields(job.Recipe.Parameters[pkglocks.Parameter]) }
 
-// checkLocks refuses lock files that are not in a source of the recipe.
+// checkLocks refuses the recipe if the names of its lock files are invalid, or if the
+// SOURCE part of one is not among sources.
 func checkLocks(job Job, sources []string) error {
 	if err := pkglocks.CheckNames(locksOf(job)); err != nil {
 		return refuse("parameter %q: %w", pkglocks.Parameter, err)
@@ -49,6 +53,8 @@ func (a archlinux) fetchLocked(ctx context.Context, job Job, site *Site, reposit
 	return inputs, locked.Packages.WriteWrappers(filepath.Join(site.In, locksDir), site.path(path.Join(inPath, locksDir)))
 }
 
+// readLocks finds the recipe's lock files in the downloaded sources and repositories, and
+// parses them.
 func readLocks(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (pkglocks.Locked, error) {
 	var sources pkglocks.Sources
 	for _, s := range job.Recipe.Sources {
@@ -72,9 +78,9 @@ func readLocks(ctx context.Context, job Job, site *Site, repositories map[string
 	return locked, nil
 }
 
-// searchRepository adds the repository of pin to the sources that are searched for lock
-// files. A read error is not blamed on the recipe, because git has already verified the
-// repository.
+// searchRepository adds a Git repository to the sources that are searched for lock files.
+// pin is the source file that names the repository. A read error is not blamed on the
+// recipe, because git has already verified the repository.
 func searchRepository(ctx context.Context, sources *pkglocks.Sources, job Job, pin attest.Source, repositories map[string]*gitsource.Mirror) error {
 	name, err := repositoryName(job, pin)
 	if err != nil {

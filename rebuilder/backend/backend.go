@@ -15,21 +15,22 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Backend is one way to build a recipe. Implementations must hold only configuration, and
-// be safe for concurrent use by several slots.
+// Backend is one way to build a recipe, the publisher's description of a build. [Run] calls
+// its methods for the agent, which is the rebuilder's process. Implementations must hold
+// only configuration, and be safe for concurrent builds.
 type Backend interface {
 	// Name returns the name by which recipes select the back-end.
 	Name() string
 	// Check returns an error for a recipe that Fetch or Build would not understand. It must
 	// depend only on the job.
 	Check(Job) error
-	// Fetch downloads every input into site.In, verifies it by digest, and returns the list
-	// of inputs. It may use the network, and must not run code of the source.
+	// Fetch downloads the build's inputs into site.In, verifies them by digest, and returns
+	// their list. It may use the network, and must not run code of the source.
 	Fetch(context.Context, Job, *Site) (Inputs, error)
-	// Build runs the build in site's slot, without a network unless the operator configured
-	// one, and writes its log to the writer. It leaves the artifacts in site.Out, which
-	// must contain only regular files. If a command ran, Build returns the sandbox's result
-	// even with an error.
+	// Build runs the build in the site's sandbox, without a network unless the operator
+	// configured one, and writes its log to the writer. It leaves the artifacts in
+	// site.Out, which must contain only regular files. If a command ran, Build returns the
+	// sandbox's result even with an error.
 	Build(context.Context, Job, *Site, io.Writer) (sandbox.Result, error)
 	// Toolchain returns the versions of the programs that determine the output, by name,
 	// for the statement's environment.
@@ -42,15 +43,16 @@ type Job struct {
 	Version      string
 	Architecture string
 	Recipe       attest.Recipe
-	// Archives are the archives from which the release's policy allows a build environment
-	// to be installed. The environment's packages are kept for KeepPackages after the
-	// build.
+	// Archives are the distribution repositories from which the release's policy allows a
+	// build environment to be installed. The environment's downloaded packages are cached
+	// for KeepPackages after their last use.
 	Archives     []policy.Archive
 	KeepPackages time.Duration
 	// Opened is when the release was opened. A source file that an archive has removed since then is downloaded from its
 	// snapshots of that time. It may be zero.
 	Opened time.Time
-	// One of TagKeys must have signed a Git tag. If TagKeys is empty, the publisher chooses the commit.
+	// TagKeys are the maintainers' keys, one of which must have signed a Git tag. If it is
+	// empty, the publisher chooses the commit.
 	TagKeys []policy.TagKey
 	// CheckFileName refuses the name of an output, as [policy.Suite.CheckFileName] does. It may be nil.
 	CheckFileName func(source, file string) error
@@ -63,7 +65,8 @@ func JobOf(r attest.Request) Job {
 
 // Options configures one call to [Run].
 type Options struct {
-	// Log receives the beginning of the build log, at most LogLimit bytes. Zero is sandbox.DefaultLogLimit.
+	// Log receives the build log, and may be nil. LogLimit is the most bytes that it gets
+	// of the build command's output; zero means sandbox.DefaultLogLimit.
 	Log      io.Writer
 	LogLimit int64
 	// Keep is a directory that receives a copy of every artifact, and KeepEvidence a
@@ -71,9 +74,10 @@ type Options struct {
 	// copies. They are separate because an artifact and an evidence file may have the same
 	// name. Copies are written while the files are hashed, so they match the digests.
 	Keep, KeepEvidence string
-	// NoVote is set if the report will not become a vote. The artifacts then keep the names
-	// that the build gave them, and lists of checksums are checked only since version 2 of
-	// the rules for Git tags (docs/spec/git-backend.md).
+	// NoVote is set if the report will not become a vote, as in a local build. The
+	// artifacts then keep the names that the build gave them. Lists of checksums among them
+	// are verified only for Git recipes with version 2 or later of the built-in rules
+	// (docs/spec/git-backend.md).
 	NoVote bool
 	// Timeout bounds the build command; zero is sandbox.DefaultTimeout.
 	Timeout time.Duration
@@ -87,8 +91,10 @@ type Report struct {
 	Outcome attest.Outcome
 	// Err is the reason if Outcome is not [attest.Built].
 	Err error
-	// Artifacts and States are set if Outcome is [attest.Built], and are sorted by name.
-	// They include derived values.
+	// Artifacts is set if Outcome is [attest.Built], and is sorted by name. It includes
+	// derived values, which the rebuilder computes from a built file, such as its
+	// Authenticode digest. States has the SHA-512 state of each artifact, in the same
+	// order.
 	Artifacts attest.Artifacts
 	States    []attest.State
 	// Evidence lists files that document the build, such as a .buildinfo. Rebuilders need
@@ -97,16 +103,17 @@ type Report struct {
 	Inputs      Inputs
 	Environment map[string]string
 	Isolation   attest.Isolation
-	// Log is the digest of the kept log, zero if no command ran.
+	// Log is the digest of the kept log, or zero if the build command did not run.
 	Log          attest.Digest
 	LogTruncated bool
 	Started      time.Time
 	Finished     time.Time
 }
 
-// Run checks, fetches, builds and collects job with b in slot, which must be fresh.
-// Failures are described in the report instead of being returned as errors, because the
-// agent signs a statement about them too.
+// Run builds job with b in slot, a sandbox that must be fresh. It checks the recipe,
+// fetches the inputs, builds, and collects the outputs. Failures are described in the
+// report instead of being returned as errors, because the agent signs a statement about
+// them too.
 func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options) Report {
 	report := Report{Started: time.Now(), Isolation: slot.Level()}
 	report.Err = report.run(ctx, b, job, slot, o)
@@ -117,6 +124,8 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	report.Outcome = attest.Built
 	if report.Err != nil {
 		report = report.Explain(report.Err)
+		// A bare exit status is given as the reason only for Git recipes. For the others,
+		// the build log must explain it.
 		if job.Recipe.Backend == attest.GitBackend || !errors.Is(report.Err, errExitStatus) {
 			report.addSourceReason()
 		}
@@ -130,6 +139,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 		o.Log = io.Discard
 	}
 	recipe := job.Recipe
+	// Back-ends do not know the parameters for derived values, and would refuse them.
 	job.Recipe = derive.Strip(recipe)
 	env, err := environment(ctx, b, job)
 	r.Environment = env

@@ -10,16 +10,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/diskspace"
 )
 
+// The back-ends git and golang keep caches, which the rebuilder may delete when disk space
+// is short.
 var (
 	_ diskspace.Cache = git{}
 	_ diskspace.Cache = golang{}
 )
 
-// CachedPaths returns the downloads that the agent may delete when disk space is short.
+// CachedPaths returns the entries of the cache of downloaded dependencies, oldest first.
 func (g git) CachedPaths() []string { return oldestFirst(g.cfg.Go.Dir, "") }
 
-// CachedPaths returns the compile caches that the agent may delete when disk space is short. The
-// operator has chosen their directory, so it may hold other files too.
+// CachedPaths returns the compile caches, oldest first. There is one for each build user,
+// named uid-N. The operator has chosen their parent directory, so it may hold other files
+// too.
 func (g golang) CachedPaths() []string { return oldestFirst(g.cfg.Cache, "uid-") }
 
 // oldestFirst returns the paths of the entries of dir whose names begin with prefix, oldest
