@@ -96,13 +96,13 @@ func collect(dir, keep string, maxFiles int, maxBytes int64, check checkFile) (a
 	}
 	var set attest.Artifacts
 	var states []attest.State
-	left := maxBytes
+	bytesLeft := maxBytes
 	for _, name := range names {
-		a, state, err := collectFile(root, name, keep, left, check)
+		a, state, err := collectFile(root, name, keep, bytesLeft, check)
 		if err != nil {
 			return nil, nil, err
 		}
-		left -= a.Size
+		bytesLeft -= a.Size
 		set, states = append(set, a), append(states, state)
 	}
 	return set, states, nil
@@ -136,7 +136,7 @@ func outputNames(root *os.Root, limit int) ([]string, error) {
 	return names, nil
 }
 
-func collectFile(root *os.Root, name, keep string, left int64, check checkFile) (attest.Artifact, attest.State, error) {
+func collectFile(root *os.Root, name, keep string, bytesLeft int64, check checkFile) (attest.Artifact, attest.State, error) {
 	if info, err := root.Lstat(name); err != nil || info.Mode()&0o400 == 0 {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is unreadable", name)
 	}
@@ -154,7 +154,7 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 	if !info.Mode().IsRegular() {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is not a regular file", name)
 	}
-	if info.Size() > left {
+	if info.Size() > bytesLeft {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
 	}
 	kind, err := check(f, info.Size(), name)

@@ -173,11 +173,11 @@ func (debian) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sa
 	if err != nil {
 		return sandbox.Result{}, err
 	}
-	kind := map[string]string{"": "-b", "binary": "-b", "any": "-B", "all": "-A"}[job.Recipe.Parameters["build"]]
+	buildFlag := map[string]string{"": "-b", "binary": "-b", "any": "-B", "all": "-A"}[job.Recipe.Parameters["build"]]
 	if site.Root != "" {
-		return buildInRoot(ctx, job, site, log, dsc, kind)
+		return buildInRoot(ctx, job, site, log, dsc, buildFlag)
 	}
-	args := []string{site.path(path.Join(inPath, dsc)), site.path(outPath), site.path(evidencePath), kind}
+	args := []string{site.path(path.Join(inPath, dsc)), site.path(outPath), site.path(evidencePath), buildFlag}
 	tail := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, tail), debianScript, args, func(spec *sandbox.Spec) {
 		// Packages that chown need uid 0 or fakeroot, and fakeroot does not work in a user namespace.
@@ -191,8 +191,8 @@ func (debian) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sa
 }
 
 // debianVariables returns the environment variables that follow from a recipe, and PATH.
-func debianVariables(r attest.Recipe, programs string) map[string]string {
-	env := map[string]string{"PATH": programs}
+func debianVariables(r attest.Recipe, searchPath string) map[string]string {
+	env := map[string]string{"PATH": searchPath}
 	for name, parameter := range map[string]string{
 		"DEB_BUILD_OPTIONS": "build_options", "DEB_BUILD_PROFILES": "build_profiles", "LANG": "build_locale", "LC_ALL": "build_locale",
 	} {
@@ -204,7 +204,7 @@ func debianVariables(r attest.Recipe, programs string) map[string]string {
 }
 
 func (debian) Toolchain(ctx context.Context, _ Job) (map[string]string, error) {
-	list, err := output(ctx, "/usr/bin/dpkg-query", "-W", "-f", "${Package} ${Version} ${db:Status-Status}\n")
+	list, err := runOnHost(ctx, "/usr/bin/dpkg-query", "-W", "-f", "${Package} ${Version} ${db:Status-Status}\n")
 	if err != nil {
 		return nil, err
 	}

@@ -51,9 +51,9 @@ var systemDirs = []string{"bin", "boot", "dev", "etc", "evidence", "in", "lib", 
 
 // checkRootParameters checks the parameters that need a build environment.
 func checkRootParameters(r attest.Recipe) error {
-	_, pinned := environmentOf(r.Sources)
+	_, hasEnvironment := environmentOf(r.Sources)
 	for _, name := range []string{"build_path", "changelog_entry"} {
-		if r.Parameters[name] != "" && !pinned {
+		if r.Parameters[name] != "" && !hasEnvironment {
 			return refuse("parameter %q requires a build environment: a source named build-environment.json", name)
 		}
 	}
@@ -69,13 +69,13 @@ func topOf(absolute string) string {
 	return top
 }
 
-func buildInRoot(ctx context.Context, job Job, site *Site, log io.Writer, dsc, kind string) (sandbox.Result, error) {
+func buildInRoot(ctx context.Context, job Job, site *Site, log io.Writer, dsc, buildFlag string) (sandbox.Result, error) {
 	dir := job.Recipe.Parameters["build_path"]
 	if dir != "" {
 		site.scratch = "/" + topOf(dir)
 	}
 	entry := strings.NewReplacer(`\n`, "\n", `\\`, `\`).Replace(job.Recipe.Parameters["changelog_entry"])
-	args := []string{path.Join(inPath, dsc), outPath, evidencePath, dir, entry, kind}
+	args := []string{path.Join(inPath, dsc), outPath, evidencePath, dir, entry, buildFlag}
 	return site.run(ctx, log, debianRootScript, args, func(spec *sandbox.Spec) {
 		spec.Account, spec.Env = sbuildAccount, debianVariables(job.Recipe, sbuildPath)
 		spec.Env["SHELL"] = "/bin/sh" // whatever the account's shell

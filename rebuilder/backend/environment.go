@@ -86,9 +86,9 @@ func cpuModel() string {
 	return "unknown"
 }
 
-// output runs a program of the agent's host with a fixed environment, and returns its
+// runOnHost runs a program of the agent's host with a fixed environment, and returns its
 // standard output. HOME is unset, so that the program leaves no files behind.
-func output(ctx context.Context, name string, args ...string) (string, error) {
+func runOnHost(ctx context.Context, name string, args ...string) (string, error) {
 	env := []string{"PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "GOENV=off", "GOTOOLCHAIN=local", "GOFLAGS="}
 	out, _, err := process.Tool{Program: name, Args: args, Dir: "/", Env: env}.Output(ctx)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {

@@ -77,12 +77,12 @@ func (git) Check(job Job) error {
 	if err := checkParameters(p, gitParameters); err != nil {
 		return err
 	}
-	_, listed := environmentOf(job.Recipe.Sources)
+	_, hasPackageList := environmentOf(job.Recipe.Sources)
 	if image := p["image"]; image != "" {
 		if err := policy.CheckImage(image); err != nil {
 			return refuse("%w", err)
 		}
-		if listed {
+		if hasPackageList {
 			return refuse("it has both an image and a list of packages")
 		}
 	}
@@ -102,7 +102,7 @@ func (git) Check(job Job) error {
 			return &Failure{Outcome: attest.BuildFailed, Err: err}
 		}
 	}
-	if listed {
+	if hasPackageList {
 		return nil // the list has an architecture, which fetchList checks
 	}
 	return checkMachine(job.Architecture)
@@ -120,7 +120,7 @@ func checkGitSources(sources []attest.Source, commit string) error {
 	if !slices.ContainsFunc(sources, func(s attest.Source) bool { return s.Name == gitsource.PackName(commit) }) {
 		return refuse("no source is named %s", gitsource.PackName(commit))
 	}
-	left := int64(gitsource.MaxBytes)
+	packBytesLeft := int64(gitsource.MaxBytes)
 	for _, s := range sources {
 		switch {
 		case s.Size > project.MaxInput:
@@ -128,10 +128,10 @@ func checkGitSources(sources []attest.Source, commit string) error {
 		case !gitsource.IsPackName(s.Name):
 		case len(s.URLs) > 0:
 			return refuse("the pack %s has a URL, but must be uploaded with the request", s.Name)
-		case s.Size > left:
+		case s.Size > packBytesLeft:
 			return refuse("the packs have more than %d bytes", int64(gitsource.MaxBytes))
 		default:
-			left -= s.Size
+			packBytesLeft -= s.Size
 		}
 	}
 	return nil
@@ -157,7 +157,7 @@ func (git) Toolchain(context.Context, Job) (map[string]string, error) {
 // Fetch verifies the packs first, so that no other URL is followed unless the tree names
 // it.
 func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
-	var packs, lists, further []attest.Source
+	var packs, lists, otherSources []attest.Source
 	for _, s := range job.Recipe.Sources {
 		switch {
 		case gitsource.IsPackName(s.Name):
@@ -165,7 +165,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 		case s.Name == buildenv.SourceName:
 			lists = append(lists, s)
 		default:
-			further = append(further, s)
+			otherSources = append(otherSources, s)
 		}
 	}
 	tree, inputs, err := g.openTree(ctx, job, site, packs)
@@ -173,7 +173,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 		return nil, err
 	}
 	defer tree.Close()
-	p, err := readProject(ctx, job, tree, further)
+	p, err := readProject(ctx, job, tree, otherSources)
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
-	named, err := g.cfg.Fetcher.Sources(ctx, further, dir)
+	named, err := g.cfg.Fetcher.Sources(ctx, otherSources, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -225,7 +225,7 @@ func (g golang) Build(ctx context.Context, job Job, site *Site, log io.Writer) (
 // toolchainMounts returns the mounts that make the go command and its GOROOT visible at
 // their host paths. Directories below /usr need no mount.
 func (g golang) toolchainMounts(ctx context.Context) ([]sandbox.Mount, error) {
-	root, err := output(ctx, g.cfg.Go, "env", "GOROOT")
+	root, err := runOnHost(ctx, g.cfg.Go, "env", "GOROOT")
 	if err != nil {
 		return nil, err
 	}
@@ -284,7 +284,7 @@ func (g golang) cacheDir(site *Site) (string, error) {
 }
 
 func (g golang) Toolchain(ctx context.Context, _ Job) (map[string]string, error) {
-	version, err := output(ctx, g.cfg.Go, "version")
+	version, err := runOnHost(ctx, g.cfg.Go, "version")
 	if err != nil {
 		return nil, err
 	}

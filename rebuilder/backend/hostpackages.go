@@ -39,7 +39,7 @@ func (d *dpkgDatabase) digest(ctx context.Context) (string, error) {
 	if err == nil && len(updates) == 0 && os.SameFile(status, d.status) && status.ModTime().Equal(d.status.ModTime()) {
 		return d.known, nil
 	}
-	list, err := output(ctx, query, "--admindir", d.dir, "-W", "-f", "${binary:Package} ${Version} ${db:Status-Abbrev}\n")
+	list, err := runOnHost(ctx, query, "--admindir", d.dir, "-W", "-f", "${binary:Package} ${Version} ${db:Status-Abbrev}\n")
 	if err != nil {
 		return "", err
 	}
