@@ -141,9 +141,9 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	sample := tagpackage.Package{Kind: kind, Name: s.fields["PackageName"], Version: s.sampleVersion(), Architecture: arch}
 	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
 	case name == conventional:
-	// The signer accepts a deb, rpm or Arch package only under a name that fits it. An apk
-	// or ipk may have another name, unless that embeds the conventional name, which is
-	// unknown here.
+	// A deb, rpm or Arch package is signed only if its file name matches its name, version
+	// and platform, so one whose name does not fit gets nfpm's name. An apk or ipk may keep
+	// such a name, unless it embeds the conventional name, which is unknown here.
 	case !fits && (format != "apk" && format != "ipk" || strings.Contains(name, conventional)):
 		s.t.warnf("%s packages get nfpm's usual file names: a name may hold only the package's name, version and platform", format)
 	case s.t.reserveName(file):

@@ -15,7 +15,9 @@ type variable struct {
 	// samples are two example values, with which [scope.evaluate] detects templates that
 	// inspect or change the variable's value. They may be nil.
 	samples []string
-	used    bool
+	// used is set once [translator.toShellVariables] has referred to the variable. The
+	// script defines only used variables.
+	used bool
 }
 
 const firstPlaceholder = '\U000F0000'
