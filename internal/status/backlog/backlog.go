@@ -201,7 +201,7 @@ func (f fleet) pacersOf(v *policy.Version, suite *policy.Suite, architecture str
 	for _, wanted := range []availability{running, scheduled, offline} {
 		for _, invited := range v.Invited(suite, architecture) {
 			name := invited.Key.Name()
-			if is, hasRoom := f.room(name, perSlot); is == wanted {
+			if status, hasRoom := f.room(name, perSlot); status == wanted {
 				c.operators[invited.Operator] = append(c.operators[invited.Operator], member{name, hasRoom})
 			}
 		}

@@ -150,15 +150,15 @@ func (c *comparison) compareValues(place string, e edit, gained, lost []string) 
 func (c *comparison) compareItems(place string, e edit, before, after []string) {
 	for i, name := range after {
 		label := e.member.item() + " " + name
-		is := e.after.Index(i)
+		item := e.after.Index(i)
 		j := slices.Index(before, name)
 		switch {
 		case j < 0:
-			c.add(place, e.withKind(added), label+" is new", append(describe(is), c.joinChecksums(is)...)...)
-		case isGroup(is.Type()):
-			c.compareMembers(qualify(place, ", ", label), e.before.Index(j), is)
-		case text(e.before.Index(j)) != text(is):
-			c.add(place, e, fmt.Sprintf("%s changes from %s to %s", label, text(e.before.Index(j)), text(is)))
+			c.add(place, e.withKind(added), label+" is new", append(describe(item), c.joinChecksums(item)...)...)
+		case isGroup(item.Type()):
+			c.compareMembers(qualify(place, ", ", label), e.before.Index(j), item)
+		case text(e.before.Index(j)) != text(item):
+			c.add(place, e, fmt.Sprintf("%s changes from %s to %s", label, text(e.before.Index(j)), text(item)))
 		}
 	}
 	for _, name := range without(before, after) {
@@ -250,22 +250,22 @@ func (c *comparison) compareApprovals() {
 	for i := range c.after.Suites {
 		s := &c.after.Suites[i]
 		for _, rule := range s.Approvals {
-			is, _ := c.after.Eligible(s.Name, rule.Kind) // cannot fail: the policy has this suite and rule
-			text := fmt.Sprintf("suite %s: a %s is signed without a rebuild when %s approve", s.Name, rule.Kind, quorum(is))
-			was, err := c.before.Eligible(s.Name, rule.Kind)
-			gained := slices.DeleteFunc(slices.Clone(is.Keys), func(k attest.VerifierKey) bool {
-				return slices.ContainsFunc(was.Keys, func(old attest.VerifierKey) bool { return old.String() == k.String() })
+			eligible, _ := c.after.Eligible(s.Name, rule.Kind) // cannot fail: the policy has this suite and rule
+			text := fmt.Sprintf("suite %s: a %s is signed without a rebuild when %s approve", s.Name, rule.Kind, quorum(eligible))
+			eligibleBefore, err := c.before.Eligible(s.Name, rule.Kind)
+			gained := slices.DeleteFunc(slices.Clone(eligible.Keys), func(k attest.VerifierKey) bool {
+				return slices.ContainsFunc(eligibleBefore.Keys, func(old attest.VerifierKey) bool { return old.String() == k.String() })
 			})
 			switch {
 			case err != nil: // the rule is new
-			case len(gained) == 0 && len(is.Keys) == len(was.Keys) && is.Threshold == was.Threshold:
+			case len(gained) == 0 && len(eligible.Keys) == len(eligibleBefore.Keys) && eligible.Threshold == eligibleBefore.Threshold:
 				continue
-			case quorum(is) == quorum(was):
+			case quorum(eligible) == quorum(eligibleBefore):
 				text += ", with new keys of " + words.Names(gained)
 			default:
-				text += ", instead of " + quorum(was)
+				text += ", instead of " + quorum(eligibleBefore)
 			}
-			c.changes = append(c.changes, Change{Loosens: len(gained) > 0 || is.Threshold < was.Threshold, Text: text})
+			c.changes = append(c.changes, Change{Loosens: len(gained) > 0 || eligible.Threshold < eligibleBefore.Threshold, Text: text})
 		}
 	}
 }

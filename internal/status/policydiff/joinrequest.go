@@ -110,19 +110,19 @@ func (r JoinRequest) IsFor(p *policy.Policy) bool {
 
 // fitsRole reports whether the request has the members of its role, and no others.
 func (r JoinRequest) fitsRole() bool {
-	ofSigner := r.Certificates != nil || r.HSM != RequestedHSM{}
-	if ofSigner && r.Role != RoleSigner {
+	hasSignerMembers := r.Certificates != nil || r.HSM != RequestedHSM{}
+	if hasSignerMembers && r.Role != RoleSigner {
 		return false
 	}
-	ofRebuilder := r.Admin != nil || r.Architectures != nil
+	hasRebuilderMembers := r.Admin != nil || r.Architectures != nil
 	if monitor := r.Role == RoleMonitor; monitor != r.Key.IsZero() || monitor != (r.Name != "") || monitor && attest.CheckName(r.Name) != nil {
 		return false
 	}
 	switch r.Role {
 	case "":
-		return r.Witness() != (ofRebuilder || r.NATS != "") && r.Witness() == (r.URL != "")
+		return r.Witness() != (hasRebuilderMembers || r.NATS != "") && r.Witness() == (r.URL != "")
 	case RoleCoordinator, RoleMonitor, RolePublisher, RoleSigner:
-		return !r.Witness() && !ofRebuilder && r.Operator+r.URL == "" && r.NATS != "" && r.Installation != nil
+		return !r.Witness() && !hasRebuilderMembers && r.Operator+r.URL == "" && r.NATS != "" && r.Installation != nil
 	}
 	return false
 }
@@ -239,16 +239,16 @@ func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	if !ok {
 		return lines
 	}
-	with := func(admin *attest.VerifierKey) JoinRequest {
+	requestWith := func(admin *attest.VerifierKey) JoinRequest {
 		return JoinRequest{Admin: admin, Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator}
 	}
 	admin := adminOf(c.after, r.Key.Name())
 	if admin != nil {
-		addLine("request of reprosign join --admin", with(admin))
+		addLine("request of reprosign join --admin", requestWith(admin))
 	}
 	// If the admin key is not new, the request may or may not have included it.
 	if former := adminOf(c.before, r.Key.Name()); admin == nil || former != nil && former.String() == admin.String() {
-		addLine("request of reprosign join", with(nil))
+		addLine("request of reprosign join", requestWith(nil))
 	}
 	return lines
 }

@@ -62,12 +62,12 @@ func (t *translator) readPreparations(workflows []string) {
 // directory, so that the generated script runs it. It reports whether there is any.
 func (t *translator) requirePreparationOf(file string) bool {
 	dir := path.Dir(file)
-	names := func(script string) bool {
+	mentionsFile := func(script string) bool {
 		return strings.Contains(script, path.Base(file)) || dir != "." && slices.Contains(token.FindAllString(script, -1), dir)
 	}
 	found := false
 	for _, p := range t.preparations {
-		if p.portable && t.spend(len(p.script)) && names(p.script) {
+		if p.portable && t.spend(len(p.script)) && mentionsFile(p.script) {
 			p.needed = true
 			found = true
 		}
