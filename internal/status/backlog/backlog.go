@@ -16,24 +16,27 @@ import (
 )
 
 const (
-	// PerQuota is how many requests of a publisher may be queued for each release of its quota.
+	// PerQuota is the length of a publisher's queue for each unit of its quota. The quota
+	// limits how many of the publisher's requests may be in progress at once.
 	PerQuota = 100
 	// MaxUrgent is how many requests a publisher may mark as urgent within UrgentPeriod.
 	MaxUrgent = 32
 	// UrgentPeriod is how long an urgent request counts against MaxUrgent.
 	UrgentPeriod = 24 * time.Hour
 
-	// Each slot of a rebuilder gets one open release for every timePerBuild of the suite's
-	// deadline, but at least leastPerSlot and at most mostPerSlot. With fewer, a slot would
-	// wait for the coordinator after each build. With more, the next suite would wait a
-	// long time for its turn.
+	// A rebuilder has room for a few open releases for each of its slots (concurrent
+	// builds): one for every timePerBuild of the suite's deadline, but at least
+	// leastPerSlot and at most mostPerSlot. With fewer, a slot would wait for the
+	// coordinator after each build. With more, the next suite would wait a long time for
+	// its turn.
 	timePerBuild = 12 * time.Hour
 	leastPerSlot = 2
 	mostPerSlot  = 4
 )
 
-// PausedReason is the reason shown for a queued request that a restore has paused. Released
-// programs compare the whole sentence, so it must not change.
+// PausedReason is the reason shown for a queued request that was paused when the database
+// was restored from a backup. Released programs compare the whole sentence, so it must not
+// change.
 const PausedReason = "after the restore it waits until an admin runs reprosign restore --resume on the coordinator"
 
 // Lane identifies the queued requests of one publisher for one suite and architecture.
@@ -41,15 +44,16 @@ type Lane struct {
 	Suite, Architecture, Publisher string
 }
 
-// Head is the oldest request of a lane.
+// Head is the oldest request of a lane that is not paused.
 type Head struct {
 	Lane
 
 	Request attest.Digest
 }
 
-// Load counts the requests of a lane that have left the queue and still need builds. It
-// excludes releases that are held, or for which enough operators have reported a result.
+// Load counts the requests of a lane that are not queued and still need builds: those that
+// wait for a release to be opened and are not paused, and those whose release is building
+// and has results from fewer operators than the threshold.
 type Load struct {
 	Lane
 
@@ -61,10 +65,10 @@ type Load struct {
 // work. An agent is one process of the rebuilder, and a slot runs one build at a time.
 type Rebuilder struct {
 	Name      string
-	Slots     int  // total slots of its running agents
+	Slots     int  // total slots of its running agents, without scheduled ones
 	LastSlots int  // slots of its largest agent, running or not
 	Scheduled bool // it has an agent that runs on a schedule, or that does not report slots
-	Owes      int  // open releases for which it has not reported a result
+	Owes      int  // open releases that it is still expected to build
 }
 
 // State is a snapshot of the queue and the rebuilders, from which [State.Next] chooses.
@@ -110,7 +114,8 @@ func (s State) Next(v *policy.Version) (Head, bool) {
 	return Head{}, false
 }
 
-// AtQuota returns the publishers whose quota keeps a request in the queue.
+// AtQuota returns, sorted, the publishers that have a lane whose head must wait because the
+// usable part of their quota is full.
 func (s State) AtQuota(v *policy.Version) (publishers []string) {
 	fleet := s.fleet(v)
 	for _, head := range s.Heads {
@@ -228,18 +233,20 @@ func (f fleet) room(name string, perSlot int) (status availability, hasRoom bool
 	return offline, r.Owes < max(r.LastSlots, 1)*perSlot
 }
 
-// usableQuota returns how much of a publisher's quota may be filled by releases that these
-// rebuilders build.
+// usableQuota returns how many started requests a publisher with this quota may have before
+// its requests for these rebuilders must wait.
 func (c pacers) usableQuota(quota int) int {
 	if c.running {
 		return quota
 	}
-	// These releases may wait for a day, so leave room for the publisher's other releases.
+	// Scheduled or offline rebuilders may take a day, so leave a tenth of the quota for the
+	// publisher's other releases.
 	return quota - quota/10
 }
 
 // operatorsWithRoom counts the operators that can accept another release. It returns zero
-// if any of the rebuilders is in reserved.
+// if any of their rebuilders is in reserved, so that this lane cannot overtake the lane
+// that waits for that rebuilder.
 func (c pacers) operatorsWithRoom(reserved []string) (n int) {
 	for _, members := range c.operators {
 		if slices.ContainsFunc(members, func(m member) bool { return slices.Contains(reserved, m.name) }) {
@@ -274,7 +281,7 @@ type Request struct {
 	Waits, Withdrawn, Paused bool
 	Ended                    string // why the request no longer waits
 	// Position is the request's place, starting at 1, among the Length queued requests for
-	// the architecture. It is zero once the request has left the queue.
+	// the architecture. Both are zero if the request has no place in the queue.
 	Position, Length int
 }
 
@@ -313,20 +320,20 @@ func (r Request) Code() policy.ReasonCode {
 	return policy.ReasonCode{}
 }
 
-// Filter selects requests that have no release. An empty field does not restrict the
-// selection.
+// Filter selects requests that have no release. The zero Filter selects all waiting
+// requests.
 type Filter struct {
 	Digest        attest.Digest // finds a request whether or not it has ended
 	Ended         bool          // selects ended requests, newest first, instead of waiting ones
 	Prefix        string        // prefix of the digest, in hexadecimal
 	Suite, Source string
 	Version       string
-	// After continues a listing after this request. If that request has left the queue, so
-	// have the requests before it.
+	// After continues a listing after this request. If that request is no longer in the
+	// list, the listing starts at the beginning.
 	After attest.Digest
 }
 
-// Summary describes the queue of one architecture.
+// Summary describes the waiting requests of one architecture that are not paused.
 type Summary struct {
 	Architecture string
 	Length       int

@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// builds holds the builds of a release, grouped by their results.
+// builds holds the builds of a release, grouped by their results. Besides the operators'
+// rebuilds, it can include the publisher's own build, which is known from its claim: the
+// digests that the publisher submitted with the request.
 type builds struct {
 	groups     []group  // the largest first
 	unanswered []string // invited operators that have reported no result, sorted
@@ -20,9 +22,12 @@ type builds struct {
 type group struct {
 	set       attest.Digest // digest of the artifact set; zero if no operator built it
 	operators []string      // sorted
+	// publisher is set if [builds.addClaim] has put the publisher into this group.
 	publisher bool
 }
 
+// buildsOf groups the votes of the invited rebuilders, including late votes, and adds the
+// claim.
 func buildsOf(c policy.Case) builds {
 	b := builds{published: reproduced.MeasuresPublished(c.Request)}
 	suite, err := c.Policy.Suite(c.Request.Suite)
@@ -77,6 +82,8 @@ func (b *builds) addClaim(c policy.Case) {
 	b.groups[i].publisher = true
 }
 
+// contradictsClaim reports whether the build with the given set digest differs from c's
+// claim in a claimed file. It returns false if there is no claim.
 func contradictsClaim(c policy.Case, set attest.Digest) bool {
 	switch {
 	case c.Claim == nil, c.Claim.Set == set:
@@ -87,7 +94,8 @@ func contradictsClaim(c policy.Case, set attest.Digest) bool {
 	return len(c.Claim.Contradicted(c.Lists[set])) > 0
 }
 
-// sort orders the groups by their sizes and names, so that the order of the votes does not matter.
+// sort orders the groups by descending size, then by their operators, and then by set
+// digest, so that the order of the votes does not matter.
 func (b *builds) sort() {
 	slices.SortFunc(b.groups, func(x, y group) int {
 		return cmp.Or(y.size()-x.size(), slices.Compare(x.operators, y.operators), slices.Compare(x.set[:], y.set[:]))

@@ -38,19 +38,22 @@ func Of(c policy.Case) bus.Diagnosis {
 	return bus.Diagnosis{Kind: bus.NotReproducible, Text: b.describeAll()}
 }
 
-// publisherIsAlone reports whether every operator's build contradicts the claim.
+// publisherIsAlone reports whether the publisher forms a group of its own, because every
+// operator's build contradicts its claim (the digests of the publisher's own build).
 func (b builds) publisherIsAlone() bool {
 	return slices.ContainsFunc(b.groups, func(g group) bool { return len(g.operators) == 0 })
 }
 
-// publisherIsOutvoted reports whether most operators agree with each other, and none with the claim.
-// So a single faulty rebuilder cannot hide that the publisher differs.
+// publisherIsOutvoted reports whether no operator confirms the claim, and the largest group
+// has at least two operators and more than all other groups together. A majority suffices,
+// so that a single faulty rebuilder cannot hide that the publisher differs.
 func (b builds) publisherIsOutvoted() bool {
 	agreeing := len(b.groups[0].operators)
 	return b.publisherIsAlone() && agreeing > 1 && agreeing > len(operatorsOf(b.groups[1:]))
 }
 
-// oneOperatorIsOutvoted reports whether all builds are equal, apart from one operator's.
+// oneOperatorIsOutvoted reports whether all builds except one operator's are equal, and
+// come from at least two other parties.
 func (b builds) oneOperatorIsOutvoted() bool {
 	others := b.groups[1:]
 	odd := operatorsOf(others)
@@ -68,6 +71,7 @@ func (b builds) areTooFew() bool {
 	if b.publisherIsAlone() {
 		rebuilds--
 	}
+	// One rebuild plus all missing results would outnumber the other rebuilds.
 	return rebuilds == 1 || 1+len(b.unanswered) > rebuilds-1
 }
 

@@ -2,8 +2,9 @@
 // the later one. It also defines [JoinRequest], whose checksum is shown with the
 // differences.
 //
-// The members of a policy are found by reflection, so none can be missed. A change counts
-// as loosening unless a rule in this package classifies it otherwise.
+// The members (fields) of a policy are found by reflection, so new members are compared
+// too. A change of a member counts as loosening, and is listed first, unless a rule in this
+// package classifies it otherwise.
 package policydiff
 
 import (
@@ -20,8 +21,8 @@ import (
 
 // Change is one difference between two policies.
 type Change struct {
-	// Loosens is set if the later policy permits something, or trusts somebody, that the
-	// earlier one did not.
+	// Loosens is set if the change may permit something, or trust somebody, that the
+	// earlier policy did not.
 	Loosens bool `json:"loosens"`
 	// Text describes the change with the member's YAML name, such as "suite stable, index
 	// main: rule changes from all to report".
@@ -38,8 +39,8 @@ func Compare(before, after *policy.Policy) []Change {
 }
 
 // Summarize is like [Compare], for output that already shows both serials. It omits the
-// routine changes that come with every policy. A changed expiry date is still reported, as
-// the last change.
+// routine changes that come with every policy, such as the serial and the time of issue. A
+// changed expiry date is still reported, as the last change.
 func Summarize(before, after *policy.Policy, now attest.Time) []Change {
 	c := comparison{before: before, after: after}
 	c.omit = func(e edit) bool { return e.isRoutine(now) }

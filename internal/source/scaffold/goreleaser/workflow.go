@@ -9,18 +9,23 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
-// preparation is a script that a GitHub workflow runs before goreleaser.
+// preparation is a script that a project's GitHub workflow runs before goreleaser. It may
+// generate files that the release needs, such as man pages. In that case it is copied into
+// the script that rebuilders run.
 type preparation struct {
 	script string
-	// portable is set if the script can run in a build, outside GitHub Actions. needed is
-	// set if it mentions a file that the source tree lacks.
+	// portable is set if the script appears to work without the network and outside GitHub
+	// Actions. needed is set if it is portable and mentions a file that the release needs
+	// and the source tree lacks.
 	portable, needed bool
 }
 
 var (
 	callsGoreleaser = regexp.MustCompile(`goreleaser-action|goreleaser (release|--)`)
-	trialRun        = regexp.MustCompile(`--snapshot|\Acheck\b`)
-	plainScript     = regexp.MustCompile(`\A[\w./ -]+\z`)
+	// trialRun matches calls that release nothing: snapshots, and goreleaser check.
+	trialRun = regexp.MustCompile(`--snapshot|\Acheck\b`)
+	// plainScript matches a single command without shell syntax.
+	plainScript = regexp.MustCompile(`\A[\w./ -]+\z`)
 )
 
 // stepsBeforeRelease finds the first job that releases with goreleaser, and returns the
@@ -32,7 +37,7 @@ func (t *translator) stepsBeforeRelease(workflows []string) []*node {
 		}
 		workflow, err := yamlnode.Parse(text)
 		if err != nil {
-			continue // Package scaffold reports such a workflow, and the steps that are not copied.
+			continue // an unreadable workflow contributes no steps
 		}
 		for _, job := range workflow.Get("jobs").Keys() {
 			steps := workflow.Get("jobs").Get(job).Get("steps").Items()
@@ -47,6 +52,8 @@ func (t *translator) stepsBeforeRelease(workflows []string) []*node {
 	return nil
 }
 
+// readPreparations records the steps that precede goreleaser, except plain commands that
+// produce no files, such as go test.
 func (t *translator) readPreparations(workflows []string) {
 	for _, s := range t.stepsBeforeRelease(workflows) {
 		script := strings.TrimSpace(s.Text("run"))
@@ -58,8 +65,9 @@ func (t *translator) readPreparations(workflows []string) {
 	}
 }
 
-// requirePreparationOf marks as needed each portable preparation that mentions file or its
-// directory, so that the generated script runs it. It reports whether there is any.
+// requirePreparationOf marks as needed each portable preparation that mentions file, and
+// reports whether there is any. A script mentions file if it contains the base name, or if
+// file's directory is a single alphanumeric word that the script contains.
 func (t *translator) requirePreparationOf(file string) bool {
 	dir := path.Dir(file)
 	mentionsFile := func(script string) bool {
@@ -75,6 +83,7 @@ func (t *translator) requirePreparationOf(file string) bool {
 	return found
 }
 
+// addPreparations appends the needed preparations to b, and records them in t.Copied.
 func (t *translator) addPreparations(b *block) {
 	for _, p := range t.preparations {
 		if !p.needed {

@@ -16,8 +16,9 @@ import (
 // MaxTokens is the maximum number of YAML tokens in a file.
 const MaxTokens = 8192
 
-// Node is a YAML value. An alias shares the Node of its anchor. A nil *Node represents an
-// absent setting, and all methods accept a nil receiver.
+// Node is a YAML value: a scalar, a list or a mapping. An alias shares the Node of its
+// anchor. A nil *Node represents an absent setting, as well as null or an empty list, and
+// all methods accept a nil receiver.
 type Node struct {
 	Line    int
 	Scalar  string
@@ -138,6 +139,8 @@ func (a anchors) convert(from ast.Node) (*Node, error) {
 	return n, nil
 }
 
+// addMembers sets the members of n from pairs. It expands merge keys (<<), whose members
+// never override those that n has itself.
 func (a anchors) addMembers(n *Node, pairs []*ast.MappingValueNode) error {
 	n.Members = map[string]*Node{}
 	for _, pair := range pairs {
