@@ -15,27 +15,29 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// JoinRequest is the message that an operator sends to the admins to be added to the
-// policy. It contains no private keys. Comparing [JoinRequest.Checksum] reveals whether it
-// was modified in transit.
+// JoinRequest is the message with which a new party, such as a rebuilder, asks the admins
+// to add it to the policy. It contains no private keys. Its author and the admins compare
+// [JoinRequest.Checksum] to detect whether its keys were replaced in transit.
 type JoinRequest struct {
 	// Admin is the operator's key for signing policies, if there is one.
 	Admin         *attest.VerifierKey `json:"admin,omitzero"`
 	Architectures []string            `json:"architectures,omitzero"`
-	// Certificates are the certificates that the first signer has created for the first
-	// suite and its index.
+	// Certificates are set by an installation's first signer, which creates the signing
+	// keys. They are the certificates for the first suite and its index.
 	Certificates []policy.Certificate `json:"certificates,omitzero"`
-	// HSM is the NetHSM to which the first signer has given its passphrases.
+	// HSM is the NetHSM that the first signer has set up, and to which it has sent
+	// passphrases.
 	HSM RequestedHSM `json:"hsm,omitzero"`
 	// Installation is the result of [InstallationOf] for the policy in the invitation.
 	// Older requests lack it.
 	Installation []string           `json:"installation,omitzero"`
 	Key          attest.VerifierKey `json:"key,omitzero"`  // the party's key, which includes its name
 	Name         string             `json:"name,omitzero"` // set only for a monitor, which has no key
-	NATS         string             `json:"nats,omitzero"`
-	Operator     string             `json:"operator,omitzero"` // set only for a rebuilder or witness
-	// Role is empty for rebuilders and witnesses, because released programs must be able to
-	// read their requests.
+	// NATS is the public key with which the party logs in to the message bus.
+	NATS     string `json:"nats,omitzero"`
+	Operator string `json:"operator,omitzero"` // set only for a rebuilder or witness
+	// Role is empty for rebuilders and witnesses, so that released programs that do not
+	// know this member can read their requests.
 	Role   string `json:"role,omitzero"`
 	Schema string `json:"schema"`
 	// URL is the address at which coordinators reach a witness. A witness's request has no
@@ -89,8 +91,9 @@ func InstallationOf(p *policy.Policy) []string {
 	return keys
 }
 
-// To returns a copy of r that is addressed to p's installation. It sets Installation and
-// keeps HSM, unless p's format is so old that the admins' program may reject those members.
+// To returns a copy of r that is addressed to p's installation. If p has an old format, the
+// admins' program may be old too and reject unknown members. To then drops HSM, and does
+// not set Installation for a rebuilder or witness.
 func (r JoinRequest) To(p *policy.Policy) JoinRequest {
 	const knowsInstallation, knowsHSM = 4, 5 // the policy formats introduced with these members
 	if p.Format() < knowsHSM {
@@ -102,24 +105,27 @@ func (r JoinRequest) To(p *policy.Policy) JoinRequest {
 	return r
 }
 
-// IsFor reports whether the request is addressed to p's installation, or to no particular
-// installation.
+// IsFor reports whether r.Installation is absent, or shares a key with p's installation.
 func (r JoinRequest) IsFor(p *policy.Policy) bool {
 	return r.Installation == nil || slices.ContainsFunc(InstallationOf(p), func(key string) bool { return slices.Contains(r.Installation, key) })
 }
 
-// fitsRole reports whether the request has the members of its role, and no others.
+// fitsRole reports whether the request's combination of members is valid for its role.
 func (r JoinRequest) fitsRole() bool {
 	hasSignerMembers := r.Certificates != nil || r.HSM != RequestedHSM{}
 	if hasSignerMembers && r.Role != RoleSigner {
 		return false
 	}
 	hasRebuilderMembers := r.Admin != nil || r.Architectures != nil
+	// A monitor has a valid name and no key. Any other party has a key and no separate
+	// name.
 	if monitor := r.Role == RoleMonitor; monitor != r.Key.IsZero() || monitor != (r.Name != "") || monitor && attest.CheckName(r.Name) != nil {
 		return false
 	}
 	switch r.Role {
 	case "":
+		// A witness has a URL and none of a rebuilder's members. A rebuilder has some of
+		// those, and no URL.
 		return r.Witness() != (hasRebuilderMembers || r.NATS != "") && r.Witness() == (r.URL != "")
 	case RoleCoordinator, RoleMonitor, RolePublisher, RoleSigner:
 		return !r.Witness() && !hasRebuilderMembers && r.Operator+r.URL == "" && r.NATS != "" && r.Installation != nil
@@ -203,8 +209,8 @@ func checksum(data []byte) string {
 	return strings.Join(parts, " ")
 }
 
-// checksumsForKeyChange returns [comparison.joinChecksums] for group if the changed member
-// m is its key, and nil otherwise.
+// checksumsForKeyChange returns [comparison.joinChecksums] for group, a struct of the later
+// policy, if its changed member m is Key or a monitor's NATS key. Otherwise it returns nil.
 func (c *comparison) checksumsForKeyChange(group reflect.Value, m member) []string {
 	if m.Name != "Key" && m.id != "Monitor.NATS" {
 		return nil
@@ -213,9 +219,9 @@ func (c *comparison) checksumsForKeyChange(group reflect.Value, m member) []stri
 }
 
 // joinChecksums returns lines with the checksum that reprosign join printed for the party
-// v, or nil if v is not a party. Only the first admin has the join request, so it is
-// reconstructed from the policy. If several requests could have led to v, there is a line
-// for each.
+// v, or nil if v cannot have come from a join request. Only the admin who proposes the
+// policy has the request, so it is reconstructed from the policy. If the policy leaves open
+// which form the request had, there is a line for each candidate.
 func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	addLine := func(label string, request JoinRequest) {
 		if checksum, err := request.Checksum(); err == nil { // values from a valid policy can be encoded
@@ -261,6 +267,7 @@ func (c *comparison) roleRequest(party any) (JoinRequest, bool) {
 		return JoinRequest{Role: RoleMonitor, Name: p.Name, NATS: p.NATS}, true
 	case policy.Publisher:
 		return JoinRequest{Role: RolePublisher, Key: p.Key, NATS: p.NATS}, true
+	// Signers and coordinators have the same type.
 	case policy.Party:
 		if slices.ContainsFunc(c.after.Signers, func(s policy.Party) bool { return s.NATS == p.NATS }) {
 			return JoinRequest{Role: RoleSigner, Key: p.Key, NATS: p.NATS}, true
