@@ -176,7 +176,7 @@ func describe(v reflect.Value) (lines []string) {
 	for m := range membersOf(v.Type()) {
 		value := m.of(v)
 		switch {
-		case m.omitted(value):
+		case m.isOmitted(value):
 		case m.hasItems():
 			for i, name := range names(value) {
 				lines = append(lines, m.item()+" "+name+": "+strings.Join(describe(value.Index(i)), "; "))

@@ -109,7 +109,7 @@ func (e edit) loosens() bool {
 	case "Suite.Tags":
 		return e.kind == removed || e.kind == added && e.tagRuleLoosens()
 	case "Publisher.Sources":
-		return e.kind == added && slices.ContainsFunc(names(e.after), func(s string) bool { return !covered(s, names(e.before)) })
+		return e.kind == added && slices.ContainsFunc(names(e.after), func(s string) bool { return !isCovered(s, names(e.before)) })
 	}
 	return true
 }
@@ -118,16 +118,16 @@ func (e edit) loosens() bool {
 // adding a condition. It does so if it admits a source to a suite with SignedTagsOnly, or
 // overrides a broader rule for some of its sources.
 func (e edit) tagRuleLoosens() bool {
-	wasClosed := slices.ContainsFunc(e.earlier.Suites, func(s policy.Suite) bool {
+	requiredSignedTags := slices.ContainsFunc(e.earlier.Suites, func(s policy.Suite) bool {
 		return s.SignedTagsOnly && reflect.DeepEqual(s.Tags, e.before.Interface())
 	})
 	before := normalizeNames(names(e.before))
-	return wasClosed || slices.ContainsFunc(without(normalizeNames(names(e.after)), before), func(s string) bool { return covered(s, before) })
+	return requiredSignedTags || slices.ContainsFunc(without(normalizeNames(names(e.after)), before), func(s string) bool { return isCovered(s, before) })
 }
 
-// covered reports whether one of the patterns in by matches every source name that pattern
+// isCovered reports whether one of the patterns in by matches every source name that pattern
 // matches.
-func covered(pattern string, by []string) bool {
+func isCovered(pattern string, by []string) bool {
 	return slices.ContainsFunc(by, func(old string) bool {
 		prefix, open := strings.CutSuffix(old, "*")
 		return old == pattern || open && strings.HasPrefix(pattern, prefix)

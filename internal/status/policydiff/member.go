@@ -62,8 +62,8 @@ func (m member) hasItems() bool {
 	return m.Type.Kind() == reflect.Slice && m.Type.Elem().Kind() == reflect.Struct
 }
 
-// omitted reports whether a policy leaves the member out if it has this value.
-func (m member) omitted(v reflect.Value) bool {
+// isOmitted reports whether a policy leaves the member out if it has this value.
+func (m member) isOmitted(v reflect.Value) bool {
 	return v.IsZero() && strings.HasSuffix(m.Tag.Get("json"), ",omitzero")
 }
 
@@ -80,7 +80,7 @@ var defaults = map[string]string{
 // show formats v, a value of the member, for display. For an absent value it describes the
 // default.
 func (m member) show(v reflect.Value) string {
-	if m.omitted(v) && v.Kind() != reflect.Bool || v.Kind() == reflect.Slice && v.Len() == 0 {
+	if m.isOmitted(v) && v.Kind() != reflect.Bool || v.Kind() == reflect.Slice && v.Len() == 0 {
 		return cmp.Or(defaults[m.id], "none")
 	}
 	return text(v)

@@ -73,7 +73,7 @@ func (e Ended) NextStep() string {
 func (e Ended) BuildFailed() bool {
 	code := OfRelease(e.Reason, e.Code)
 	return code.Kind == policy.ReasonOutOfReach && code.Failure == attest.BuildFailed &&
-		(e.Differences == nil || !slices.ContainsFunc(e.Differences.Builds, built))
+		(e.Differences == nil || !slices.ContainsFunc(e.Differences.Builds, isBuilt))
 }
 
 // NoDownloads returns an explanation of why files have no download links. It returns "" if
@@ -88,7 +88,7 @@ func NoDownloads(files []bus.DifferingFile) string {
 	return "Rebuilt files can be downloaded only if the release is compared with published files. Other files may be confidential."
 }
 
-func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
+func isBuilt(b bus.BuildOf) bool { return b.Outcome == attest.Built }
 
 func (e Ended) retryAdvice() string {
 	if WasHeld(e.Reason) {

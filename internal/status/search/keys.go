@@ -49,12 +49,12 @@ func (k ByKeys) Page(ctx context.Context, x ItemIndex, kind bus.ItemKind, after 
 	}
 	for i := range rows {
 		r := &rows[i]
-		p, err := k.involvementIn(ctx, r)
+		level, err := k.involvementIn(ctx, r)
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", r.Kind, r.ID.Short(), err)
 		}
-		if p != none {
-			r.Holds = p == redundant
+		if level != none {
+			r.Holds = level == redundant
 			found.List = append(found.List, r.Item)
 		}
 	}
@@ -155,8 +155,8 @@ func (k ByKeys) inIndex(ctx context.Context, r *ItemRow) (involvement, error) {
 	return requiredIf(k.hasKeyOf(p.PublisherKey, r.Publisher) || len(r.Certificates) == 0 && k.isToSign(p, r, policy.UseIndex)), nil
 }
 
-func requiredIf(is bool) involvement {
-	if is {
+func requiredIf(condition bool) involvement {
+	if condition {
 		return required
 	}
 	return none
