@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// kind classifies an edit.
+// kind tells how an [edit] changes a member of the policy.
 type kind int
 
 const (
@@ -21,7 +21,8 @@ const (
 	reordered             // the items that stay in its list change places
 )
 
-// edit is one change of one member.
+// edit is one change of one member (field) between two policies. Before the admins sign the
+// later policy, they are shown its edits, and those that loosen the rules come first.
 type edit struct {
 	member         member
 	kind           kind
@@ -39,7 +40,7 @@ func (e edit) fromTo() string {
 }
 
 // isRoutine reports whether the edit merely links the later policy to the earlier one or
-// renews it.
+// renews it. Summaries omit such edits.
 func (e edit) isRoutine(now attest.Time) bool {
 	switch e.member.id {
 	case "Policy.Serial", "Policy.Expires":
@@ -52,13 +53,14 @@ func (e edit) isRoutine(now attest.Time) bool {
 	case "Policy.Issued":
 		return e.earlier.Issued <= e.later.Issued && e.later.Issued <= now
 	case "Rebuilder.ValidUntil":
+		// The key lasted as long as the earlier policy, and now expires with the later one.
 		return attest.Time(e.before.Int()) >= e.earlier.Expires && attest.Time(e.after.Int()) == e.later.Expires
 	}
 	return false
 }
 
-// loosens reports whether the edit permits more than before. A member without a case here
-// always counts as loosening. That covers replaced keys, changed operators or origins, and
+// loosens reports whether the edit counts as permitting more than before. A member without
+// a case here always does. That covers replaced keys, changed operators or origins, and
 // members that a later format adds.
 func (e edit) loosens() bool {
 	switch e.member.id {
@@ -85,16 +87,20 @@ func (e edit) loosens() bool {
 		return !attest.Isolation(e.after.String()).AtLeast(attest.Isolation(e.before.String()))
 	case "Index.Rule":
 		rules := attest.IndexRules()
+		// The rules are ordered from the weakest to the strictest.
 		return slices.Index(rules, attest.IndexRule(e.after.String())) < slices.Index(rules, attest.IndexRule(e.before.String()))
 	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo", "Suite.RPMHeaders", "Index.KeepExempted", "Index.ExemptNames":
+		// Setting one of these members permits something.
 		return !e.after.IsZero()
 	case "Log.Operator", "Index.PublishedAs", "Index.Architecture", "Index.Relations", "Suite.SignedTagsOnly", "Suite.SettleFromQuorum", "Suite.ConfirmedBuilds":
+		// Once set, these members restrict something, so changing or clearing them loosens.
 		return !e.before.IsZero()
 	case "Policy.Approvers", "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
 		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",
 		"Archive.BuiltIn", "Archive.Components", "Archive.Keys", "Archive.SnapshotKeys", "Archive.URLs", "Archive.With",
 		"Suite.Approvals", "Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
 		"Suite.SecureBoot", "Index.Also", "Index.Publishers", "Index.Unchecked":
+		// Each item of these lists permits something.
 		return e.kind == added || e.kind == replaced
 	// A new monitor gets access to the bus, and the alarms of a removed monitor are no
 	// longer shown.
@@ -114,10 +120,12 @@ func (e edit) loosens() bool {
 	return true
 }
 
-// tagRuleLoosens reports whether an added tag rule permits something, instead of only
-// adding a condition. It does so if it admits a source to a suite with SignedTagsOnly, or
+// tagRuleLoosens reports whether added tag rules may permit something, instead of only
+// adding a condition. A tag rule names the keys that must sign a source's Git tags. In a
+// suite with SignedTagsOnly, a new rule can admit a new source. Elsewhere, it loosens if it
 // overrides a broader rule for some of its sources.
 func (e edit) tagRuleLoosens() bool {
+	// An edit does not know its suite, so find the suite by its tag rules.
 	requiredSignedTags := slices.ContainsFunc(e.earlier.Suites, func(s policy.Suite) bool {
 		return s.SignedTagsOnly && reflect.DeepEqual(s.Tags, e.before.Interface())
 	})
@@ -125,8 +133,8 @@ func (e edit) tagRuleLoosens() bool {
 	return requiredSignedTags || slices.ContainsFunc(without(normalizeNames(names(e.after)), before), func(s string) bool { return isCovered(s, before) })
 }
 
-// isCovered reports whether one of the patterns in by matches every source name that pattern
-// matches.
+// isCovered reports whether one of the patterns in by matches every source name that
+// pattern matches. A pattern is a name, or a prefix followed by *.
 func isCovered(pattern string, by []string) bool {
 	return slices.ContainsFunc(by, func(old string) bool {
 		prefix, open := strings.CutSuffix(old, "*")

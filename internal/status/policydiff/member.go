@@ -15,7 +15,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// member is a field of one of the policy's structs.
+// member is a field of one of the policy's structs. Policies are compared by reflection,
+// member by member, and the results use the names that admins know from the policy's YAML
+// form.
 type member struct {
 	reflect.StructField
 
@@ -34,6 +36,7 @@ func membersOf(group reflect.Type) iter.Seq[member] {
 
 func (m member) of(group reflect.Value) reflect.Value { return group.FieldByIndex(m.Index) }
 
+// capital matches where a camelCase name gets an underscore in YAML.
 var capital = regexp.MustCompile(`\B[A-Z]`)
 
 // name returns the member's name in YAML.
@@ -86,7 +89,8 @@ func (m member) show(v reflect.Value) string {
 	return text(v)
 }
 
-// isGroup reports whether values of a type are compared member by member.
+// isGroup reports whether values of type t are compared member by member. That holds for
+// structs without a String method.
 func isGroup(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && !t.Implements(reflect.TypeFor[fmt.Stringer]())
 }

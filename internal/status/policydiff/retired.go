@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Retired is a key that an earlier policy has removed or declared stolen.
+// Retired is a key that an earlier policy has removed or declared stolen. Admins should
+// notice if a new policy or a join request brings such a key back.
 type Retired struct {
 	Key       string // the key's last role, such as "the bus key of publisher ci"
 	RemovedBy uint64 // serial of the policy that removed it, or 0 if unknown
@@ -25,7 +26,8 @@ func (r Retired) String() string {
 }
 
 // Returning returns the retired keys that next brings back, in any role and under any name.
-// history holds the policies before next, oldest first.
+// history holds the policies before next, oldest first. A key that the last of them still
+// uses is not retired.
 func Returning(history []*policy.Version, next *policy.Policy) []Retired {
 	return retiredAmong(keysOf(next), history)
 }
@@ -35,7 +37,8 @@ func AddsKeys(before, next *policy.Policy) bool {
 	return !containsAll(keysOf(before), keysOf(next))
 }
 
-// IsIn reports whether p already contains all keys of the request.
+// IsIn reports whether p already contains the request's party key, bus key and admin key,
+// in any role.
 func (r JoinRequest) IsIn(p *policy.Policy) bool { return containsAll(keysOf(p), r.keys()) }
 
 // RetiredKeys is like [Returning] for the keys of the request.
@@ -64,6 +67,7 @@ func retiredAmong(keys keyList, history []*policy.Version) (retired []Retired) {
 	}
 	for _, key := range keys {
 		last, used := lastUse[key.id]
+		// The latest policy still uses the key.
 		if used && last.index == len(history)-1 {
 			continue
 		}
@@ -98,7 +102,7 @@ func firstDeclaration(key attest.VerifierKey, history []*policy.Version) uint64 
 type listedKey struct {
 	id          string             // identifies the key regardless of its name
 	description string             // for display
-	signing     attest.VerifierKey // zero for the kinds of key that cannot be declared stolen
+	signing     attest.VerifierKey // set only for verifier keys, since only these can be declared stolen
 }
 
 type keyList []listedKey

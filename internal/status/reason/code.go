@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// OfError returns the code of err, which may be a peer's refusal or a local error.
+// OfError returns the machine-readable code of err, which may be another party's refusal or
+// a local error. It returns [bus.CodeOther] if it does not recognize err.
 func OfError(err error) bus.Code {
 	answer, isAnswer := errors.AsType[*bus.Error](err)
 	switch {
@@ -23,13 +24,15 @@ func OfError(err error) bus.Code {
 	case errors.Is(err, policy.ErrTooFewOperators):
 		return bus.CodeTooFewOperators
 	case isAnswer:
+		// Older programs send refusals without a code.
 		return parseRefusal(err.Error())
 	}
 	return bus.CodeOther
 }
 
-// OfRelease returns the code of a release's reason. If the reason comes from an earlier
-// version and code is empty or incomplete, the missing parts are parsed from text.
+// OfRelease returns the complete code for text, the sentence that explains a release's
+// state. Older versions of reprosign sent no code or an incomplete one, so the missing
+// parts are parsed from text.
 func OfRelease(text string, code policy.ReasonCode) policy.ReasonCode {
 	if code.Kind == "" {
 		code = parseReason(text, code)

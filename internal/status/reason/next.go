@@ -15,8 +15,9 @@ import (
 // of [Ended.NextStep].
 const AfterTheft = "do not use its files; have other keys confirm them with `reprosign submit --again`, or withdraw the release and remove its files from each repository"
 
-// Held is the reason that reprosign submit gives when it withdraws a release that is held
-// because of dissent. The log stores it and [WasHeld] recognizes it, so it must not change.
+// Held is the reason that reprosign submit gives when it withdraws a held release, one on
+// which more operators disagree than the policy allows. The log stores it and [WasHeld]
+// recognizes it, so it must not change.
 const Held = "submit ended it, because more operators differ than the suite allows"
 
 // WasHeld reports whether text is the reason of a release that was withdrawn with [Held].
@@ -28,15 +29,14 @@ type Ended struct {
 	Release     attest.Digest
 	Reason      string
 	Code        policy.ReasonCode
-	Diagnosis   bus.Diagnosis // zero if no builds differ, and for a release of an earlier version
+	Diagnosis   bus.Diagnosis // which parties' builds differ; zero if none do, or if that is not known
 	Withdrawn   bool
 	Git         bool             // it is built from a Git tag
 	Differences *bus.Differences // nil if they are not known
 }
 
-// NextStep returns advice on what to do next. It suggests reprosign retry only if the same
-// request could end differently. Commands are enclosed in backquotes, and there is no final
-// period.
+// NextStep returns advice on what to do next, according to the first cause that applies.
+// Commands are enclosed in backquotes, and there is no final period.
 func (e Ended) NextStep() string {
 	code := OfRelease(e.Reason, e.Code)
 	found := cmp.Or(e.Differences, &bus.Differences{})
@@ -69,7 +69,8 @@ func (e Ended) NextStep() string {
 	return "fix the cause; then its publisher can use " + e.retryAdvice()
 }
 
-// BuildFailed reports whether the release ended because its build failed, and nobody could build it.
+// BuildFailed reports whether failed builds put the quorum out of reach, and no rebuilder
+// is known to have built the release.
 func (e Ended) BuildFailed() bool {
 	code := OfRelease(e.Reason, e.Code)
 	return code.Kind == policy.ReasonOutOfReach && code.Failure == attest.BuildFailed &&
@@ -90,6 +91,8 @@ func NoDownloads(files []bus.DifferingFile) string {
 
 func isBuilt(b bus.BuildOf) bool { return b.Outcome == attest.Built }
 
+// retryAdvice names the command that starts another attempt. reprosign retry does not apply
+// to a withdrawn release.
 func (e Ended) retryAdvice() string {
 	if WasHeld(e.Reason) {
 		return "the same `reprosign submit` command, or run its CI job again"

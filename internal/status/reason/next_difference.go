@@ -8,17 +8,22 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
+// These are parts of the advice for a party whose build differs from the others. Callers
+// put "if" or "and" before suspectPublisher.
 const (
 	suspectPublisher = "the toolchain does not explain every difference, treat the publisher's machine as compromised (docs/operate/stolen-key.md#a-publisher); " +
 		"then submit it again with files that were built on a machine that you trust"
 	suspectRebuilder = "have its operator examine that machine; if the toolchain does not explain every difference, treat its key as stolen (docs/operate/stolen-key.md)"
 )
 
-// afterDifference is [Ended.NextStep] for a release that has ended because builds differ. It blames the
-// source only if the rebuilders disagree among themselves.
+// afterDifference is [Ended.NextStep] for a release that has ended because builds differ.
+// found describes the differences, and must not be nil.
 func (e Ended) afterDifference(code policy.ReasonCode, found *bus.Differences) string {
+	// published is set if the rebuilds were compared with files that users already have.
 	published := code.Kind == policy.ReasonPublishedDiffers
-	// An earlier coordinator gives no diagnosis, but it says when the rebuilders' files are equal.
+	// onlyClaimDiffers is set if the rebuilds agree, and differ only from the claim (the
+	// digests of the publisher's own build). Older coordinators give no diagnosis, but then
+	// report a retry as useless and list no differing files.
 	onlyClaimDiffers := code.Kind == policy.ReasonClaimDiffers || !published && found.RetryUseless && len(found.Files) == 0
 	switch {
 	case e.Diagnosis.Kind == bus.PublisherDiffers && !published:

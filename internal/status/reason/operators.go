@@ -2,8 +2,9 @@ package reason
 
 import "github.com/reprosign/reprosign/internal/bus"
 
-// Operators maps the rebuilders of a release to their operators. Reasons name operators, so
-// the texts beside a reason must use the same names.
+// Operators maps the rebuilders of a release to their operators. The sentence that explains
+// a release's state names operators, so texts that are shown beside it should use the same
+// names.
 type Operators map[string]string
 
 // OperatorsOf returns the operators of the builds.

@@ -1,7 +1,7 @@
 package reason
 
-// Released versions send and store reasons as sentences without codes. This file is the
-// only place that parses those sentences, so its patterns must stay as they are when a
+// Older versions of reprosign send and store reasons as sentences without machine-readable
+// codes. This file recognizes those sentences, so its patterns must stay as they are when a
 // message is reworded. prose_test.go lists the sentences.
 
 import (
@@ -66,6 +66,7 @@ func DateDiffers(d *bus.Differences) bool {
 	if d.CauseCode != "" {
 		return diffoscope.Kind(d.CauseCode) == diffoscope.Date
 	}
+	// Without a code, find the comparison from which the cause was taken.
 	for _, f := range d.Files {
 		for _, c := range f.Comparisons {
 			if c.Cause != "" && strings.Contains(d.Cause, c.Cause) {
@@ -77,6 +78,7 @@ func DateDiffers(d *bus.Differences) bool {
 }
 
 var (
+	// kindsByPrefix maps the first words of a release's reason to its kind.
 	kindsByPrefix = map[string]policy.ReasonKind{
 		"a rebuilt file differs from the published one":                policy.ReasonPublishedDiffers,
 		"a rebuilt file differs from the one that the publisher built": policy.ReasonClaimDiffers,
@@ -140,13 +142,14 @@ func parseWithdrawnFile(text string) string {
 	return m[1]
 }
 
-// saysUnclaimed reports whether a reason says that the publisher's claim lacks built files.
+// saysUnclaimed reports whether a reason says that the publisher's claim (the digests of
+// its own build) lacks built files.
 func saysUnclaimed(text string) bool {
 	return strings.Contains(text, "every built file must be claimed")
 }
 
-// NamesDeadline reports whether a release's reason says until when the release waits, so that a
-// command need not repeat it.
+// NamesDeadline reports whether a release's reason contains "until". That is taken to mean
+// that it states the deadline, so that a command need not repeat it.
 func NamesDeadline(text string) bool { return strings.Contains(text, " until ") }
 
 // isGone reports whether download, the description of a failed download, ends with HTTP
@@ -156,12 +159,12 @@ func isGone(download string) bool {
 	return strings.HasSuffix(download, ": HTTP status 404") || strings.HasSuffix(download, ": HTTP status 410")
 }
 
-// moved matches the start of the file that blocks an installation after it has moved. In
-// all versions the file contains only a sentence, and no code.
+// moved matches the start of the file that blocks an installation's services after it has
+// moved to another machine. In all versions the file contains only a sentence, and no code.
 var moved = regexp.MustCompile(`^this installation has moved \(ticket ([^)]*)\)`)
 
-// MoveTicket returns the ticket of the move if blocked reports that the installation has
-// moved. It returns "" for any other error, and for nil.
+// MoveTicket returns the ticket, which identifies a move, if blocked reports that the
+// installation has moved. It returns "" for any other error, and for nil.
 func MoveTicket(blocked error) string {
 	if blocked == nil {
 		return ""

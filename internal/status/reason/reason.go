@@ -1,10 +1,10 @@
 // Package reason interprets why a release or an index is not signed. It provides a short
 // form for lists, and the next step for a release that ended unsigned.
 //
-// A reason consists of a sentence and a machine-readable code, and this package relies on
-// the code. Only prose.go parses the sentence, for reasons whose code is missing or
-// incomplete. An unknown code yields generic results. Nothing here influences the signer's
-// decisions.
+// A reason consists of a sentence and a machine-readable code, and this package prefers the
+// code. Older programs send no code or an incomplete one, and prose.go derives the rest
+// from the sentence. An unknown code yields generic results. Nothing here influences the
+// signer's decisions.
 package reason
 
 import (
@@ -39,6 +39,8 @@ var shortForms = map[policy.ReasonKind]string{
 	policy.ReasonSuiteRefuses:     "the suite does not admit the built files",
 }
 
+// summarize returns the short form of a reason before truncation. The cases are in order of
+// precedence, and the default is the sentence up to its first semicolon.
 func summarize(text string, code policy.ReasonCode) string {
 	head, _, _ := strings.Cut(text, "; ")
 	switch {
@@ -49,6 +51,7 @@ func summarize(text string, code policy.ReasonCode) string {
 	case code.Differ:
 		return "the builds differ"
 	case code.Download != "":
+		// Download has a form such as "hello.tar.gz: HTTP status 404".
 		file, answer, ok := strings.Cut(firstClause(code.Download), ": ")
 		if !ok {
 			return code.Detail + ": " + file
@@ -72,6 +75,7 @@ func summarize(text string, code policy.ReasonCode) string {
 	return head
 }
 
+// firstClause returns text up to the first semicolon or opening parenthesis.
 func firstClause(text string) string {
 	if i := strings.IndexAny(text, ";("); i >= 0 {
 		text = text[:i]

@@ -7,15 +7,16 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ItemRow is an item as the database stores it. During an embargo, only the embedded
-// [bus.Item] may be shown.
+// ItemRow is an item as the database stores it. An item is something that admins can look
+// up in order to review or withdraw it, such as a release, an approval or an index. While a
+// release's digests are secret, only the embedded [bus.Item] may be shown.
 type ItemRow struct {
 	bus.Item
 
 	Position  []byte // sort key among the items of its kind
 	Publisher string
 	Index     string           // name of a repository index
-	Statement *attest.Envelope // an opening, an approval or a withdrawal; nil for an index
+	Statement *attest.Envelope // an opening, an approval or a withdrawal; nil for an index or a file
 	Decision  *attest.Envelope // nil until it is in the log
 	// Votes maps the digest of each statement that reports a build to its rebuilder. Once
 	// there is a decision, it covers only builds of the decided files.
@@ -32,8 +33,9 @@ type ListedFile struct {
 
 // ItemIndex looks up items. Each method returns at most limit rows.
 type ItemIndex interface {
-	// ItemsWithDigest returns the items of a kind whose id, request, decision or file has a
-	// digest between first and last.
+	// ItemsWithDigest returns the items of a kind that have a digest between first and
+	// last. Which digests count depends on the kind: for a release they are its id, request
+	// and decision, but not its files.
 	ItemsWithDigest(ctx context.Context, kind bus.ItemKind, first, last attest.Digest, limit int) ([]ItemRow, error)
 	// ItemsAfter returns the items of a kind that follow position. A nil position starts at
 	// the beginning.
@@ -63,6 +65,7 @@ func (q Query) itemRows(ctx context.Context, x ItemIndex) (all []ItemRow, _ erro
 	case q.Prefix == "":
 		return x.ApprovedTags(ctx, q.Name, q.Version, MaxMatches)
 	}
+	// ItemKinds omits ItemFile, a file that an index has listed without a decision.
 	for _, kind := range append(bus.ItemKinds(), bus.ItemFile) {
 		if kind == bus.ItemWithdrawal {
 			// A withdrawal has the id or the file of another item, and would make that
