@@ -44,11 +44,11 @@ func (w *writer) gitFiles(top *node) (map[string]io.Reader, error) {
 		files["shallow"] = strings.NewReader(p.commit + "\n")
 	}
 	if p.history != nil {
-		more, err := w.addHistory(files, p.history)
+		historySettings, err := w.addHistory(files, p.history)
 		if err != nil {
 			return nil, err
 		}
-		config += more
+		config += historySettings
 	}
 	files["config"] = strings.NewReader(config)
 	if top == t.top && t.Tag != "" {

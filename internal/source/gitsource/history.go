@@ -70,11 +70,11 @@ func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) 
 	if err != nil {
 		return err
 	}
-	withTrees := own.parents()
+	needTrees := own.parents()
 	if h.full {
-		withTrees = ancestors
+		needTrees = ancestors
 	}
-	if err := h.useTrees(own, withTrees); err != nil {
+	if err := h.useTrees(own, needTrees); err != nil {
 		return err
 	}
 	if err := l.readTags(h, newTagRules(want, l.tree.Tag, ancestors)); err != nil {
