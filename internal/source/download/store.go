@@ -36,10 +36,10 @@ type File struct {
 	// Name is for messages.
 	Name string
 	// Key identifies the file in the cache. It must contain both the digest and the origin,
-	// so that a source with a wrong origin fails even if an earlier build has cached that
-	// digest.
+	// such as a URL or a module path, so that a source with a wrong origin fails even if an
+	// earlier build has cached that digest.
 	Key string
-	// Locate returns the URLs to try. It is not called for a file that the cache has.
+	// Locate returns the URLs to try. It is not called if the cache has an intact copy.
 	Locate func(context.Context) ([]string, error)
 	// Limit is the largest size in bytes.
 	Limit int64
@@ -54,9 +54,9 @@ type Store struct {
 	Client fetch.Client
 }
 
-// Save writes the verified content of f to path, from the cache or else from a server.
-// After an error, path may have any content. An error that does not wrap [ErrFailed] is a
-// local failure.
+// Save writes the verified content of f to path, from the cache or else from a server, and
+// returns its SHA-256 and size. After an error, path may have any content. An error that
+// does not wrap [ErrFailed] is a local failure or a cancellation.
 func (s Store) Save(ctx context.Context, f File, path string) (saved buildenv.File, err error) {
 	if ctx.Err() != nil {
 		return saved, context.Cause(ctx)
@@ -66,7 +66,7 @@ func (s Store) Save(ctx context.Context, f File, path string) (saved buildenv.Fi
 	}
 	if kept, err := cache(s.Dir).open(f.Key); err == nil {
 		defer kept.Close()
-		if saved, err := f.write(path, kept); err == nil { // a damaged file is downloaded again
+		if saved, err := f.write(path, kept); err == nil { // a damaged copy is downloaded again
 			return saved, nil
 		}
 	}
@@ -115,12 +115,13 @@ func (f File) write(path string, content io.Reader) (written buildenv.File, err 
 
 func isWebPage(file *os.File) bool {
 	var start [512]byte
-	n, _ := file.ReadAt(start[:], 0) // it may be shorter
+	n, _ := file.ReadAt(start[:], 0) // a short read is expected for a small file
 	return strings.HasPrefix(http.DetectContentType(start[:n]), "text/html")
 }
 
 // Remember returns the text cached under key. If it is missing or damaged, Remember calls
-// compute and caches the result. The result for a key must never change.
+// compute, and caches the result if compute succeeds. The result for a key must never
+// change.
 func (s Store) Remember(key string, compute func() (string, error)) (string, error) {
 	if answer, ok := s.Recall(key); ok {
 		return answer, nil
@@ -149,10 +150,12 @@ func (s Store) Recall(key string) (text string, ok bool) {
 	return text, err == nil && string(data) == withDigest(text)
 }
 
+// withDigest returns the stored form of text: a line with its SHA-256, and then text.
 func withDigest(text string) string { return attest.SHA256([]byte(text)).String() + "\n" + text }
 
-// PutDir moves the directory dir into the cache, and reduces the cache to its limit. It fails and
-// leaves dir in place if the cache already has a directory for key, or is on another mount.
+// PutDir moves the directory dir into the cache, and reduces the cache to its limit. It
+// fails and leaves dir in place if the cache already has files for key, or is on another
+// mount. It does nothing if caching is disabled.
 func (s Store) PutDir(key, dir string) error {
 	if s.Dir == "" {
 		return nil

@@ -16,10 +16,13 @@ type address struct {
 }
 
 var (
+	// urlAddress and sshAddress capture the four fields of an [address] in order. The ssh
+	// form has no scheme, so its first group is empty.
 	urlAddress = regexp.MustCompile(`^([a-zA-Z][a-zA-Z0-9+.-]*://)([^/]*@)?([^/@]*)(/.*)$`)
 	sshAddress = regexp.MustCompile(`^()([^/:]*@)?([^/@:]+:)([^:].*)$`)
 	validHost  = regexp.MustCompile(`^([^:]*|\[[^\]]*\])(:\d+)?$`)
-	// credentials matches the user and password of URLs in a text, and their queries.
+	// credentials matches a URL in a text from "://" on. Its two groups capture all but the
+	// user, the password and the query.
 	credentials = regexp.MustCompile(`(://)(?:[^/\s]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?`)
 )
 
@@ -44,10 +47,12 @@ func (a address) String() string { return a.scheme + a.user + a.host + a.path }
 // returns false for a local path, and for anything else that it cannot parse.
 func publicAddress(text string) (string, bool) {
 	a, ok := parseAddress(text)
-	// A slash in a password makes the rest of it look like a path.
+	// Check the host, because a slash in a password would make "user:pass" look like a
+	// host, and the rest of the password like a path.
 	if !ok || a.scheme != "" && !validHost.MatchString(a.host) {
 		return "", false
 	}
+	// Keep the user only if it is "git" in an ssh address.
 	if a.user != "git@" || a.scheme != "" && a.scheme != "ssh://" {
 		a.user = ""
 	}

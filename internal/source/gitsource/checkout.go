@@ -10,22 +10,23 @@ import (
 	"time"
 )
 
-// Checkout writes the files of the tree into dir, which must be empty or not exist. Modes
-// are 0644 and 0755 regardless of the umask, and all times are [Tree.Time]. Files are
+// Checkout writes the files of the tree into dir, which must be empty or not exist. They
+// get the mode 0644 or 0755 regardless of the umask, and the time [Tree.Time]. Files are
 // written as they are stored: .gitattributes has no effect.
 //
-// The top directory and each submodule get a .git directory with their commit and history.
-// The top directory's also has the tag. Git reports the checkout as unmodified, even after
-// `cp -a` by another user.
+// The top directory and each loaded submodule get a .git directory with their commit, and
+// with its history if that was loaded. The top .git directory also has the tag. Its index
+// is written so that git sees no modified files, even after `cp -a` by another user.
 func (t *Tree) Checkout(ctx context.Context, dir string) error {
 	return t.CheckoutWatched(ctx, dir, "")
 }
 
 // CheckoutWatched is like [Tree.Checkout], but lets the caller detect that a build needed a
-// missing Git object. Unless a history is full, it lacks the files of earlier commits. Git
-// fails if it needs such a file, and scripts often ignore that failure. In this checkout
-// and its copies, git then also creates the file marker, which is an absolute path as the
-// build sees it.
+// missing Git object. By default, a history has the earlier commits but not their files.
+// Git fails if it needs such a file, and scripts often ignore that failure. In a repository
+// with such a history, git then also creates the file marker.
+//
+// marker is an absolute path as the build sees it. An empty marker disables the detection.
 func (t *Tree) CheckoutWatched(ctx context.Context, dir, marker string) error {
 	if err := t.checkout(ctx, dir, marker); err != nil {
 		return fmt.Errorf("checking out commit %s: %w", t.Commit, err)
@@ -54,7 +55,7 @@ func (t *Tree) checkout(ctx context.Context, dir, marker string) error {
 // writer writes a checkout.
 type writer struct {
 	tree     *Tree
-	marker   string // see [Tree.CheckoutWatched]
+	marker   string // file that git creates if it lacks an object, or empty
 	inflater inflater
 	buffer   []byte
 }

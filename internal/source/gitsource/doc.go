@@ -1,19 +1,20 @@
 // Package gitsource pins a Git commit as pack files, and verifies such packs.
 //
-// A publisher calls [ParseTarget] and [Fetch]. Fetch runs git, so that the user's
-// credentials and proxies work, and writes one pack for the repository and one for each
-// submodule. Each of these can have a second pack with its history.
+// A publisher, who requests a release, calls [ParseTarget] and [Fetch]. Fetch runs git, so
+// that the user's credentials and proxies work, and writes one pack for the repository and
+// one for each submodule. Each of these can have a second pack with its history.
 //
-// A rebuilder calls [Open], [CheckVersion] and [Tree.VerifyTag], and then [Tree.Checkout].
-// They trust nothing in the packs, and run no program. docs/spec/git-source.md has the
-// rules.
+// A rebuilder calls [Open], [CheckVersion] and [Tree.VerifyTag], and then
+// [Tree.CheckoutWatched]. They trust nothing in the packs, and run no program.
+// docs/spec/git-source.md has the rules.
 //
-// The Git sources of a PKGBUILD require the files of their whole history, which is too much
-// to upload. For them a publisher calls [Clone] and makes a [Pin], and a rebuilder calls
+// The Git sources of a PKGBUILD, Arch Linux's build script, require the files of their
+// whole history, which is too much to upload. For them a publisher calls [Clone] and makes
+// a [Pin], a list of commit and tag IDs, and a rebuilder downloads the objects with
 // [Pin.Fetch]. Both run git, without the user's settings.
 //
-// [OpenLocal] opens the user's repository to read and create tags, which are signed after
-// an approval.
+// [OpenLocal] opens the user's repository to read tags, and to create the tags that
+// reprosign has signed.
 package gitsource
 
 import (
@@ -21,8 +22,8 @@ import (
 	"fmt"
 )
 
-// Errors about the source itself. Trying again with the same packs cannot help. Any other error
-// of [Open] or of a [Tree] is a fault of the machine.
+// Errors about the source itself, as opposed to faults of the machine. Retrying with the
+// same packs and keys cannot help.
 var (
 	// ErrMalformed means that a pack, a tree or a key is damaged or unsafe, or exceeds a
 	// limit.

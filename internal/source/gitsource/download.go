@@ -12,13 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Refspecs.
+// These refspecs fetch all branches and all tags under their own names.
 const (
 	allBranches = "refs/heads/*:refs/heads/*"
 	allTags     = "refs/tags/*:refs/tags/*"
 )
 
-// downloadTag returns a temporary repository with one tag of the repository at url.
+// downloadTag returns a temporary repository with one tag of the repository at url. It does
+// not request the history, if the server can omit it.
 func (f *fetcher) downloadTag(ctx context.Context, url, tag string) (*repository, error) {
 	f.announce("tag "+tag, url)
 	ref := "refs/tags/" + tag
@@ -81,7 +82,8 @@ func (f *fetcher) newRepository(ctx context.Context, url string, hash format, en
 }
 
 func (r *repository) fetch(ctx context.Context, args ...string) error {
-	// With --quiet, git would not report that the server refuses a commit.
+	// Use --no-progress instead of --quiet, which would also hide git's message that the
+	// server refuses a commit.
 	return r.run(ctx, nil, nil, r.fetchEnv, slices.Concat([]string{"fetch", "--no-progress", "--no-tags", "--no-recurse-submodules"}, args)...)
 }
 
@@ -99,9 +101,10 @@ func (f *fetcher) announce(what, url string) {
 // redactedURL returns url without credentials, in a form that is safe to print.
 func redactedURL(url string) string { return words.Plain(withoutCredentials(url)) }
 
-// downloadError adds an exit status and advice to a failure of git fetch. It returns other
-// errors, and nil, unchanged.
+// downloadError adds an exit status and advice to a failure of git during a download from
+// url. It returns other errors, and nil, unchanged.
 func downloadError(url string, err error) error {
+	// The empty text matches any failure of git.
 	if !gitFailedWith(err, "") {
 		return err
 	}
@@ -143,6 +146,8 @@ func (r *repository) submoduleURL(ctx context.Context, want packRequest) (string
 	}
 	var section string
 	urls := map[string]string{}
+	// Each setting is "KEY\nVALUE", with keys such as submodule.NAME.path and
+	// submodule.NAME.url.
 	for setting := range strings.SplitSeq(list, "\x00") {
 		key, value, _ := strings.Cut(setting, "\n")
 		if name, ok := strings.CutSuffix(key, ".url"); ok {

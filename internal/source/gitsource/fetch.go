@@ -21,9 +21,10 @@ type Options struct {
 	Commit string
 	// Untagged permits a checkout whose HEAD has no tag, if the target does not name a tag.
 	Untagged bool
-	// Select decides which submodules and histories are packed.
+	// Select decides which submodules and histories are packed. If it is nil, Fetch packs
+	// all submodules and no history.
 	Select Selector
-	// Progress gets one line before each download. It may be nil.
+	// Progress gets lines that announce the downloads. It may be nil.
 	Progress io.Writer
 }
 
@@ -38,7 +39,7 @@ type Source struct {
 	Subdirectory string
 	// Name is the last element of Subdirectory, or else of Repository without ".git".
 	Name string
-	// Packs are sorted by name, and have no URLs.
+	// Packs has the name, digest and size of each pack file, sorted by name.
 	Packs []attest.Source
 	// Dirty is true if the commit is the HEAD of a checkout with uncommitted changes or
 	// untracked files. These are not in the packs.
@@ -47,13 +48,17 @@ type Source struct {
 	Warnings []string
 }
 
-// Fetch writes the packs of a target into the existing directory dir, and checks them as [Open]
-// does. The same objects always give the same bytes. A checkout and its initialized submodules
-// are read in place and not changed. From other repositories only the files of the one commit
-// are downloaded, if the server can do that.
+// Fetch writes the Git pack files of the target t, a tag in a repository, into the existing
+// directory dir, and checks them as [Open] does. A publisher uploads these packs as the
+// source of a release. Their bytes do not depend on git's version or settings.
 //
-// The caller closes the source and removes dir, even after an error. Errors have a status of
-// package failure, and those about the source also wrap [ErrMalformed] or [ErrContradiction].
+// A checkout and its initialized submodules are read in place and not changed. From other
+// repositories, the files of earlier commits are downloaded only for a full history, or if
+// the server cannot omit them.
+//
+// The caller must close the returned source, and must remove dir even after an error. An
+// error that wraps [ErrMalformed] or [ErrContradiction] has the exit status
+// [failure.Usage].
 func Fetch(ctx context.Context, t Target, dir string, o Options) (*Source, error) {
 	o.Commit = strings.ToLower(o.Commit)
 	if o.Commit != "" && !objectID.MatchString(o.Commit) {
@@ -82,6 +87,7 @@ func Fetch(ctx context.Context, t Target, dir string, o Options) (*Source, error
 // fetcher is the state of one [Fetch].
 type fetcher struct {
 	Options
+	// dir receives the packs. Its subdirectory downloads holds the temporary repositories.
 	dir, downloads string
 	repositories   map[string]*repository // by the commit that was packed from each
 	warnings       []string
@@ -100,6 +106,8 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 		return nil, failure.Advise(contradiction("tag %q names commit %s, not the expected %s: the tag was moved, or the expected commit is wrong", resolved.tag, resolved.commit, f.Commit),
 			"Find out who moved the tag. Release another commit under a new tag.")
 	}
+	// The checkout of a CI job may have replaced an annotated tag by a lightweight one. Get
+	// the original from the origin.
 	if resolved.isLightweight() && top.isCheckoutWithOrigin() {
 		if resolved.tagObject, err = f.originalTagObject(ctx, top, resolved); err != nil {
 			return nil, err
@@ -110,6 +118,8 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 		s.Name = path.Base(t.Subdirectory)
 	}
 	f.repositories[resolved.commit] = top
+	// load requests each pack when it needs it, so each is written and then checked at
+	// once.
 	s.Tree, err = load(ctx, resolved.commit, resolved.tag, f.Select, func(ctx context.Context, want packRequest) (string, error) {
 		pack, err := f.write(ctx, want, resolved)
 		s.Packs = append(s.Packs, pack)
@@ -173,6 +183,7 @@ func (f *fetcher) open(ctx context.Context, t Target) (r *repository, name strin
 			origin, err = r.output(ctx, "config", "--file", filepath.Join(t.Dir, "config"), "--default=", "--get", "remote.origin.url")
 		}
 	}
+	// Name a local repository after its origin, if that is on a server.
 	if public, ok := publicAddress(origin); ok && !strings.HasPrefix(public, "file:") {
 		name = public
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// A [Tree], the verified content of a commit, can be read as a file system without a
+// checkout.
 var _ fs.ReadLinkFS = (*Tree)(nil)
 
 // Open implements [fs.FS]. It follows symlinks. If a symlink leaves the tree, leads into
@@ -51,6 +53,8 @@ func (t *Tree) ReadLink(name string) (string, error) {
 	return string(n.blob.data), nil
 }
 
+// lookup returns the node at the path name. It follows symlinks, but the last element only
+// if followLast is true. op names the operation in errors.
 func (t *Tree) lookup(op, name string, followLast bool) (*node, error) {
 	if !fs.ValidPath(strings.ToValidUTF8(name, "?")) {
 		return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrInvalid}
@@ -61,10 +65,12 @@ func (t *Tree) lookup(op, name string, followLast bool) (*node, error) {
 		next := r.at.child(part)
 		err := r.step(part, followLast || i < len(parts)-1)
 		if err != nil && next != nil && t.lazyLinkChecks {
-			// Reporting the file as missing would be wrong, because the build may find a
-			// file behind this symlink.
+			// The step failed at an existing entry, so that entry is an unsafe symlink,
+			// which loading has not rejected. Reporting the file as missing would be wrong,
+			// because the build may find a file behind this symlink.
 			return nil, &fs.PathError{Op: op, Path: name, Err: unsafeLink(next, err)}
 		}
+		// r.absent means that the path has passed a nonexistent element.
 		if err != nil || r.absent {
 			return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 		}
@@ -72,7 +78,7 @@ func (t *Tree) lookup(op, name string, followLast bool) (*node, error) {
 	return r.at, nil
 }
 
-// fileInfo implements [fs.FileInfo]. name differs from the node's if a link led to it.
+// fileInfo implements [fs.FileInfo]. If a symlink led to node, name is the symlink's name.
 type fileInfo struct {
 	node *node
 	name string

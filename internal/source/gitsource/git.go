@@ -18,13 +18,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Limits on the captured output of git, in bytes. The longest output lists all objects.
+// Limits on the captured output of git, in bytes. maxOutput has room for a list of
+// [maxObjects] IDs, each with 64 hexadecimal digits and a line feed.
 const (
 	maxOutput = 65 * maxObjects
 	maxStderr = 2 << 10
 )
 
-// repositoryVariables tell git which repository to use. They are set if reprosign runs in a hook.
+// repositoryVariables tell git which repository to use. They are removed from git's
+// environment, because reprosign inherits some of them if it runs in a Git hook.
 var repositoryVariables = []string{
 	"GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_COMMON_DIR", "GIT_CONFIG", "GIT_DIR", "GIT_GRAFT_FILE", "GIT_IMPLICIT_WORK_TREE",
 	"GIT_INDEX_FILE", "GIT_NAMESPACE", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX", "GIT_QUARANTINE_PATH", "GIT_SHALLOW_FILE", "GIT_WORK_TREE",
@@ -33,7 +35,8 @@ var repositoryVariables = []string{
 // repository is a local repository in which git is run.
 type repository struct {
 	dir string
-	// temporary is true for a bare repository that a download made, and false for the user's checkout.
+	// temporary is true for a bare repository that this package has created, and false for
+	// the user's repository.
 	temporary bool
 	// byGitDir is true if dir is the user's .git directory or bare repository.
 	byGitDir bool
@@ -42,7 +45,8 @@ type repository struct {
 	url string
 	// fetchEnv holds additional environment variables for downloads from url.
 	fetchEnv []string
-	// alternate is a further directory of objects, or empty.
+	// alternate is the objects directory of another repository that git may read too, or
+	// empty.
 	alternate string
 }
 
@@ -75,9 +79,9 @@ func gitFailedWith(err error, texts ...string) bool {
 }
 
 // run runs git in r, with env added to the environment. It keeps the user's network
-// settings, but disables hooks, replacement objects, grafts and maintenance. Git prompts
-// for passwords only if standard input is a terminal. A failure is a [gitError], unless ctx
-// is done.
+// settings, but disables hooks, replacement objects, grafts and maintenance. Git may prompt
+// on the terminal only if the standard input of this process is a terminal. A failure is a
+// [gitError], unless ctx is done.
 func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, env []string, args ...string) error {
 	where := []string{"-C", r.dir}
 	if r.temporary || r.byGitDir {
@@ -97,11 +101,14 @@ func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer,
 		Streams:  process.Streams{Stdin: stdin, Stdout: stdout, Stderr: stderr},
 		Detached: !term.IsTerminal(int(os.Stdin.Fd())),
 	}
-	// gitFailedWith needs English. If .git is damaged, git must not use a repository further up.
+	// LC_ALL is set because gitFailedWith matches English messages. The ceiling keeps git
+	// from using a repository further up if .git is damaged.
 	tool.Env = append(tool.Env, "LC_ALL=C", "GIT_CEILING_DIRECTORIES="+filepath.Dir(r.dir))
-	tool.Env = append(tool.Env, "GIT_GRAFT_FILE="+filepath.Join(os.DevNull, "none")) // git complains of one that exists
+	// Disable grafts with a path that cannot exist. Git would warn about an existing file,
+	// even an empty one.
+	tool.Env = append(tool.Env, "GIT_GRAFT_FILE="+filepath.Join(os.DevNull, "none"))
 	if r.alternate != "" {
-		// The quotes are for a colon in the path.
+		// Quote the path, because git would split it at a colon.
 		tool.Env = append(tool.Env, `GIT_ALTERNATE_OBJECT_DIRECTORIES="`+strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(r.alternate)+`"`)
 	}
 	tool.Env = append(tool.Env, env...)

@@ -15,8 +15,10 @@ import (
 	"time"
 )
 
-// gitConfig lets git compare only the sizes and times of files with the index. Their owners and
-// inodes differ once the checkout is copied into a sandbox.
+// gitConfig is the template of .git/config in a checkout, whose .git directories are
+// written without running git. Its argument is the repository format version. It makes git
+// compare the sizes and modification times of files with the index, but not their owners
+// and inodes, which differ once the checkout is copied into a sandbox.
 const gitConfig = `[core]
 	repositoryformatversion = %d
 	filemode = true
@@ -27,8 +29,8 @@ const gitConfig = `[core]
 	active = .
 `
 
-// gitFiles returns the contents of the .git directory for the repository at top, by
-// relative path.
+// gitFiles returns the contents of the .git directory for top, by relative path. top is the
+// top directory of the checkout or of a submodule.
 func (w *writer) gitFiles(top *node) (map[string]io.Reader, error) {
 	p := top.repository
 	t := w.tree
@@ -40,6 +42,7 @@ func (w *writer) gitFiles(top *node) (map[string]io.Reader, error) {
 		"HEAD":  strings.NewReader(p.commit + "\n"),
 		"index": bytes.NewReader(fileIndex(top, t.Time)),
 	}
+	// Without a history, the repository is a shallow clone of one commit.
 	if !t.hasHistory {
 		files["shallow"] = strings.NewReader(p.commit + "\n")
 	}
@@ -61,6 +64,7 @@ func (w *writer) gitFiles(top *node) (map[string]io.Reader, error) {
 	return files, w.addPack(files, p)
 }
 
+// addPack adds the .pack and .idx files of p to files.
 func (w *writer) addPack(files map[string]io.Reader, p *pack) error {
 	index, err := p.index(w.buffer)
 	files[p.gitPath()+".idx"] = bytes.NewReader(index)
@@ -101,8 +105,9 @@ func (w *writer) writeGitDirectory(root *os.Root, top *node) error {
 	})
 }
 
-// index returns the .idx file of the pack, in version 2; see gitformat-pack(5). [MaxBytes] keeps
-// all offsets within 31 bits.
+// index returns the .idx file of the pack, in version 2; see gitformat-pack(5). buffer is
+// scratch space. [MaxBytes] keeps all offsets within 31 bits, so no table of large offsets
+// is needed.
 func (p *pack) index(buffer []byte) ([]byte, error) {
 	var ids, checksums, offsets []byte
 	var fanout [256]uint32
@@ -118,6 +123,8 @@ func (p *pack) index(buffer []byte) ([]byte, error) {
 		checksums = crc.Sum(checksums)
 		offsets = binary.BigEndian.AppendUint32(offsets, uint32(o.offset))
 	}
+	// The header has the magic number, the version, and for each first byte the number of
+	// IDs that begin with at most that byte.
 	header := []byte("\xfftOc\x00\x00\x00\x02")
 	var total uint32
 	for _, count := range fanout {
@@ -137,6 +144,8 @@ func fileIndex(top *node, at time.Time) []byte {
 		start := len(out)
 		var mode, size uint32
 		var id string
+		// These are Git's modes for a submodule, a symlink and a file. The only directories
+		// among the entries are submodules.
 		switch n.mode {
 		case modeDir:
 			mode = 0o160000
@@ -150,13 +159,15 @@ func fileIndex(top *node, at time.Time) []byte {
 			size = uint32(n.blob.size)
 			id = n.blob.id
 		}
-		// ctime and mtime with nanoseconds, device, inode, mode, user, group, size
+		// The fields are ctime and mtime, each as seconds and nanoseconds, and then device,
+		// inode, mode, user, group and size.
 		for _, field := range [...]uint32{0, 0, uint32(at.Unix()), 0, 0, 0, mode, 0, 0, size} {
 			out = binary.BigEndian.AppendUint32(out, field)
 		}
 		out = append(out, rawID(id)...)
 		out = binary.BigEndian.AppendUint16(out, uint16(len(name)))
 		out = append(out, name...)
+		// Pad the entry with one to eight zero bytes, to a multiple of eight.
 		out = append(out, make([]byte, 8-(len(out)-start)%8)...)
 	}
 	return withChecksum(top.repository, out)
@@ -173,6 +184,7 @@ func collectEntries(entries map[string]*node, dir *node, prefix string) {
 	}
 }
 
+// withChecksum appends the hash of data to data, using the hash function of p's repository.
 func withChecksum(p *pack, data []byte) []byte {
 	h := formatOf(p.commit).hash()
 	h.Write(data)

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// history holds the ancestors of a pack's commit and their tags, for commands such as git
-// describe. It is stored in a pack of its own. Unless it is full, it has no files of
-// earlier commits, and only the trees of the parents.
+// history holds the ancestors of a commit and their tags, for commands such as git
+// describe. It is stored in a second Git pack file, next to the commit's own pack. Unless
+// it is full, it has no files of earlier commits, and only the trees of the parents.
 type history struct {
 	pack *pack
 	tags []earlierTag // sorted by name
@@ -24,7 +24,8 @@ const adviceNoHistory = "if the build does not read the history, commit history:
 // packed.
 const adviceNoFullHistory = "remove history: full from .reprosign.yaml, and change the build so that it does not ask git for earlier files, as git log --stat does"
 
-// loadHistories reads and checks the history of the repository and of each submodule.
+// loadHistories reads and checks the history of the repository and of each loaded
+// submodule. full applies only to the top repository.
 func (l *loader) loadHistories(ctx context.Context, full bool) error {
 	if len(l.tree.packs) > maxHistories {
 		return malformed("the source has more than %d repositories with a history; %s", maxHistories, adviceNoHistory)
@@ -35,8 +36,12 @@ func (l *loader) loadHistories(ctx context.Context, full bool) error {
 		p := dir.repository
 		want := packRequest{commit: p.commit, path: dir.path(), historyOf: p, full: full && dir == l.tree.top}
 		if want.path == "" && len(p.parents()) == 0 {
-			continue // a root commit has no history, but in a submodule it can have tags
+			// The released commit has no ancestors, so it has no history pack. A submodule
+			// always has one, because it also holds the tags of the submodule's own commit.
+			continue
 		}
+		// Submodules with the same commit share one history, but each gets a copy in the
+		// checkout, which counts against the limits.
 		if p.history == nil {
 			if err := l.loadHistory(ctx, want, b); err != nil {
 				return fmt.Errorf("history of %s: %w", want.describe(), err)
@@ -87,8 +92,8 @@ func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) 
 	return nil
 }
 
-// useAncestors marks every ancestor of own's commit as used, and returns their IDs. It
-// fails if the history pack lacks an ancestor.
+// useAncestors marks every ancestor of own's commit as used, and returns their IDs. own is
+// the commit's own pack. It fails if the history pack lacks an ancestor.
 func (h *history) useAncestors(own *pack) ([]string, error) {
 	var ancestors []string
 	for queue := own.parents(); len(queue) > 0; queue = queue[1:] {
@@ -131,10 +136,12 @@ func (h *history) useTrees(own *pack, ancestors []string) error {
 		}
 		for data := tree.data; len(data) > 0; {
 			var e entry
+			// An ID has half as many bytes as hexadecimal digits.
 			if e, data, err = readEntry(data, len(tree.id)/2); err != nil {
 				return malformed("tree %s of an earlier commit: %w; %s", tree.id, err, advice)
 			}
 			switch {
+			// A submodule's commit is in another repository.
 			case e.gitlink:
 			case e.mode.IsDir():
 				queue = append(queue, e.id)
