@@ -18,32 +18,32 @@ import (
 // writeHistory writes the history pack that want requests. The commit's own pack must have
 // been written before.
 func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
-	given := f.repositories[want.commit]
-	r, err := f.withHistory(ctx, given, want)
+	commitRepo := f.repositories[want.commit]
+	historyRepo, err := f.withHistory(ctx, commitRepo, want)
 	if err != nil {
 		return attest.Source{}, err
 	}
 	limits := newHistoryBudgets(want.full)
-	ancestors, contents, err := r.listHistory(ctx, want.historyOf, want.full)
+	ancestors, contents, err := historyRepo.listHistory(ctx, want.historyOf, want.full)
 	if errors.Is(err, ErrMalformed) { // git has listed far more objects than are allowed
 		return attest.Source{}, limits.objects.exceeded()
 	}
 	if err != nil {
-		return attest.Source{}, given.adviseOnHistory(ctx, err)
+		return attest.Source{}, commitRepo.adviseOnHistory(ctx, err)
 	}
-	all := map[string]earlierTag{}
+	tagsByName := map[string]earlierTag{}
 	// Include local tags that were not pushed. If the names collide, the origin's tag wins.
-	for _, from := range slices.Compact([]*repository{given, r}) {
-		if err := from.listTags(ctx, all); err != nil {
+	for _, from := range slices.Compact([]*repository{commitRepo, historyRepo}) {
+		if err := from.listTags(ctx, tagsByName); err != nil {
 			return attest.Source{}, err
 		}
 	}
-	tags := f.chooseTags(all, newTagRules(want, release.tag, ancestors))
+	tags := f.chooseTags(tagsByName, newTagRules(want, release.tag, ancestors))
 	if want.path == "" {
-		if release.replaces(all[release.tag]) { // originalTagObject could not reach the origin
-			return attest.Source{}, given.adviseOnReplacedTag(ctx, replacedTagError(release.tag))
+		if release.replaces(tagsByName[release.tag]) { // originalTagObject could not reach the origin
+			return attest.Source{}, commitRepo.adviseOnReplacedTag(ctx, replacedTagError(release.tag))
 		}
-		f.warnOfTags(r, release, tags)
+		f.warnOfTags(historyRepo, release, tags)
 	}
 	content := packContent{name: want.name(), format: formatOf(want.commit), stored: slices.Concat(ancestors, contents), limits: limits}
 	var list []byte
@@ -57,11 +57,11 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 			content.generated = append(content.generated, tag.object)
 		}
 	}
-	listed := newObject(content.format, kindBlob, list)
-	content.generated = append(content.generated, listed)
+	listBlob := newObject(content.format, kindBlob, list)
+	content.generated = append(content.generated, listBlob)
 	// An earlier file can be the same object as the list, for example if both are empty.
-	content.stored = slices.DeleteFunc(content.stored, func(id string) bool { return id == listed.id })
-	return r.writePack(ctx, f.dir, content)
+	content.stored = slices.DeleteFunc(content.stored, func(id string) bool { return id == listBlob.id })
+	return historyRepo.writePack(ctx, f.dir, content)
 }
 
 // withHistory returns r if it has the complete history and tags. Otherwise it downloads
@@ -155,11 +155,11 @@ func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (anc
 	}
 	ancestors = strings.Fields(commits)
 	slices.Sort(ancestors)
-	which := []string{"--filter=blob:none", "--no-walk"}
+	selectionArgs := []string{"--filter=blob:none", "--no-walk"}
 	if full {
-		which = []string{"--max-count=" + strconv.Itoa(maxHistoryObjects)}
+		selectionArgs = []string{"--max-count=" + strconv.Itoa(maxHistoryObjects)}
 	}
-	objects, err := r.output(ctx, slices.Concat([]string{"rev-list", "--objects", "--no-object-names"}, which, []string{own.commit + "^@", "--"})...)
+	objects, err := r.output(ctx, slices.Concat([]string{"rev-list", "--objects", "--no-object-names"}, selectionArgs, []string{own.commit + "^@", "--"})...)
 	contents = slices.DeleteFunc(strings.Fields(objects), func(id string) bool {
 		_, isAncestor := slices.BinarySearch(ancestors, id)
 		return isAncestor || own.byID[id] != nil

@@ -61,19 +61,19 @@ func findSSHKey(line string) (string, error) {
 	}
 	fields := strings.Fields(line)
 	// The encoding of every key begins with the length of its type, in four bytes.
-	encoded := slices.IndexFunc(fields, func(f string) bool { return strings.HasPrefix(f, "AAAA") })
+	base64Index := slices.IndexFunc(fields, func(f string) bool { return strings.HasPrefix(f, "AAAA") })
 	switch {
-	case encoded == 0:
+	case base64Index == 0:
 		return "", errors.New("lacks the key's type, such as ssh-ed25519, before AAAA")
-	case slices.Contains(sshKeyTypes, fields[len(fields)-1]) && encoded < 0:
+	case slices.Contains(sshKeyTypes, fields[len(fields)-1]) && base64Index < 0:
 		return "", errors.New("ends after the key's type; the whole key must be on one line")
-	case encoded < 0:
+	case base64Index < 0:
 		return "", errors.New("is neither an SSH public key nor the start of what gpg --export writes")
 	}
-	keyType := encoded - 1
+	typeIndex := base64Index - 1
 	// Reject options. A policy cannot store them, so it would allow more than the line
 	// does.
-	for i, field := range fields[:keyType] {
+	for i, field := range fields[:typeIndex] {
 		isOption := strings.Contains(field, "=") || strings.Contains(field, "cert-authority")
 		switch {
 		case field == `namespaces="git"`:
@@ -83,7 +83,7 @@ func findSSHKey(line string) (string, error) {
 			return "", errors.New("has options or other text before the key; pass only the key")
 		}
 	}
-	return fields[keyType] + " " + fields[encoded], nil
+	return fields[typeIndex] + " " + fields[base64Index], nil
 }
 
 // parseSSHKey reads a key as the policy stores it: a type, a blank, and base64.

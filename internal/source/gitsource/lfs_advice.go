@@ -96,13 +96,13 @@ func adviseOnLFS(err error, repository, subdirectory string) error {
 		return failure.Advise(err, "a build file has at most %d inputs, and this tree would need %d; move small files out of Git LFS, or pack the files into one archive",
 			MaxInputs, m.inputs+len(m.objects))
 	}
-	before := "push commit " + m.commit + " unchanged, since the URLs name it"
+	prerequisite := "push commit " + m.commit + " unchanged, since the URLs name it"
 	if m.filesAtForge() == "" || slices.ContainsFunc(m.objects, func(o LFSObject) bool { return o.inSubmodule }) {
-		before = "put the files on a web server that the rebuilders can reach, and write its name in place of " + serverPlaceholder
+		prerequisite = "put the files on a web server that the rebuilders can reach, and write its name in place of " + serverPlaceholder
 	}
 	place := path.Join(subdirectory, ".reprosign.yaml")
 	if m.inputs > 0 {
 		place = "the inputs in " + place
 	}
-	return failure.Advise(failure.Advise(err, "add these lines to %s, then commit and tag again:", place), "%s", before)
+	return failure.Advise(failure.Advise(err, "add these lines to %s, then commit and tag again:", place), "%s", prerequisite)
 }

@@ -82,17 +82,17 @@ func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (re
 		return resolvedTag{}, failure.Advise(failure.Usagef("HEAD of %q has no tag", r.dir),
 			"Tag it with git tag -s, or name a tag as in DIRECTORY@TAG. In a CI job, run git fetch --force --tags first.")
 	}
-	p := resolvedTag{tag: names[0]}
+	resolved := resolvedTag{tag: names[0]}
 	if objectKind == kindTag.String() {
-		p.tagObject = id
+		resolved.tagObject = id
 	}
-	p.commit, err = r.commitOf(ctx, id)
+	resolved.commit, err = r.commitOf(ctx, id)
 	if gitFailedWith(err, "dereferences to") {
-		return resolvedTag{}, contradiction("tag %q does not name a commit", p.tag)
+		return resolvedTag{}, contradiction("tag %q does not name a commit", resolved.tag)
 	} else if err != nil {
-		return resolvedTag{}, fmt.Errorf("reading tag %q: %w", p.tag, err)
+		return resolvedTag{}, fmt.Errorf("reading tag %q: %w", resolved.tag, err)
 	}
-	return p, nil
+	return resolved, nil
 }
 
 // commitOf returns the id of the commit that HEAD or an object id leads to.
