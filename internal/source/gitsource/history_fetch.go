@@ -15,8 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// writeHistory writes the history pack that want requests. The commit's own pack must have
-// been written before.
+// writeHistory writes the history pack that want requests: a Git pack with the ancestors of
+// a commit, the trees of its parents, and the earlier tags. A full history also has the
+// trees and files of all ancestors. The commit's own pack must have been written before.
+// release is the tag that is being released.
 func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
 	commitRepo := f.repositories[want.commit]
 	historyRepo, err := f.withHistory(ctx, commitRepo, want)
@@ -32,24 +34,31 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 		return attest.Source{}, commitRepo.adviseOnHistory(ctx, err)
 	}
 	tagsByName := map[string]earlierTag{}
-	// Include local tags that were not pushed. If the names collide, the origin's tag wins.
+	// If the history was downloaded, also include local tags that were not pushed. If the
+	// names collide, the origin's tag wins.
 	for _, from := range slices.Compact([]*repository{commitRepo, historyRepo}) {
 		if err := from.listTags(ctx, tagsByName); err != nil {
 			return attest.Source{}, err
 		}
 	}
 	tags := f.chooseTags(tagsByName, newTagRules(want, release.tag, ancestors))
+	// An empty path means the top repository, not a submodule.
 	if want.path == "" {
-		if release.replaces(tagsByName[release.tag]) { // originalTagObject could not reach the origin
+		// The origin has an annotated tag where the checkout has a lightweight one, and
+		// originalTagObject has not restored it.
+		if release.replaces(tagsByName[release.tag]) {
 			return attest.Source{}, commitRepo.adviseOnReplacedTag(ctx, replacedTagError(release.tag))
 		}
 		f.warnOfTags(historyRepo, release, tags)
 	}
 	content := packContent{name: want.name(), format: formatOf(want.commit), stored: slices.Concat(ancestors, contents), limits: limits}
+	// The pack's last object is a blob with a line "ID NAME" for each tag.
 	var list []byte
 	for _, tag := range tags {
 		list = fmt.Appendf(list, "%s %s\n", tag.id(), tag.name)
 		switch {
+		// A lightweight tag has no object, and an object without data is read from the
+		// repository.
 		case tag.object == nil:
 		case tag.object.data == nil:
 			content.stored = append(content.stored, tag.object.id)
@@ -64,14 +73,16 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	return historyRepo.writePack(ctx, f.dir, content)
 }
 
-// withHistory returns r if it has the complete history and tags. Otherwise it downloads
-// them from r's origin into a temporary repository, which uses the objects of r as an
-// alternate.
+// withHistory returns a repository with the history and tags that want requests. That is r,
+// if r is the user's checkout and was not cloned in a way that omits them. Otherwise
+// withHistory downloads them from r's origin into a temporary repository, which uses the
+// objects of r as an alternate.
 func (f *fetcher) withHistory(ctx context.Context, r *repository, want packRequest) (*repository, error) {
 	lacksFiles := want.full && r.isPartial(ctx)
 	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) && !lacksFiles {
 		return r, nil
 	}
+	// The url of a checkout without an origin is its directory.
 	if r.url == r.dir {
 		return nil, r.adviseOnHistory(ctx, failure.Usagef("the checkout %q is incomplete, and has no remote named origin", r.dir))
 	}
@@ -147,8 +158,9 @@ func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (anc
 	if len(own.parents()) == 0 {
 		return nil, nil, nil
 	}
-	// Stopping at maxHistoryObjects cannot truncate an acceptable history: with the list of
-	// tags, so many commits exceed the limit.
+	// COMMIT^@ means all parents. The limit cannot silently truncate a history: that many
+	// commits and the list of tags together exceed maxHistoryObjects, so writing the pack
+	// fails.
 	commits, err := r.output(ctx, "rev-list", "--max-count="+strconv.Itoa(maxHistoryObjects), own.commit+"^@", "--")
 	if err != nil {
 		return nil, nil, err
@@ -180,6 +192,8 @@ func (r *repository) listTags(ctx context.Context, tags map[string]earlierTag) e
 		if len(fields) != 6 {
 			return fmt.Errorf("git for-each-ref printed %.200q", line)
 		}
+		// The fields are the ref's name and ID, and then the tag object's target type,
+		// target ID, name and tagger line.
 		tag := earlierTag{name: fields[0], commit: fields[1]}
 		switch targetKind := fields[2]; {
 		case targetKind == "": // lightweight
@@ -187,8 +201,9 @@ func (r *repository) listTags(ctx context.Context, tags map[string]earlierTag) e
 			tag.commit = fields[3]
 			tag.object = &object{id: fields[1]}
 		default:
-			// The tag was renamed, or points to another tag. Rebuilders reject both, and an
-			// old tag cannot be fixed, so generate a substitute.
+			// The tag was renamed, or does not point directly to a commit. Rebuilders
+			// reject both, and an old tag cannot be fixed, so generate a substitute without
+			// tagger and message.
 			if tag.commit, err = r.output(ctx, "rev-parse", "--verify", fields[1]+"^{}"); err != nil {
 				return err
 			}
@@ -205,6 +220,8 @@ func (f *fetcher) chooseTags(all map[string]earlierTag, rules *tagRules) []earli
 	var unusable []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		switch {
+		// Skip the tags of unrelated commits, and the released tag, which is not part of
+		// the history.
 		case !rules.commits[all[name].commit] || name == rules.release:
 		case rules.addName(name) != nil:
 			unusable = append(unusable, name)

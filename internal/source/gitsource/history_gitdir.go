@@ -9,13 +9,15 @@ import (
 	"github.com/klauspost/compress/zlib"
 )
 
-// historyConfig keeps git show --no-patch from reading the files of the parents.
+// historyConfig is added to .git/config if a checkout has the earlier commits, but not
+// their files. It turns off rename detection, for which even git show --no-patch would read
+// these files.
 const historyConfig = "[diff]\n\trenames = false\n"
 
-// watchConfig makes the repository a partial clone, so git tries to fetch each object that
-// it lacks. The "remote" is a command that only creates the marker file; see
-// git-remote-ext(1). It has no remote section, so that git remote and git fetch do not find
-// it.
+// watchConfig reveals that a build needed a missing object. It makes the repository a
+// partial clone, so git tries to fetch each object that it lacks. The "remote" is a command
+// that only creates a marker file, whose path replaces %s; see git-remote-ext(1). It has no
+// remote section, so that git remote and git fetch do not find it.
 const watchConfig = `[extensions]
 	partialclone = "ext::/bin/sh -c :>\"$0\" %s"
 [protocol "ext"]
@@ -36,6 +38,8 @@ func (w *writer) addHistory(files map[string]io.Reader, h *history) (config stri
 	deflater := zlib.NewWriter(nil)
 	for _, tag := range h.tags {
 		fmt.Fprintf(&refs, "%s refs/tags/%s\n", tag.id(), tag.name)
+		// A tag object that was generated in memory is in no pack, so write it as a loose
+		// object.
 		if o := tag.object; o != nil && o.pack == nil {
 			var loose bytes.Buffer
 			deflater.Reset(&loose)
@@ -47,12 +51,14 @@ func (w *writer) addHistory(files map[string]io.Reader, h *history) (config stri
 		}
 	}
 	files["packed-refs"] = &refs
-	if h.full { // git lacks nothing, and finds renamed files as in a clone
+	if h.full { // with the files of all ancestors, git lacks nothing
 		return "", nil
 	}
 	if w.marker == "" {
 		return historyConfig, nil
 	}
-	files[h.pack.gitPath()+".promisor"] = strings.NewReader("") // git fsck and git gc then expect the gaps
+	// Mark the pack as coming from a partial clone, so that git fsck and git gc accept the
+	// missing objects.
+	files[h.pack.gitPath()+".promisor"] = strings.NewReader("")
 	return historyConfig + fmt.Sprintf(watchConfig, watchEscapes.Replace(w.marker)), nil
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// earlierTag is a tag in a history.
+// earlierTag is a tag other than the released one. Earlier tags come with a commit's
+// [history], the pack of its ancestors, so that git describe works in a build.
 type earlierTag struct {
 	name, commit string
 	object       *object // nil for a lightweight tag
@@ -49,6 +50,7 @@ func newTagRules(want packRequest, release string, ancestors []string) *tagRules
 	for _, id := range ancestors {
 		r.commits[id] = true
 	}
+	// An empty path means the top repository, not a submodule.
 	if want.path == "" {
 		r.release = release
 		r.names[release] = true
@@ -64,7 +66,9 @@ func (r *tagRules) addName(name string) error {
 	if checkTagName(name) != nil || !plainTagName.MatchString(name) || name == "HEAD" || objectID.MatchString(name) {
 		return malformed("%.200q is not allowed as the name of an earlier tag", name)
 	}
-	// Git stores names as paths, so one cannot be a directory of another.
+	// Git stores names as paths, so one cannot be a directory of another, as v1 is of v1/a.
+	// In sorted order the directory comes first, so only the released tag can already lie
+	// below name.
 	taken := strings.HasPrefix(r.release, name+"/")
 	for end := len(name); end > 0; end = strings.LastIndexByte(name[:end], '/') {
 		taken = taken || r.names[name[:end]]
@@ -77,7 +81,8 @@ func (r *tagRules) addName(name string) error {
 }
 
 // readTags sets h.tags from the list of tags, a blob with a line "ID NAME" for each tag.
-// The list is the only blob of an ordinary history, and the last object of a full history.
+// The list is the only blob of an ordinary history. A full history also has the files of
+// earlier commits, so there it must be the last object.
 func (l *loader) readTags(h *history, rules *tagRules) error {
 	at := slices.IndexFunc(h.pack.objects, func(o *object) bool { return o.kind == kindBlob })
 	if h.full {
@@ -91,6 +96,7 @@ func (l *loader) readTags(h *history, rules *tagRules) error {
 	if err := l.readBlob(list); err != nil {
 		return err
 	}
+	// Limit this list before parsing it. loadHistories limits all lists together.
 	if err := newHistoryBudgets(h.full).tags.spend(int64(bytes.Count(list.data, []byte("\n")))); err != nil {
 		return err
 	}
@@ -102,6 +108,7 @@ func (l *loader) readTags(h *history, rules *tagRules) error {
 	return nil
 }
 
+// addTag checks one line of the list of tags against rules, and appends its tag to h.tags.
 func (h *history) addTag(line string, rules *tagRules) error {
 	line, ended := strings.CutSuffix(line, "\n")
 	id, name, _ := strings.Cut(line, " ")
@@ -144,14 +151,16 @@ func (t earlierTag) blanked(headers string) earlierTag {
 	return t
 }
 
-// RestrictTags keeps the unsigned text in earlier tags out of later checkouts:
+// RestrictTags changes the earlier tags for future checkouts of t, so that a build does not
+// pick up arbitrary unsigned text from them:
 //
 //   - A tag that one of keys has signed is kept, without its signature block.
 //   - Any other tag is hidden, unless harmless accepts its name.
 //   - An accepted tag is blanked if it is annotated: it loses its tagger and message.
 //
-// It returns the sorted names of the hidden and the blanked tags. It must not run
-// concurrently with other uses of t.
+// The original tag objects stay in the packs, but the checkout's refs no longer lead to
+// them. RestrictTags returns the sorted names of the hidden and the blanked tags. It must
+// not run concurrently with other uses of t.
 func (t *Tree) RestrictTags(ctx context.Context, keys []policy.TagKey, harmless func(name string) bool) (hidden, blanked []string, err error) {
 	for _, p := range t.packs {
 		if p.history == nil {

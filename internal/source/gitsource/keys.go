@@ -14,17 +14,18 @@ import (
 // secretKeyStart matches the first line of a secret key in PEM, in OpenPGP's armor, or from PuTTY.
 var secretKeyStart = regexp.MustCompile(` PRIVATE KEY( BLOCK)?-----|PuTTY-User-Key-File-`)
 
-// ReadKeys parses the public keys in file, and returns them in the form that a policy
-// stores. file is the output of `gpg --export`, with or without armor, or has one SSH key
-// per line, as in a .pub file or in git's allowed signers file. It may have at most
-// [openpgp.MaxKeyring] bytes.
+// ReadKeys parses the public keys of maintainers who sign Git tags, and returns them in the
+// form that a policy stores. file is the output of `gpg --export`, with or without armor,
+// or has one SSH key per line, as in a .pub file or in git's allowed signers file. It may
+// have at most [openpgp.MaxKeyring] bytes.
 //
-// An expired or revoked key is not an error; see [CheckKey]. Errors wrap [ErrMalformed],
-// and never quote the file, which could hold a secret key.
+// ReadKeys does not check expiry and revocation; [CheckKey] does. Errors wrap
+// [ErrMalformed], and avoid quoting the file, which could hold a secret key.
 func ReadKeys(file []byte) ([]policy.TagKey, error) {
 	read := readSSHKeys
 	isArmored := bytes.Contains(file, []byte("-----BEGIN PGP"))
-	// Every OpenPGP packet begins with this bit, but so does a text that begins with a curly quote.
+	// The first byte of an OpenPGP packet has its top bit set. So does a text that begins
+	// with a curly quote, but that is valid UTF-8.
 	isBinary := !utf8.Valid(file) && file[0]&0x80 != 0
 	switch {
 	case len(file) > openpgp.MaxKeyring:
@@ -46,6 +47,8 @@ func ReadKeys(file []byte) ([]policy.TagKey, error) {
 	return keys, nil
 }
 
+// readOpenPGPKeys returns the certificates in file, without the signatures of others. It
+// skips a certificate that has fewer revocations than an earlier copy of it in file.
 func readOpenPGPKeys(file []byte) ([]policy.TagKey, error) {
 	certificates, err := openpgp.SplitKeyring(file)
 	if err != nil {
@@ -66,7 +69,9 @@ func readOpenPGPKeys(file []byte) ([]policy.TagKey, error) {
 		var revocations openpgp.Revocations
 		revocations.Collect(certificate)
 		if len(revocations) < mostRevocations[tagKey.Fingerprint()] {
-			continue // In a policy, this outdated copy would replace the revoked copy before it.
+			// In a policy, the later copy of a key replaces the earlier one, and that would
+			// undo the revocation.
+			continue
 		}
 		mostRevocations[tagKey.Fingerprint()] = len(revocations)
 		keys = append(keys, tagKey)
@@ -74,9 +79,10 @@ func readOpenPGPKeys(file []byte) ([]policy.TagKey, error) {
 	return keys, nil
 }
 
-// CheckKey returns the time from which k can no longer sign tags, or the zero time if it
-// does not expire. It returns an error that wraps [ErrMalformed] if k cannot verify any
-// tag, because it is damaged, weak, revoked or not for signatures.
+// CheckKey returns the time from which k can no longer sign tags, because it expires or was
+// retired, or the zero time if there is no such time. It returns an error that wraps
+// [ErrMalformed] if k cannot verify any tag, because it is damaged, weak or not for
+// signatures, or has a revocation that also invalidates earlier signatures.
 func CheckKey(k policy.TagKey) (end time.Time, err error) {
 	if k.SSH != "" {
 		_, err = parseSSHKey(k.SSH)

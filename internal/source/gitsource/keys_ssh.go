@@ -55,12 +55,13 @@ func readSSHKeys(file []byte) ([]policy.TagKey, error) {
 // findSSHKey returns the type and the base64 of the key in line, without principal and
 // comment. Its errors are phrased to follow the words "line N".
 func findSSHKey(line string) (string, error) {
-	// A second key is never accepted, because ssh and git read it as a part of the comment.
+	// Reject a second key, because ssh and git would read it as a part of the comment.
 	if len(sshKeyStart.FindAllString(line, 2)) > 1 {
 		return "", errors.New("has more than one key; put each key on a line of its own")
 	}
 	fields := strings.Fields(line)
-	// The encoding of every key begins with the length of its type, in four bytes.
+	// Every key begins with the length of its type in four bytes, so its base64 begins with
+	// AAAA.
 	base64Index := slices.IndexFunc(fields, func(f string) bool { return strings.HasPrefix(f, "AAAA") })
 	switch {
 	case base64Index == 0:
@@ -71,8 +72,8 @@ func findSSHKey(line string) (string, error) {
 		return "", errors.New("is neither an SSH public key nor the start of what gpg --export writes")
 	}
 	typeIndex := base64Index - 1
-	// Reject options. A policy cannot store them, so it would allow more than the line
-	// does.
+	// Reject options, because a policy cannot store them, and would allow more than the
+	// line does. The exception is namespaces="git", which tag verification enforces anyway.
 	for i, field := range fields[:typeIndex] {
 		isOption := strings.Contains(field, "=") || strings.Contains(field, "cert-authority")
 		switch {

@@ -10,9 +10,12 @@ import (
 )
 
 // maxLFSPointer is the size limit of Git LFS pointers in bytes. A pointer must be smaller.
+// It is the text that Git LFS commits in place of a large file, and has that file's SHA-256
+// and size.
 const maxLFSPointer = 1024
 
 var (
+	// lfsPointer matches the first line of a pointer, including outdated forms.
 	lfsPointer = regexp.MustCompile(`^\s*version (https://(git-lfs|hawser)\.github\.com/spec/v1|http://git-media\.io/v/2)\r?\n`)
 	// plainLFSPointer matches a pointer exactly as Git LFS writes it. With an extension, a pointer has further
 	// lines, and its digest is not the digest of the file that developers see.
@@ -28,7 +31,8 @@ type LFSRule int
 const (
 	// RefuseLFS refuses every pointer.
 	RefuseLFS LFSRule = iota
-	// ReplaceLFS refuses a pointer unless one of [Selection.Inputs] has its digest.
+	// ReplaceLFS refuses a pointer unless one of [Selection.Inputs], the files that the
+	// build downloads, has its digest. The build then replaces the pointer with that file.
 	ReplaceLFS
 	// IgnoreLFS is for a caller that only reads the tree, and builds nothing.
 	IgnoreLFS
@@ -47,13 +51,13 @@ func isLFSPointer(content []byte) bool {
 	return bytes.Contains(content, []byte("\noid sha256:")) && lfsPointer.Match(content)
 }
 
-// checkLFS applies s.LFS to the Git LFS pointers in the tree, and sets [Tree.LFS]. It
-// returns an error if the build would see a pointer instead of the file that the developers
-// have.
+// checkLFS applies the rule s.LFS to the Git LFS pointers in the tree, so that a build does
+// not use a pointer in place of the real file. Under [ReplaceLFS], it also sets [Tree.LFS].
 func (l *loader) checkLFS(s Selection) error {
 	if s.LFS == IgnoreLFS {
 		return nil
 	}
+	// No .gitattributes lies above the top directory, so usesLFS starts as false.
 	pointers, err := l.findLFSPointers(l.tree.top, false)
 	if err != nil || len(pointers) == 0 {
 		return err

@@ -12,7 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// MaxInputs is how many inputs a build file may have.
+// MaxInputs is how many inputs a build file (.reprosign.yaml) may have. An input is a file
+// that the build downloads, given by its URL and SHA-256. Each Git LFS object of a source
+// needs one.
 const MaxInputs = 128
 
 // serverPlaceholder stands for the host name in the suggested URL of a file that the user
@@ -24,7 +26,7 @@ type missingLFSError struct {
 	objects    []LFSObject
 	commit     string
 	inputs     int    // number of inputs that the build file has
-	repository string // its public address; rebuilders leave it empty
+	repository string // the repository's public address, or empty if unknown
 }
 
 // Error implements error.
@@ -71,7 +73,7 @@ func (m *missingLFSError) filesAtForge() string {
 	a, _ := parseAddress(m.repository)
 	host, _, _ := strings.Cut(a.host, ":")
 	if a.scheme == "https://" {
-		host = a.host // The port of ssh is not the port of the web server.
+		host = a.host // keep the port only for https; an ssh port is not the web server's
 	}
 	repository := "https://" + path.Join(host, strings.TrimSuffix(a.path, ".git"))
 	switch {
@@ -104,5 +106,7 @@ func adviseOnLFS(err error, repository, subdirectory string) error {
 	if m.inputs > 0 {
 		place = "the inputs in " + place
 	}
+	// The outer advice is printed first. The inner advice comes last, so that the lines to
+	// paste follow it.
 	return failure.Advise(failure.Advise(err, "add these lines to %s, then commit and tag again:", place), "%s", prerequisite)
 }

@@ -1,6 +1,7 @@
 package gitsource
 
-// Limits of a source. They count the repository and all its submodules together.
+// Limits of a Git source. The limits on totals count the repository and all its submodules
+// together.
 const (
 	// MaxEntries limits the files, links and directories of the checkout. The Linux kernel has
 	// about 100,000.
@@ -13,20 +14,24 @@ const (
 	maxNesting = 8   // submodules within submodules
 	maxDepth   = 128 // directories within directories
 	maxName    = 255 // bytes, as in Linux file systems
+	// maxPath limits the bytes of a path, and of a symlink's target.
 	maxPath    = 2048
 	maxTagName = 200 // bytes
 
-	// maxObjects leaves room for the commit, the top tree and the tag of each pack.
+	// maxObjects allows one object for each entry, and the commit, the top tree and the tag
+	// of each repository.
 	maxObjects = MaxEntries + 3*(MaxSubmodules+1)
-	// maxMetadata limits the bytes of commits, trees, tags, paths and link targets.
+	// maxMetadata limits the bytes that are kept in memory: commits, trees, tags, paths,
+	// and the blobs that the loader reads, such as link targets.
 	maxMetadata = 64 << 20
 
-	// Histories have separate limits. Their objects are kept in memory, except for files.
+	// Histories, the packs with a commit's ancestors and earlier tags, have separate
+	// limits. Their objects are kept in memory, except for files.
 	maxHistoryObjects = 250_000
 	maxHistoryBytes   = 256 << 20
 	maxEarlierTags    = 20_000
-	// maxHistories limits the repositories of a source with history. Each takes two of the
-	// 256 sources of a recipe.
+	// maxHistories limits the repositories of a source with history. Each has two packs,
+	// and a build recipe may list at most 256 source files.
 	maxHistories = 120
 
 	maxLinks     = 40  // symlinks followed to resolve one path, as in Linux
@@ -69,7 +74,8 @@ func newBudgets() *budgets {
 	}
 }
 
-// newHistoryBudgets returns the limits for reading all histories of one source.
+// newHistoryBudgets returns the limits for reading all histories of one source. full tells
+// whether the files of earlier commits are included, and changes only the error messages.
 func newHistoryBudgets(full bool) *budgets {
 	where := " in its history; " + adviceNoHistory
 	tags := budget{what: "tags" + where, limit: maxEarlierTags}

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// checkLinks refuses symbolic links that lead out of the tree or into a .git directory. A link
-// may lead to a file that does not exist: a build may make it.
+// checkLinks returns an error if a symlink at or below n leads out of the tree or into a
+// .git directory, or is a loop. A symlink may lead to a file that does not exist, because a
+// build may create it.
 func checkLinks(n *node) error {
 	if n.mode == modeLink {
 		r := resolver{at: n.parent}
@@ -30,11 +31,13 @@ func unsafeLink(link *node, cause error) error {
 // resolver resolves a path in the tree as the kernel would. It treats a missing element as
 // an empty directory, so that it can tell where a dangling symlink would lead.
 type resolver struct {
+	// at is the last existing node that the walk has reached.
 	at *node
 	// missing is the number of nonexistent elements below at in the current path. absent is
 	// true once the walk has passed a nonexistent element or treated a file as a directory.
-	missing      int
-	absent       bool
+	missing int
+	absent  bool
+	// links counts the symlinks followed, and steps the path elements in their targets.
 	links, steps int
 }
 
@@ -71,6 +74,7 @@ func (r *resolver) step(name string, followLink bool) error {
 		return errLeaves
 	case name == "..":
 		r.at = r.at.parent
+	// git~1 is the short name of .git on NTFS.
 	case isAliasOf(name, ".git", "git~1"):
 		return errors.New("leads to a .git path")
 	default:

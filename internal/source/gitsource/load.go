@@ -13,7 +13,9 @@ import (
 	"time"
 )
 
-// packRequest identifies a pack that the loader needs.
+// packRequest identifies a Git pack file that the loader needs. A source has one pack for
+// the released commit and one for each submodule's commit. Each commit can have a second
+// pack with its history: its ancestors and their tags.
 type packRequest struct {
 	commit string
 	// For a submodule, parent is the commit that contains it, and path is its path in that
@@ -41,7 +43,8 @@ func (r packRequest) describe() string {
 	return fmt.Sprintf("commit %s of submodule %q", r.commit, r.path)
 }
 
-// finder returns the path of a pack. It is called once for each pack, parents first.
+// finder returns the path of a pack. It is called once for each pack: for a repository
+// before its submodules, and for all commits before any history.
 type finder func(context.Context, packRequest) (string, error)
 
 // loader builds a [Tree] from packs. It validates each object and path on the way, and
@@ -94,6 +97,8 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	if err != nil {
 		return err
 	}
+	// A tag object in the top pack must be the released tag. For an untagged commit it
+	// stays unused, and loadRepository rejects it.
 	if i := slices.IndexFunc(p.objects, func(o *object) bool { return o.kind == kindTag }); i >= 0 && t.Tag != "" {
 		t.tagObject = p.objects[i]
 		t.Annotated = true
@@ -109,6 +114,8 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	if selector != nil {
 		selection, err = l.loadSelection(ctx, selector)
 	} else {
+		// Without a selector, load all submodules and no history, and check all symlinks
+		// now instead of when they are followed.
 		err = l.loadSubmodules(ctx, nil)
 		if err == nil {
 			err = checkLinks(t.top)
@@ -178,6 +185,7 @@ func (l *loader) loadDirectory(ctx context.Context, dir *node, id string, at pos
 	sorted := true
 	for data := tree.data; len(data) > 0; {
 		var e entry
+		// An ID has half as many bytes as hexadecimal digits.
 		if e, data, err = readEntry(data, len(id)/2); err != nil {
 			return malformed("tree %s of %q: %w", id, "./"+at.dir, err)
 		}
@@ -229,6 +237,7 @@ func (l *loader) loadEntry(ctx context.Context, n *node, e entry, at position) e
 	if n.blob, err = at.pack.use(e.id, kindBlob); err != nil {
 		return fmt.Errorf("reading %q: %w", path, err)
 	}
+	// Only a symlink needs the checks below. Its blob is its target.
 	if err := l.checkout.spend(n.blob.size); err != nil || e.mode != modeLink {
 		return err
 	}
@@ -314,7 +323,8 @@ func readEntry(data []byte, idSize int) (e entry, rest []byte, err error) {
 		return e, nil, errors.New("an entry is truncated")
 	}
 	e = entry{name: string(name), id: hex.EncodeToString(rest[:idSize])}
-	// Old versions of git and of libraries wrote 100664 and 040000. They stay in a tree until it changes.
+	// Old versions of git and of libraries wrote 100664 and 040000. Accept them, because an
+	// unchanged directory keeps its old tree object.
 	switch string(mode) {
 	case "100644", "100664":
 		e.mode = modeFile

@@ -9,13 +9,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// openCheckout returns the repository of a checkout.
+// openCheckout returns the repository of the user's checkout in dir. Its url is the
+// origin's URL, or dir if there is no origin.
 func openCheckout(ctx context.Context, dir string) (*repository, error) {
 	r := &repository{dir: dir}
 	var err error
 	if r.url, err = r.origin(ctx); err != nil {
 		return nil, err
 	}
+	// A relative path is relative to the checkout. The empty URL becomes dir.
 	if _, remote := parseAddress(r.url); !remote && !filepath.IsAbs(r.url) {
 		r.url = filepath.Join(dir, r.url)
 	}
@@ -40,7 +42,8 @@ func (r *repository) origin(ctx context.Context) (string, error) {
 
 func (r *repository) isCheckoutWithOrigin() bool { return !r.temporary && r.url != r.dir }
 
-// resolvedTag is a commit with its tag. tagObject is empty for a lightweight tag.
+// resolvedTag is a commit with its tag. tag is empty for an untagged commit. tagObject is
+// the ID of an annotated tag's object, and is empty for a lightweight tag.
 type resolvedTag struct{ commit, tag, tagObject string }
 
 func (t resolvedTag) isLightweight() bool { return t.tag != "" && t.tagObject == "" }
@@ -110,6 +113,7 @@ func (r *repository) isDirty(ctx context.Context, commit string) bool {
 	if head, err := r.commitOf(ctx, "HEAD"); err != nil || head != commit {
 		return false
 	}
+	// Any output means that there is a change, so one byte is enough.
 	changes := &cappedBuffer{limit: 1}
 	_ = r.run(ctx, nil, changes, nil, "status", "--porcelain", "--untracked-files=normal")
 	return changes.kept.Len() > 0
