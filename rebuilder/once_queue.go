@@ -43,7 +43,7 @@ type queue struct {
 	// and in random order.
 	redelivered   []heldTask
 	late          []heldTask // tasks of releases whose outcome is already settled; they come last
-	heldElsewhere int        // tasks that were held elsewhere when the queue ran empty
+	heldElsewhere int        // tasks that other agents held at the last check
 	waitLogged    bool       // the wait for those tasks has been logged
 
 	mu        sync.Mutex

@@ -20,21 +20,26 @@ const (
 	// largest source produces about 20 GB.
 	MaxOutputBytes = 64 << 30
 
+	// These limit the number and total size of the evidence files, which document a build,
+	// such as its .buildinfo.
 	maxEvidence      = 16
 	maxEvidenceBytes = 64 << 20
 )
 
-// Collect opens, parses and hashes the files in dir, each in one pass, and copies them to
-// keep unless that is empty. The build's processes must have ended. Everything in dir must
-// be a regular file with a valid artifact name. A symlink, a device or a directory is
-// refused, because rebuilders could interpret it differently.
+// Collect determines the kind of each file in dir, the output directory of a build, and
+// hashes it. It returns the artifacts, sorted by name, and the SHA-512 state of each.
+// Unless keep is empty, it copies each file to that directory while it hashes it. The
+// build's processes must have ended.
+//
+// Everything in dir must be a regular file with a valid artifact name. A symlink, a device
+// or a directory is refused, because rebuilders could interpret it differently.
 func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, anyFile)
 }
 
 // collectRequested is like Collect, and also checks the outputs against job. It refuses a
-// package whose metadata contradicts the job, and a file whose signature could serve
-// another purpose.
+// reserved file name, a package whose metadata contradicts the job, and a file whose
+// signature could be mistaken for that of something else, such as a repository index.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
 		file := cancelableReaderAt(ctx, f)
@@ -80,8 +85,8 @@ func collect(dir, keep string, maxFiles int, maxBytes int64, check checkFile) (a
 	if err != nil {
 		return nil, nil, fmt.Errorf("checking the output directory: %w", err)
 	}
-	// An agent that runs as root could still read the directory, and would then vote where
-	// other agents cannot.
+	// Check the owner's permission bits explicitly. A rebuilder that runs as root could
+	// still read the directory, and would then vote where others cannot.
 	if info.Mode()&0o500 != 0o500 {
 		return nil, nil, failure(attest.BuildFailed, "the build made its output directory unreadable (%v)", info.Mode())
 	}
@@ -108,7 +113,8 @@ func collect(dir, keep string, maxFiles int, maxBytes int64, check checkFile) (a
 	return set, states, nil
 }
 
-// outputNames lists the directory, sorted by name. It reads no more names than the limit allows.
+// outputNames returns the sorted names in root. It fails if there are more than limit, or
+// if an entry has an invalid name or is not a regular file.
 func outputNames(root *os.Root, limit int) ([]string, error) {
 	d, err := root.Open(".")
 	if err != nil {
@@ -136,6 +142,8 @@ func outputNames(root *os.Root, limit int) ([]string, error) {
 	return names, nil
 }
 
+// collectFile checks and hashes the named file, and copies it to the directory keep unless
+// that is empty. It fails if the file is larger than bytesLeft.
 func collectFile(root *os.Root, name, keep string, bytesLeft int64, check checkFile) (attest.Artifact, attest.State, error) {
 	if info, err := root.Lstat(name); err != nil || info.Mode()&0o400 == 0 {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is unreadable", name)

@@ -37,7 +37,8 @@ var (
 	argumentValue = fullMatch(`[ -~]*`)
 )
 
-// Executable is a program that the agent's operator installed and trusts to build.
+// Executable is a program that the rebuilder's operator installed and trusts to build. A
+// recipe for the [Command] back-end selects it by name and digest.
 type Executable struct {
 	// Path is where it is installed. It is run as a copy, so it must not look for files beside itself.
 	Path string
@@ -54,8 +55,9 @@ type command struct {
 	executables map[string]Executable
 }
 
-// Command returns the back-end that runs an executable which the recipe names and the agent pins by digest, under the
-// contract of docs/spec/command-backend.md.
+// Command returns the back-end that builds by running one of executables, which are keyed
+// by the names that recipes use. The recipe must also have the executable's digest.
+// docs/spec/command-backend.md describes what the executable receives and must produce.
 func Command(f Fetcher, executables map[string]Executable) Backend { return command{f, executables} }
 
 var _ Backend = command{}
@@ -112,8 +114,8 @@ const (
 )
 
 func (c command) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
-	// A missing or different executable is a fault of this agent, not of the recipe: other
-	// agents may have it.
+	// A missing or different executable is a fault of this rebuilder, not of the recipe:
+	// other rebuilders may have it.
 	name := job.Recipe.Parameters["command"]
 	exe, ok := c.executables[name]
 	if !ok {
@@ -151,8 +153,9 @@ func (e Executable) Check() error {
 // installPinned copies exe to the path to, and verifies the digest of the bytes that it
 // copies, so that the verified bytes are the ones that run. It returns their size.
 func installPinned(exe Executable, to string) (int64, error) {
-	// A process that another slot starts meanwhile would inherit the open file. Running the copy
-	// could then fail with "text file busy", which would be reported as a failed build.
+	// Block forks while the file is open for writing. A process that a concurrent build
+	// starts meanwhile would inherit the open file. Running the copy could then fail with
+	// "text file busy", which would be reported as a failed build.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	dst, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
@@ -163,6 +166,8 @@ func installPinned(exe Executable, to string) (int64, error) {
 	return n, errors.Join(err, dst.Close())
 }
 
+// copyTo copies the executable to w, and returns its size. It returns an error, after
+// copying, if the file is too large or does not have the pinned digest.
 func (e Executable) copyTo(w io.Writer) (int64, error) {
 	src, err := os.OpenFile(e.Path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -180,7 +185,9 @@ func (e Executable) copyTo(w io.Writer) (int64, error) {
 	return n, nil
 }
 
-// commandJSON is the job file (docs/spec/command-backend.md). Paths are as the executable sees them.
+// commandJSON is the job file, which describes the job to the executable
+// (docs/spec/command-backend.md). Version is the version of the file's format, and Release
+// that of the source. Paths are as the executable sees them.
 type commandJSON struct {
 	Version      int               `json:"version"`
 	Source       string            `json:"source"`
@@ -250,6 +257,8 @@ func (c command) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 			spec.Env["SOURCE_DATE_EPOCH"] = epoch
 		}
 	})
+	// An executable that may use the network probably failed to download something. That is
+	// not the source's fault, so the build can be retried.
 	if err == nil && network && failed(result) && lacksNetwork.Match(tail.kept) {
 		err = &Failure{Outcome: attest.FetchFailed, Err: &explained{
 			fmt.Errorf("command ended with status %d after it could not reach the network", result.ExitCode),
@@ -260,7 +269,7 @@ func (c command) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 }
 
 // Toolchain returns the executable's name and digest, and records whether it may use the
-// network.
+// network. The map is empty if the executable is not configured, which Fetch then reports.
 func (c command) Toolchain(_ context.Context, job Job) (map[string]string, error) {
 	name := job.Recipe.Parameters["command"]
 	exe, ok := c.executables[name]

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// debianParameters are the recipe's parameters.
+// debianParameters are the parameters of a recipe for a Debian source package.
 //
 //	build            binary (all packages), any (of the architecture only) or all (architecture-independent only)
 //	build_locale     LANG and LC_ALL, if not C.UTF-8
@@ -25,7 +25,9 @@ import (
 //	build_path       the directory of the unpacked source; by default the one that Debian's builders use
 //	changelog_entry  what a binary-only rebuild puts before debian/changelog, with \n for the end of a line and \\ for a backslash
 //
-// The last two need a build environment.
+// The last two need a build environment: a list of packages in the recipe, which the
+// rebuilder installs into a root directory for the build. Without one, the build uses the
+// packages of the rebuilder's host.
 var debianParameters = map[string]parameter{
 	"build":           {pattern: fullMatch(`binary|any|all`)},
 	"build_locale":    {pattern: fullMatch(`[A-Za-z_]{1,16}(\.[A-Za-z0-9-]{1,16})?(@[a-z]{1,16})?`)},
@@ -40,10 +42,11 @@ const (
 	debianProfile = `[a-z0-9][a-z0-9.+-]*`
 )
 
-// debianScript unpacks and builds the source in the same directory as Debian's builders,
-// and then copies the results to the output and evidence directories. dpkg sets
-// SOURCE_DATE_EPOCH from the changelog. The script checks the build dependencies itself, so
-// that it can exit with unmetDependencies, and therefore passes -d to dpkg-buildpackage.
+// debianScript builds without a build environment. It unpacks and builds the source in the
+// same directory as Debian's builders, and then copies the results to the output and
+// evidence directories. dpkg sets SOURCE_DATE_EPOCH from the changelog. The script checks
+// the build dependencies itself, so that it can exit with unmetDependencies, and therefore
+// passes -d to dpkg-buildpackage.
 const debianScript = `set -e
 dsc=$1 out=$2 evidence=$3; shift 3
 mkdir reproducible-path && cd reproducible-path
@@ -96,7 +99,7 @@ type debian struct{ fetcher Fetcher }
 
 // Debian returns the back-end for Debian source packages, which consist of exactly one .dsc
 // and the files that it lists. dpkg-buildpackage builds them in the recipe's build
-// environment, or else with the packages installed on the agent. The artifacts are the .deb
+// environment, or else with the packages installed on the host. The artifacts are the .deb
 // and .udeb files. The .buildinfo and .changes files are only evidence, because they
 // contain the time of the build.
 func Debian(f Fetcher) Backend { return debian{f} }
@@ -174,6 +177,7 @@ func (debian) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sa
 		return sandbox.Result{}, err
 	}
 	buildFlag := map[string]string{"": "-b", "binary": "-b", "any": "-B", "all": "-A"}[job.Recipe.Parameters["build"]]
+	// Root is set if the recipe has a build environment.
 	if site.Root != "" {
 		return buildInRoot(ctx, job, site, log, dsc, buildFlag)
 	}

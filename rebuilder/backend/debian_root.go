@@ -13,9 +13,14 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// debianRootScript builds in a build environment, as Debian's builders do.
-// dpkg-buildpackage itself reports any dependencies that the environment lacks. Its option
+// debianRootScript builds a Debian source package in a build environment, as Debian's
+// builders do. A build environment is a root directory with the packages that the recipe
+// lists. dpkg-buildpackage itself reports any dependencies that it lacks. The option
 // --sanitize-env exists only since Debian 11.
+//
+// The arguments are the .dsc, the output and evidence directories, the directory to unpack
+// into, a changelog entry to prepend, and options for dpkg-buildpackage. The unpack
+// directory and the entry may be empty.
 const debianRootScript = `set -e
 dsc=$1 out=$2 evidence=$3 dir=$4 entry=$5; shift 5
 if [ -n "$dir" ]; then
@@ -69,16 +74,19 @@ func topOf(absolute string) string {
 	return top
 }
 
+// buildInRoot builds the source package dsc in the site's build environment. buildFlag is
+// the option of dpkg-buildpackage that selects the packages: -b, -B or -A.
 func buildInRoot(ctx context.Context, job Job, site *Site, log io.Writer, dsc, buildFlag string) (sandbox.Result, error) {
 	dir := job.Recipe.Parameters["build_path"]
 	if dir != "" {
+		// Mount the writable scratch directory where the build path begins.
 		site.scratch = "/" + topOf(dir)
 	}
 	entry := strings.NewReplacer(`\n`, "\n", `\\`, `\`).Replace(job.Recipe.Parameters["changelog_entry"])
 	args := []string{path.Join(inPath, dsc), outPath, evidencePath, dir, entry, buildFlag}
 	return site.run(ctx, log, debianRootScript, args, func(spec *sandbox.Spec) {
 		spec.Account, spec.Env = sbuildAccount, debianVariables(job.Recipe, sbuildPath)
-		spec.Env["SHELL"] = "/bin/sh" // whatever the account's shell
+		spec.Env["SHELL"] = "/bin/sh" // regardless of the account's shell
 		if options := spec.Env["DEB_BUILD_OPTIONS"]; !strings.Contains(options, "parallel=") {
 			spec.Env["DEB_BUILD_OPTIONS"] = strings.TrimSpace(options + " parallel=" + strconv.Itoa(runtime.NumCPU()))
 		}

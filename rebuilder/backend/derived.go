@@ -12,7 +12,9 @@ import (
 )
 
 // addDerived computes the derived values that rules select from the artifacts in dir, and
-// adds them to r.Artifacts.
+// adds them to r.Artifacts. A derived value is something that signing needs from a built
+// file, such as its Authenticode digest or its rpm header. Rebuilders vote on it like on a
+// file, because the signer does not see the files.
 func (r *Report) addDerived(ctx context.Context, rules derive.Rules, dir string) error {
 	for _, file := range r.Artifacts.Files() {
 		d, ok := rules.For(file.Kind)
@@ -37,6 +39,8 @@ func (r *Report) addDerived(ctx context.Context, rules derive.Rules, dir string)
 	return nil
 }
 
+// addValue adds the value that d derives from file to r.Artifacts. It does nothing if the
+// file has no such value.
 func (r *Report) addValue(ctx context.Context, d attest.Derivation, dir string, file attest.Artifact) error {
 	f, err := os.OpenInRoot(dir, file.Name)
 	if err != nil {

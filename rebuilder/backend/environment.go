@@ -17,7 +17,7 @@ import (
 )
 
 // maxEnvironmentValue is the maximum length that package attest allows for a value in a
-// statement's environment.
+// statement's environment, the map in which a rebuilder describes its machine and tools.
 const maxEnvironmentValue = 256
 
 // Keys in a statement's environment that describe a container image: its reference in the
@@ -27,10 +27,13 @@ const (
 	environmentManifest = "manifest"
 )
 
-// environment describes what a build is made with. It explains differences, and rebuilders need not
-// agree on it. Its keys are os, kernel, machine, cpu, packages (the digest of the list of installed
-// packages) and the keys for the back-end's toolchain. If the job has a build environment or an
-// image, its digest replaces the description of what the host has installed.
+// environment describes what a build is made with. It helps to explain differing outputs,
+// and rebuilders need not agree on it.
+//
+// Its keys include os, kernel, machine and cpu. If the recipe pins a list of packages or a
+// container image to build in, it also has that list's digest or that image's reference.
+// Otherwise it has the back-end's toolchain and, on hosts with dpkg, the key packages, a
+// digest of the installed packages.
 func environment(ctx context.Context, b Backend, job Job) (map[string]string, error) {
 	env := map[string]string{"machine": runtime.GOARCH}
 	var uname unix.Utsname
@@ -86,8 +89,9 @@ func cpuModel() string {
 	return "unknown"
 }
 
-// runOnHost runs a program of the agent's host with a fixed environment, and returns its
-// standard output. HOME is unset, so that the program leaves no files behind.
+// runOnHost runs a program of the rebuilder's host, outside the sandbox and with a fixed
+// environment, and returns its standard output. HOME is unset, so that the program leaves
+// no files behind.
 func runOnHost(ctx context.Context, name string, args ...string) (string, error) {
 	env := []string{"PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "GOENV=off", "GOTOOLCHAIN=local", "GOFLAGS="}
 	out, _, err := process.Tool{Program: name, Args: args, Dir: "/", Env: env}.Output(ctx)

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// Failure is an error that carries the outcome of a build. Any other error counts as
-// [attest.InfraError].
+// Failure is an error that carries the outcome of a build, which the rebuilder reports in a
+// signed statement. Any other error counts as [attest.InfraError], a fault of the machine.
+// So does a Failure that wraps a kernel error for an exhausted resource or a failing disk.
 type Failure struct {
 	Outcome attest.Outcome
 	Err     error
@@ -25,8 +26,9 @@ func (f *Failure) Error() string { return f.Err.Error() }
 // Unwrap implements errors.Unwrap.
 func (f *Failure) Unwrap() error { return f.Err }
 
-// explained is an error with entries for the statement's environment that explain it. The
-// keys are constants of package attest, and include [attest.EnvironmentCause].
+// explained is an error with entries that explain it, for the statement's environment. That
+// is a public map of strings, which otherwise describes the machine. The keys are constants
+// of package attest, and include [attest.EnvironmentCause].
 type explained struct {
 	error
 	environment map[string]string
@@ -40,7 +42,7 @@ func failure(outcome attest.Outcome, format string, args ...any) error {
 	return &Failure{Outcome: outcome, Err: fmt.Errorf(format, args...)}
 }
 
-// refuse returns the [Failure] for a recipe that no agent can build. Its outcome is
+// refuse returns the [Failure] for a recipe that no rebuilder can build. Its outcome is
 // [attest.BuildFailed].
 func refuse(format string, args ...any) error {
 	return failure(attest.BuildFailed, "recipe: %w", fmt.Errorf(format, args...))
@@ -57,8 +59,8 @@ func because(cause attest.Cause, remedy string) map[string]string {
 	return map[string]string{attest.EnvironmentCause: string(cause), attest.EnvironmentRemedy: remedy}
 }
 
-// shortages lists the kernel errors for exhausted resources and failing disks. They count
-// as faults of the machine, in whichever step they occur.
+// shortages lists the kernel errors for exhausted resources and failing disks. An error
+// that wraps one counts as a fault of the machine, whatever outcome it carries.
 var shortages = []struct {
 	err    error
 	cause  attest.Cause
@@ -149,9 +151,9 @@ func (r Report) Explain(err error) Report {
 	return r
 }
 
-// addSourceReason copies the error into the statement's environment if the source is at
-// fault, because the build itself may have printed nothing about it. The text after the
-// first "; " becomes the remedy.
+// addSourceReason copies the message of r's [Failure] into the statement's environment if
+// the cause is [attest.CauseSource], because the build itself may have printed nothing
+// about it. The text after the first "; " becomes the remedy.
 func (r *Report) addSourceReason() {
 	f, ok := errors.AsType[*Failure](r.Err)
 	if !ok || r.Environment[attest.EnvironmentCause] != string(attest.CauseSource) {

@@ -19,15 +19,18 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Fetcher downloads sources. The zero value downloads over http and https.
+// Fetcher downloads sources, the input files that a recipe lists with their digests and
+// URLs. The zero value downloads over http and https.
 type Fetcher struct {
-	// Client makes the requests; nil is a client with Go's defaults, proxies of the environment included.
+	// Client makes the requests. If it is nil, a shared client is used, which honors the
+	// proxy variables of the environment.
 	Client *http.Client
 	// FileRoots are the directories that file URLs may refer to. Recipes come from
-	// publishers, who could otherwise probe which files an agent has.
+	// publishers, who could otherwise probe which files a rebuilder has.
 	FileRoots []string
-	// Open opens a source without URL, which the coordinators store. If it is nil, a recipe with such a source is refused.
-	// It is also tried for a source that has only file URLs, if these fail.
+	// Open opens a source that the publisher has uploaded to the coordinators. It is used
+	// for a source without a URL, and as a fallback for a source that has only file URLs.
+	// If it is nil, a source without a URL is refused.
 	Open func(context.Context, attest.Source) (io.ReadCloser, error)
 }
 
@@ -62,7 +65,7 @@ func (f Fetcher) fromCoordinators(ctx context.Context, s attest.Source, path str
 	defer cancel()
 	body, err := f.Open(ctx, s)
 	if err != nil && bus.KindOf(err) == bus.KindNotFound {
-		// Files are uploaded before a release is opened, so it will not appear later.
+		// Files are uploaded before a release is opened, so this one will not appear later.
 		const reason, remedy = "has no URL, and the coordinators do not have it", "submit the release again with a current reprosign, which uploads the file"
 		return &Failure{Outcome: attest.BuildFailed, Err: &explained{fmt.Errorf("source %q %s; %s", s.Name, reason, remedy), map[string]string{
 			attest.EnvironmentCause:  string(attest.CauseSource),
@@ -87,7 +90,8 @@ func (f Fetcher) fromMirrors(ctx context.Context, s attest.Source, path string) 
 	if err == nil {
 		return nil
 	}
-	// A publisher also uploads a file that is only on its own machine, if the coordinators accept it.
+	// A file URL may name a file on the publisher's own machine. The publisher then also
+	// uploads the file, if the coordinators accept it.
 	if isLocal(s) && f.fromCoordinators(ctx, s, path) == nil {
 		return nil
 	}
@@ -140,7 +144,8 @@ func openInRoot(root, rel string) (*os.File, error) {
 	return file, nil
 }
 
-// isName reports whether s is one plain file name that needs no quoting in any program.
+// isName reports whether s is a valid artifact name without quotes, wildcards or shell
+// operators.
 func isName(s string) bool {
 	return attest.CheckArtifactName(s) == nil && !strings.ContainsAny(s, "'\"$`*?[]{}()<>|&;#!")
 }

@@ -34,7 +34,8 @@ var gitParameters = map[string]parameter{
 	project.ParamSubdirectory: {pattern: fullMatch(`.+`)},
 }
 
-// Directories of the back-end git, below the scratch directory and below the inputs.
+// checkoutDir is the directory for the tagged tree, below the build's scratch directory.
+// inputsDir is for the further files that the tree names, below the fetched inputs.
 const (
 	checkoutDir = "source"
 	inputsDir   = "inputs"
@@ -49,9 +50,10 @@ type GitConfig struct {
 
 type git struct{ cfg GitConfig }
 
-// Git returns the back-end for a tag of a Git repository. It reads the build instructions
-// from the tagged tree, and refuses a recipe that contradicts them. It runs no program
-// outside the sandbox.
+// Git returns the back-end for a tag of a Git repository. It does not contact that
+// repository: the publisher uploads the Git objects as packfiles ("packs"), which are
+// sources of the recipe. The back-end reads the build instructions from the tagged tree,
+// and refuses a recipe that contradicts them. No code of the tree runs outside the sandbox.
 func Git(cfg GitConfig) Backend { return git{cfg} }
 
 var _ Backend = git{}
@@ -69,8 +71,8 @@ func (git) Name() string { return attest.GitBackend }
 
 func (git) Check(job Job) error {
 	p := job.Recipe.Parameters
-	// Check the version of the rules first, because newer rules may add parameters that
-	// this program would refuse.
+	// Check the version of the built-in build rules first, because newer rules may add
+	// parameters that this program would refuse.
 	if rules := project.RulesOf(job.Recipe); rules > project.NewestRules {
 		return Fault(attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version", rules.Check())
 	}
@@ -97,6 +99,8 @@ func (git) Check(job Job) error {
 			return refuseSource(err)
 		}
 	}
+	// If the policy requires a maintainer's signature on the tag, the publisher must not be
+	// able to release anything but what the maintainer meant.
 	if len(job.TagKeys) > 0 {
 		if err := project.CheckSignedRelease(choicesOf(job), job.Archives); err != nil {
 			return &Failure{Outcome: attest.BuildFailed, Err: err}
@@ -108,6 +112,8 @@ func (git) Check(job Job) error {
 	return checkMachine(job.Architecture)
 }
 
+// choicesOf returns the properties of job that the publisher has chosen, rather than the
+// tagged tree.
 func choicesOf(job Job) project.Choices {
 	p := job.Recipe.Parameters
 	return project.Choices{Source: job.Source, Version: job.Version, Tag: p["tag"], Subdirectory: p[project.ParamSubdirectory], OnHosts: !hasRoot(job.Recipe)}
@@ -154,8 +160,9 @@ func (git) Toolchain(context.Context, Job) (map[string]string, error) {
 	return map[string]string{}, nil
 }
 
-// Fetch verifies the packs first, so that no other URL is followed unless the tree names
-// it.
+// Fetch verifies the packs first, so that it can check the recipe's further input files and
+// their URLs against the tree before it downloads them. Only the build environment's list
+// of packages is not named by the tree.
 func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	var packs, lists, otherSources []attest.Source
 	for _, s := range job.Recipe.Sources {
@@ -223,7 +230,9 @@ func (g git) openTree(ctx context.Context, job Job, site *Site, packs []attest.S
 	return tree, inputs, nil
 }
 
-// admitTree checks the project's directory, and applies the rules for a source with tag keys.
+// admitTree checks that the project's subdirectory exists in tree. If the policy has tag
+// keys for the source, it also verifies the tag's signature and applies
+// [project.RestrictSignedTree].
 func admitTree(ctx context.Context, job Job, tree *gitsource.Tree) error {
 	chosen := choicesOf(job)
 	if err := tree.CheckProject(chosen.Subdirectory); err != nil || len(job.TagKeys) == 0 {
