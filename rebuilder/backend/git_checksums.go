@@ -30,12 +30,12 @@ func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep str
 	if err != nil {
 		return err
 	}
-	ending, each := strings.CutPrefix(name, "*")
-	if !each {
+	suffix, perFile := strings.CutPrefix(name, "*")
+	if !perFile {
 		return r.addList(ctx, job, name, listed, keep)
 	}
 	for _, a := range listed {
-		if err := r.addList(ctx, job, a.Name+ending, attest.Artifacts{a}, keep); err != nil {
+		if err := r.addList(ctx, job, a.Name+suffix, attest.Artifacts{a}, keep); err != nil {
 			return err
 		}
 	}

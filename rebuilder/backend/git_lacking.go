@@ -93,7 +93,7 @@ var (
 // diagnoseMissing returns a failure if tail, the end of the build log, shows that the build
 // needed the network or something that is not installed. Otherwise it returns nil. notRun
 // is true if the exit status confirms that a program is missing.
-func diagnoseMissing(site *Site, p *project.Project, tail []byte, notRun bool) error {
+func diagnoseMissing(site *Site, p *project.Project, tail []byte, programMissing bool) error {
 	if err := diagnoseWheel(p, tail); err != nil {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
 	}
@@ -103,20 +103,20 @@ func diagnoseMissing(site *Site, p *project.Project, tail []byte, notRun bool) e
 	// Builds look for optional programs too, so only the last lines count.
 	const lastBytes = 2 << 10
 	tail = tail[max(0, len(tail)-lastBytes):]
-	for _, a := range missingPatterns {
-		all := a.pattern().FindAllSubmatchIndex(tail, -1)
+	for _, missing := range missingPatterns {
+		all := missing.pattern().FindAllSubmatchIndex(tail, -1)
 		// Without a build environment, a missing dependency is a fault of the machine and
 		// the build is retried. So there, do not rely on the log alone for packages and
 		// programs.
-		if all == nil || site.Root == "" && (a.kind == lacksPackage || a.kind == lacksProgram && !notRun) {
+		if all == nil || site.Root == "" && (missing.kind == lacksPackage || missing.kind == lacksProgram && !programMissing) {
 			continue
 		}
-		name := strings.TrimSpace(string(a.pattern().Expand(nil, []byte(a.template), tail, all[len(all)-1])))
+		name := strings.TrimSpace(string(missing.pattern().Expand(nil, []byte(missing.template), tail, all[len(all)-1])))
 		if site.Root != "" {
-			return &Failure{Outcome: attest.BuildFailed, Err: a.inEnvironment(p, name, tail)}
+			return &Failure{Outcome: attest.BuildFailed, Err: missing.inEnvironment(p, name, tail)}
 		}
 		err := fmt.Errorf("the build requires %s, which is not installed on this machine", name)
-		if a.kind == lacksPythonPackage {
+		if missing.kind == lacksPythonPackage {
 			err = p.AdviseLock(err, "install it", requirementsIn(tail, backendAsked())...)
 		}
 		return Fault(attest.CauseDependencies, "install "+name, err)
@@ -152,20 +152,20 @@ func requirementsIn(tail []byte, pattern *regexp.Regexp) []string {
 }
 
 // inEnvironment returns the error for something that a build environment or an image lacks.
-func (a missingPattern) inEnvironment(p *project.Project, name string, tail []byte) error {
+func (m missingPattern) inEnvironment(p *project.Project, name string, tail []byte) error {
 	place := "the build environment"
 	step := p.NewerTools()
 	switch {
 	case p.Image != "":
 		place = "the image"
-	case a.kind != lacksVersion && a.kind != lacksPythonPackage:
+	case m.kind != lacksVersion && m.kind != lacksPythonPackage:
 		step = "add its Debian package to packages in " + project.FileName + ", or " + step
 	}
 	err := fmt.Errorf("the build requires %s, which %s lacks", name, place)
 	switch {
-	case a.kind == lacksPythonPackage:
+	case m.kind == lacksPythonPackage:
 		return p.AdviseLock(err, step, requirementsIn(tail, backendAsked())...)
-	case a.kind == lacksPythonModule && backendFailed().Match(tail):
+	case m.kind == lacksPythonModule && backendFailed().Match(tail):
 		return fmt.Errorf("%w; add its project to build-system.requires in pyproject.toml, or, if the module is your own, include it in the sdist", err)
 	}
 	return fmt.Errorf("%w; %s", err, step)

@@ -39,7 +39,7 @@ func checkGoSource(job Job) error {
 		return contradiction("version", job.Version, p["version"])
 	}
 	architecture := packaging.Architecture(job.Architecture)
-	if own := cmp.Or(goArchitectures[architecture], otherArchitectures[architecture]); own != "" && own != goarch(job) {
+	if expected := cmp.Or(goArchitectures[architecture], otherArchitectures[architecture]); expected != "" && expected != goarch(job) {
 		return contradiction("architecture", job.Architecture, goarch(job))
 	}
 	return nil

@@ -18,9 +18,9 @@ var hostPackages = &dpkgDatabase{dir: "/var/lib/dpkg"}
 type dpkgDatabase struct {
 	dir string
 
-	mu     sync.Mutex
-	status fs.FileInfo // the status file at the time when known was computed
-	known  string
+	mu         sync.Mutex
+	statusFile fs.FileInfo // the status file at the time when known was computed
+	cached     string
 }
 
 // digest returns "dpkg-sha256:" followed by the digest of the sorted list of installed
@@ -36,14 +36,14 @@ func (d *dpkgDatabase) digest(ctx context.Context) (string, error) {
 	// it finishes.
 	updates, _ := os.ReadDir(filepath.Join(d.dir, "updates"))
 	status, err := os.Stat(filepath.Join(d.dir, "status"))
-	if err == nil && len(updates) == 0 && os.SameFile(status, d.status) && status.ModTime().Equal(d.status.ModTime()) {
-		return d.known, nil
+	if err == nil && len(updates) == 0 && os.SameFile(status, d.statusFile) && status.ModTime().Equal(d.statusFile.ModTime()) {
+		return d.cached, nil
 	}
 	list, err := runOnHost(ctx, query, "--admindir", d.dir, "-W", "-f", "${binary:Package} ${Version} ${db:Status-Abbrev}\n")
 	if err != nil {
 		return "", err
 	}
-	d.status = status
-	d.known = "dpkg-sha256:" + attest.SHA256([]byte(list)).String()
-	return d.known, nil
+	d.statusFile = status
+	d.cached = "dpkg-sha256:" + attest.SHA256([]byte(list)).String()
+	return d.cached, nil
 }

@@ -29,10 +29,10 @@ func importModules(download, proxy string, job Job) (Inputs, error) {
 		return nil, err
 	}
 	p, source := job.Recipe.Parameters, job.Recipe.Sources[0]
-	main := gomodules.File{Module: module.Version{Path: p["module"], Version: p["version"]}, Zip: true}.Name()
+	mainZip := gomodules.File{Module: module.Version{Path: p["module"], Version: p["version"]}, Zip: true}.Name()
 	found := false
 	for _, in := range inputs {
-		if in.Name != main {
+		if in.Name != mainZip {
 			continue
 		}
 		found = true
@@ -46,33 +46,33 @@ func importModules(download, proxy string, job Job) (Inputs, error) {
 	}
 	// The go command fetches the list of versions to warn of retractions. Versions after
 	// the recipe's do not concern the build, so the list has just that version.
-	list := filepath.Join(proxy, filepath.FromSlash(path.Dir(main)), "list")
+	list := filepath.Join(proxy, filepath.FromSlash(path.Dir(mainZip)), "list")
 	if err := os.WriteFile(list, []byte(p["version"]+"\n"), 0o644); err != nil {
 		return nil, err
 	}
-	sums, err := readGoSum(filepath.Join(proxy, filepath.FromSlash(main)), p["module"]+"@"+p["version"]+"/go.sum")
+	sums, err := readGoSum(filepath.Join(proxy, filepath.FromSlash(mainZip)), p["module"]+"@"+p["version"]+"/go.sum")
 	if err != nil {
 		return nil, err
 	}
-	if inputs, err = removeUnusedParents(inputs, proxy, main, sums); err != nil {
+	if inputs, err = removeUnusedParents(inputs, proxy, mainZip, sums); err != nil {
 		return nil, err
 	}
-	return inputs, checkSums(inputs, main, proxy, sums)
+	return inputs, checkSums(inputs, mainZip, proxy, sums)
 }
 
 // removeUnusedParents deletes the files of unused parent modules from proxy, and returns
 // the remaining inputs. To resolve a package of example.org/a/b, the go command also
 // fetches example.org/a, which could contain the package too. Unless go.sum lists such a
 // parent, it is not part of the build.
-func removeUnusedParents(inputs Inputs, proxy, main string, sums map[string]string) (Inputs, error) {
+func removeUnusedParents(inputs Inputs, proxy, mainZip string, sums map[string]string) (Inputs, error) {
 	var kept Inputs
-	mainModule, _, _ := strings.Cut(main, "/@v/")
+	mainModule, _, _ := strings.Cut(mainZip, "/@v/")
 	for _, in := range inputs {
 		ext := path.Ext(in.Name)
-		files := strings.TrimSuffix(in.Name, ext)
+		stem := strings.TrimSuffix(in.Name, ext)
 		mod, _, _ := strings.Cut(in.Name, "/@v/")
-		needed := sums[files+".zip"] != "" || ext != ".zip" && sums[files+".mod"] != ""
-		if needed || !strings.HasPrefix(mainModule, mod+"/") {
+		inGoSum := sums[stem+".zip"] != "" || ext != ".zip" && sums[stem+".mod"] != ""
+		if inGoSum || !strings.HasPrefix(mainModule, mod+"/") {
 			kept = append(kept, in)
 			continue
 		}
@@ -84,7 +84,7 @@ func removeUnusedParents(inputs Inputs, proxy, main string, sums map[string]stri
 }
 
 // checkSums fills in the h1 sums of all zip files, and compares the sums of dependencies with go.sum.
-func checkSums(inputs Inputs, main, proxy string, sums map[string]string) error {
+func checkSums(inputs Inputs, mainZip, proxy string, sums map[string]string) error {
 	for i := range inputs {
 		in := &inputs[i]
 		if !strings.HasSuffix(in.Name, ".zip") {
@@ -95,7 +95,7 @@ func checkSums(inputs Inputs, main, proxy string, sums map[string]string) error 
 			return failure(attest.FetchFailed, "reading %s: %w", in.Name, err)
 		}
 		in.Sum = sum
-		if in.Name == main {
+		if in.Name == mainZip {
 			continue
 		}
 		switch sums[in.Name] {
