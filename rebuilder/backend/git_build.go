@@ -21,6 +21,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
+// Build builds the tagged tree that Fetch has checked out. It runs the steps that follow
+// from the project's build file (.reprosign.yaml) and from the built-in rules for common
+// kinds of projects, and then copies the outputs that the build file names.
 func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {
 	c := site.checkout
 	if c == nil {
@@ -40,6 +43,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		"PYTHONHASHSEED":          "0",
 	}
 	script := []string{"set -e", "cd " + checkoutDir}
+	// Version 1 of the built-in rules always builds at the top of the checkout.
 	if c.Rules != project.Rules1 {
 		script = append(script, `export REPROSIGN_CHECKOUT="$PWD"`, "cd "+words.ShellQuote("./"+c.Subdirectory))
 	}
@@ -61,6 +65,8 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	tail := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, tail), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
+	// The build failed, and the sandbox saw no fault of the machine, so look for the cause.
+	// In this case, err is set if site.run concluded that a program is missing.
 	case failed(result) && result.Fault.Cause == "":
 		if err := checkHistorySufficed(site); err != nil {
 			return result, err
@@ -122,7 +128,7 @@ func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) e
 		return failure(attest.BuildFailed, "the build made its directory unreadable: %w", err)
 	}
 	defer scratch.Close()
-	built, err := scratch.OpenRoot(checkoutDir + "/.") // the dot keeps a named pipe from being opened
+	built, err := scratch.OpenRoot(checkoutDir + "/.") // the dot makes the open fail, not block, if the checkout was replaced by a named pipe
 	if err != nil {
 		return failure(attest.BuildFailed, "the build removed or replaced its checkout: %w", err)
 	}
@@ -182,8 +188,8 @@ var (
 
 // quoteLog returns the failure of a command, quoting the line in tail that most likely
 // states the cause. It returns nil if [checkExit] should describe the failure instead. The
-// whole log reaches the coordinators only later, so this line is all that a waiting
-// publisher sees.
+// whole log reaches the coordinators only later, so a waiting publisher sees only this line
+// of it.
 func quoteLog(result sandbox.Result, p *project.Project, tail []byte) error {
 	lines := slices.DeleteFunc(strings.Split(string(tail), "\n"), func(line string) bool {
 		return strings.TrimSpace(line) == "" || summaryLine.MatchString(line)
@@ -194,8 +200,10 @@ func quoteLog(result sandbox.Result, p *project.Project, tail []byte) error {
 	const lastLines = 12 // before these, builds report errors that they then ignore
 	lines = lines[max(0, len(lines)-lastLines):]
 	slices.Reverse(lines)
+	// Take the last line that looks like an error, or else the very last line.
 	line := lines[max(0, slices.IndexFunc(lines, errorLine.MatchString))]
-	// A semicolon would end the reason, and let the source write the advice to operators.
+	// In a failure's message, the text after "; " is shown as advice to operators. The
+	// source must not be able to write that.
 	line = strings.ReplaceAll(strings.TrimSpace(line), ";", ",")
 	return &Failure{Outcome: attest.BuildFailed, Err: adviseOnLog(fmt.Errorf("exit status %d after %.100q", result.ExitCode, line), p, tail)}
 }

@@ -15,8 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// addChecksums adds the lists of checksums that the build file requests to the artifacts.
-// They are written only to the directory keep, which the build cannot have touched.
+// addChecksums adds lists of checksums, such as SHA256SUMS, to the artifacts, if the build
+// file of a Git project (.reprosign.yaml) requests them. The rebuilder writes these lists
+// itself, and stores them only in the directory keep, which the build cannot have touched.
+// keep may be empty.
 func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep string) error {
 	if site.checkout == nil {
 		return nil
@@ -30,6 +32,7 @@ func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep str
 	if err != nil {
 		return err
 	}
+	// A name such as *.sha256 requests a separate list for each file.
 	suffix, perFile := strings.CutPrefix(name, "*")
 	if !perFile {
 		return r.addList(ctx, job, name, listed, keep)
@@ -42,6 +45,8 @@ func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep str
 	return nil
 }
 
+// addList adds an artifact called name that has the checksums of listed. The list must pass
+// the same checks as an output of the build.
 func (r *Report) addList(ctx context.Context, job Job, name string, listed attest.Artifacts, keep string) error {
 	if _, built := r.Artifacts.Find(name); built {
 		return failure(attest.BuildFailed, "the output %q has the same name as the list of checksums that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
@@ -62,8 +67,9 @@ func (r *Report) addList(ctx context.Context, job Job, name string, listed attes
 }
 
 // listable returns the files that a list of checksums may name. It omits rpm packages and
-// EFI programs, which reprosign attach can change. It omits them whether or not the suite
-// signs them, so that the same tag gives the same list everywhere.
+// EFI programs, whose bytes change when the command "reprosign attach" embeds their
+// signatures. It omits them whether or not the suite signs them, so that the same tag gives
+// the same list everywhere.
 func listable(files attest.Artifacts, dir string) (attest.Artifacts, error) {
 	var listed attest.Artifacts
 	for _, a := range files {

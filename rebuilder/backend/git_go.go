@@ -16,21 +16,23 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// The directories that the back-end git uses for Go. goRoot and goProxy are below the
-// inputs, and goScratch is below the scratch directory. They cannot collide with a source,
-// whose name cannot begin with a dot.
+// The directories for Go in a build from a Git tag. Such a build has no network, so the
+// rebuilder downloads the toolchain into goRoot and the modules into goProxy beforehand.
+// Both are below the fetched inputs, where they cannot collide with a source, whose name
+// cannot begin with a dot. goScratch is below the build's scratch directory.
 const (
 	goRoot    = ".go/root"
 	goProxy   = ".go/proxy"
 	goScratch = ".go"
 )
 
-// GoDownloads says where the back-end git gets Go toolchains and modules.
+// GoDownloads says where the back-ends git and archlinux get Go toolchains and modules.
 type GoDownloads struct {
 	// Proxy is GOPROXY. Version control systems are never contacted, so "direct" has no
 	// effect.
 	Proxy string
-	// SumDB is GOSUMDB, which verifies toolchains. With "off", no Go module is built.
+	// SumDB is GOSUMDB, which verifies toolchains. With "off", a project that needs a
+	// downloaded toolchain cannot be built.
 	SumDB string
 	// Dir keeps up to 4 GiB of downloads for later builds, including downloads for other lock files.
 	// If Dir is empty, no downloads are kept.
@@ -55,8 +57,8 @@ func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module,
 	case errors.Is(err, gomodules.ErrTooLarge):
 		return nil, &Failure{Outcome: attest.BuildFailed, Err: err}
 	case isMissing && fetch.All(err, fetch.ErrMismatch):
-		return nil, failure(attest.BuildFailed, "%s", missing.Remedy) // err names the proxies
-	case isMissing: // not final, since a proxy may get a new version late
+		return nil, failure(attest.BuildFailed, "%s", missing.Remedy) // this message is published, and err would name the proxies
+	case isMissing: // retried later, since a proxy may get a new version late
 		return nil, &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, missing.Remedy)}}
 	case errors.Is(err, gomodules.ErrSettings):
 		return nil, Fault(attest.CauseConfiguration, "set golang.proxy to a module proxy and golang.sumdb to a checksum database", err)
@@ -120,8 +122,9 @@ for platform in $platforms; do
 done
 `
 
-// goProgramsScript returns the built-in rule for Go as a shell script. It must run in a clean checkout, because go writes
-// into each program whether files were changed.
+// goProgramsScript returns the built-in rule for Go, which builds a module's programs, as a
+// shell script. It must run in a clean checkout, because go writes into each program
+// whether files were changed.
 func goProgramsScript(job Job, site *Site, m *gomodules.Module) (string, error) {
 	arch := goArchitectures[packaging.Architecture(job.Architecture)]
 	if arch == "" {

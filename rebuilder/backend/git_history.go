@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// oldFilesMarker is created in the scratch directory when git needs an object that the
-// checkout does not have.
+// oldFilesMarker is the file that shows that a build needed more Git history than it got.
+// By default, a checkout lacks the files of earlier commits. It is set up so that git
+// creates this file in the build's scratch directory when it needs a missing object.
 const oldFilesMarker = ".git-missed-objects"
 
 // checkHistorySufficed returns a failure if git needed objects during the build that the

@@ -11,7 +11,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// missingKind classifies what a build is missing, which determines the advice.
+// missingKind classifies what a failed build is missing, which determines the advice.
+//
+// When a build from a Git tag fails, the rebuilder searches the end of its log for signs of
+// a missing dependency. If the recipe pins a build environment (a list of packages, or an
+// image), the project must add the dependency. Otherwise the build uses the host's tools,
+// and the rebuilder's operator must install it.
 type missingKind int
 
 const (
@@ -44,8 +49,8 @@ func logPattern(pattern string) func() *regexp.Regexp {
 	})
 }
 
-// missingPatterns is tried in order, and the first match wins. So messages about fatal
-// errors come before messages that may be about something optional.
+// missingPatterns is tried in order, and the first applicable match wins. So messages about
+// fatal errors come before messages that may be about something optional.
 var missingPatterns = []missingPattern{
 	{lacksPythonPackage, "the Python package $1", logPattern(`ERROR.* (?:Missing|Unmet) dependencies.*:\n\tREQUIREMENT`)},
 	{lacksPythonPackage, "a Python back-end that does not leave out $1", logPattern(`^ERROR The back-end leaves out (project\.[a-z-]{1,30}|py\.typed and \*\.pyi)$`)},
@@ -80,7 +85,8 @@ var missingPatterns = []missingPattern{
 	{lacksProgram, "the program $1", logPattern(`^(?:error: command|(?:/usr/bin/)?env:) ['‘](?:[\w/]*/)?NAME['’](?: failed)?: No such file or directory$`)},
 }
 
-// Messages of pip and of the built-in rule for Python.
+// Messages of pip and of reprosign's built-in rule for Python projects. Here, "back-end"
+// means a Python build back-end such as setuptools.
 var (
 	pipFindsNothing = logPattern(`No matching distribution found for REQUIREMENT`)
 	backendAsked    = logPattern(`^The back-end asked for REQUIREMENT`)
@@ -90,9 +96,10 @@ var (
 	wheelEmpty      = logPattern(`^ERROR The wheel is empty$`)
 )
 
-// diagnoseMissing returns a failure if tail, the end of the build log, shows that the build
-// needed the network or something that is not installed. Otherwise it returns nil. notRun
-// is true if the exit status confirms that a program is missing.
+// diagnoseMissing returns a failure if it concludes from tail, the end of the build log,
+// that the build needed the network or something that is not installed, or had a problem
+// with Python wheels. Otherwise it returns nil. programMissing is true if the exit status
+// of the shell or of a make command confirms that a program is missing.
 func diagnoseMissing(site *Site, p *project.Project, tail []byte, programMissing bool) error {
 	if err := diagnoseWheel(p, tail); err != nil {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
@@ -105,9 +112,10 @@ func diagnoseMissing(site *Site, p *project.Project, tail []byte, programMissing
 	tail = tail[max(0, len(tail)-lastBytes):]
 	for _, missing := range missingPatterns {
 		all := missing.pattern().FindAllSubmatchIndex(tail, -1)
-		// Without a build environment, a missing dependency is a fault of the machine and
-		// the build is retried. So there, do not rely on the log alone for packages and
-		// programs.
+		// Without a build environment (site.Root is empty), a missing dependency is a fault
+		// of the machine and the build is retried. The log alone is too weak a sign for
+		// that. So ignore matches for packages there, and matches for programs unless
+		// programMissing confirms them.
 		if all == nil || site.Root == "" && (missing.kind == lacksPackage || missing.kind == lacksProgram && !programMissing) {
 			continue
 		}
@@ -126,8 +134,8 @@ func diagnoseMissing(site *Site, p *project.Project, tail []byte, programMissing
 
 const triedNetwork = "the build failed after it had tried to use the network, which builds do not have"
 
-// diagnoseWheel returns an error if the build found no suitable wheel or made an empty one,
-// and nil otherwise.
+// diagnoseWheel returns an error if tail shows that a Python build found no suitable wheel
+// or made an empty one, and nil otherwise.
 func diagnoseWheel(p *project.Project, tail []byte) error {
 	if wheelEmpty().Match(tail) {
 		return errors.New("the wheel is empty; name the project's modules in its settings, and include them in the sdist, from which the wheel is built")

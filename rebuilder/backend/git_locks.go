@@ -14,7 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// locksDir is the directory below the inputs for the dependencies that lock files list.
+// locksDir is the directory, below a build's fetched inputs, for the dependencies that lock
+// files such as Cargo.lock or package-lock.json list. The build has no network, so the
+// rebuilder downloads them beforehand.
 const locksDir = ".locks"
 
 // fetchLocked downloads the dependencies in locks, and those of the Go module m, into
@@ -37,11 +39,13 @@ func (c GitConfig) fetchLocked(ctx context.Context, job Job, site *Site, locks *
 	return inputs, nil
 }
 
+// lockFailure attributes an error from downloading locked dependencies to the source, the
+// download or the rebuilder's settings. It returns other errors unchanged.
 func lockFailure(err error) error {
 	if _, ok := errors.AsType[*lockfile.Refusal](err); ok {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
 	}
-	if failed, ok := errors.AsType[*lockfile.DownloadError](err); ok { // not final, since the mirror may be the cause
+	if failed, ok := errors.AsType[*lockfile.DownloadError](err); ok { // retried later, since the mirror may be the cause
 		why := because(attest.CauseDownload, failed.Remedy)
 		why[attest.EnvironmentFound] = failed.Found
 		return &Failure{Outcome: attest.FetchFailed, Err: &explained{err, why}}
@@ -78,6 +82,7 @@ func networkFailure(p *project.Project, tail []byte) error {
 	switch {
 	case !lacksNetwork.Match(tail) && !lacksLocked.Match(tail):
 		return nil
+	// Version 1 of the built-in rules does not support the setting locks.
 	case p.Rules == project.Rules1:
 		return failure(attest.BuildFailed, tried+"add what it downloads to the repository, or to inputs or packages in %s", project.FileName)
 	}

@@ -20,9 +20,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// golangParameters are the recipe's parameters. The only source is the module's zip file,
-// as module proxies serve it. Its digest pins all inputs, because it contains the go.sum
-// that every dependency must match.
+// golangParameters are the parameters of a recipe for a Go module. The only source is the
+// module's zip file, as module proxies serve it. Its digest also pins the dependencies,
+// because it contains the go.sum that their zip files must match.
 //
 //	module    module path
 //	version   exact version, as v1.2.3
@@ -41,7 +41,7 @@ var golangParameters = map[string]parameter{
 	"names":    {pattern: fullMatch(versionedNames)},
 }
 
-// goArchitectures translates Debian's names of architectures.
+// goArchitectures maps Debian's names of architectures to GOARCH values.
 var goArchitectures = map[string]string{
 	"amd64": "amd64", "arm64": "arm64", "i386": "386", "armhf": "arm",
 	"ppc64el": "ppc64le", "riscv64": "riscv64", "s390x": "s390x", "loong64": "loong64",
@@ -58,18 +58,23 @@ type GolangConfig struct {
 	// SumDB is GOSUMDB for fetching. With "off", verification relies on the source digest
 	// and go.sum, which suffice.
 	SumDB string
-	// Env is added while fetching, for HTTPS_PROXY and SSL_CERT_FILE.
+	// Env has further environment variables for fetching, such as HTTPS_PROXY and
+	// SSL_CERT_FILE.
 	Env map[string]string
-	// Cache holds compiled packages between builds of this agent, in a directory per build uid. It must never be shared
-	// with another rebuilder, whose votes would no longer be independent. Empty starts every build cold.
+	// Cache is the directory that keeps compiled packages between builds, in a subdirectory
+	// per build uid. It must never be shared with another rebuilder, whose votes would no
+	// longer be independent. If it is empty, nothing is cached.
 	Cache string
 }
 
 type golang struct{ cfg GolangConfig }
 
 // Golang returns the back-end for Go modules. It builds as `go install -trimpath
-// PACKAGE@VERSION` does, without cgo and with the agent's own toolchain. Compiling Go runs
+// PACKAGE@VERSION` does, without cgo and with the host's own toolchain. Compiling Go runs
 // no code of the module.
+//
+// It runs go twice in the sandbox: with a network to download the modules, and then without
+// one to build from the verified downloads.
 func Golang(cfg GolangConfig) Backend { return golang{cfg} }
 
 var _ Backend = golang{}
@@ -118,20 +123,19 @@ func goos(job Job) string {
 	return "linux"
 }
 
-// fetchPath is where the go command keeps its caches while it fetches. Only verified copies
-// of the modules are moved from there to the inputs.
+// fetchPath is where the go command keeps its caches while it fetches. importModules copies
+// the modules from there to the build's inputs, and verifies their zip files.
 const fetchPath = "/fetch"
 
 // golangFetch downloads the modules by running go install with -n. That compiles nothing,
 // but go must still load every package, and so downloads its module.
 const golangFetch = `set -a; . "$REPROSIGN_PROXY"; set +a; go=$1; shift; exec "$go" install -n -trimpath -buildvcs=false "$@"`
 
-// proxyFile, in fetchPath, holds the environment variables for the HTTP proxy. Only the
-// build's user can reach that directory.
+// proxyFile, in fetchPath, holds the environment variables for the HTTP proxy.
 const proxyFile = "proxy.env"
 
 // proxy returns the HTTP proxy variables of the rebuilder's process, or nil if
-// [GolangConfig.Env] is set.
+// [GolangConfig.Env] is not empty.
 func (g golang) proxy() proxy.Variables {
 	if len(g.cfg.Env) > 0 {
 		return nil
@@ -185,6 +189,8 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 	return importModules(download, filepath.Join(site.In, "proxy"), job)
 }
 
+// golangBuild installs the programs, and copies them to the output directory with
+// REPROSIGN_SUFFIX added to their names, before any .exe.
 const golangBuild = `set -e
 go=$1; shift
 "$go" install -trimpath -buildvcs=false "$@"
@@ -213,7 +219,7 @@ func (g golang) Build(ctx context.Context, job Job, site *Site, log io.Writer) (
 		at := func(p string) string { return site.Slot.Path(spec.Mounts, p) }
 		spec.Env = g.env(job, at(buildPath))
 		spec.Env["GOPROXY"] = "file://" + at(path.Join(inPath, "proxy"))
-		spec.Env["GOSUMDB"] = "off" // every zip was checked against go.sum, and that against the source digest
+		spec.Env["GOSUMDB"] = "off" // Fetch has verified the zip files against the recipe and go.sum
 		spec.Env["REPROSIGN_OUT"] = at(outPath)
 		spec.Env["REPROSIGN_SUFFIX"] = goSuffix(job)
 		if cache != "" {
@@ -270,8 +276,9 @@ func (g golang) args(job Job) []string {
 	return args
 }
 
-// cacheDir returns the compile cache for the slot's uid, or "" if caching is off. There is
-// one for each uid, because at most isolation levels the slots have different uids.
+// cacheDir returns the compile cache for the uid under which the site's build runs, or ""
+// if caching is off. There is one for each uid, because concurrent builds may run under
+// different uids.
 func (g golang) cacheDir(site *Site) (string, error) {
 	if g.cfg.Cache == "" {
 		return "", nil

@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// otherArchitectures maps further architectures to the only value that the parameter goarch
-// may have for them. That value is not a default, because agents of different versions
-// would then disagree on whether a recipe can be built.
+// otherArchitectures maps the architectures that goArchitectures lacks to the only value
+// that a Go recipe's parameter goarch may have for them. Unlike those of goArchitectures,
+// these values are not defaults. Older rebuilders do not know them, and would then disagree
+// with newer ones on whether a recipe without goarch can be built.
 var otherArchitectures = map[string]string{
 	"arm": "arm", "armel": "arm", "armv6h": "arm", "armv6l": "arm", "ppc64": "ppc64", "wasm": "wasm",
 	"mips": "mips", "mipsel": "mipsle", "mips64": "mips64", "mips64el": "mips64le",

@@ -13,7 +13,8 @@ import (
 )
 
 // The policy restricts which source names a publisher may request, but it can check only
-// the request. So each agent verifies that what it builds is what the request names.
+// the request. So each rebuilder verifies that the source name, version and architecture of
+// what it builds are those of the request.
 
 // request returns the parts of the job's request that a source or a package could
 // contradict.
@@ -22,7 +23,7 @@ func (j Job) request() attest.Request {
 }
 
 // contradicted converts a [packaging.Contradiction] into a failed build, because every
-// agent would find the same contradiction. It returns other errors, and nil, unchanged.
+// rebuilder would find the same contradiction. It returns other errors, and nil, unchanged.
 func contradicted(err error) error {
 	var c *packaging.Contradiction
 	if !errors.As(err, &c) {
@@ -38,6 +39,7 @@ func contradicted(err error) error {
 // checkFile checks an output before it is hashed, and returns its kind.
 type checkFile func(f *os.File, size int64, name string) (kind string, err error)
 
+// anyFile is the checkFile that accepts every file.
 func anyFile(f *os.File, size int64, _ string) (string, error) { return packaging.KindOf(f, size), nil }
 
 // readerAt adapts a function to [io.ReaderAt].
@@ -56,7 +58,8 @@ func cancelableReaderAt(ctx context.Context, f io.ReaderAt) io.ReaderAt {
 	})
 }
 
-// checkOutput refuses a package that is not of the job's source, version and architecture.
+// checkOutput refuses a damaged package, and one whose metadata contradicts the job's
+// source, version or architecture.
 func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	description, err := packaging.Read(f, size, kind)
 	var unreadable *fs.PathError
@@ -69,8 +72,9 @@ func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	if err := description.Check(name, j.request()); err != nil {
 		return contradicted(err)
 	}
-	// A tag rule reserves only file names in which a version follows the name, so check the
-	// package's own name here.
+	// The policy can reserve file names for a source, but such a rule for hello matches
+	// hello_1.0_amd64.deb and not hello_amd64.deb. So if the file name lacks the version,
+	// check the package's own name instead.
 	if fits, hasVersion := tagpackage.Package(description).FitsName(name); fits && !hasVersion {
 		return j.checkReserved(description.Name)
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Input describes one fetched file. Sum is the h1 hash if the file belongs to a Go module.
+// Input describes one file that was fetched for a build. Sum, if not empty, is the h1 hash
+// that go.sum uses for a Go module's file.
 type Input struct {
 	Name   string        `json:"name"`
 	SHA256 attest.Digest `json:"sha256"`
@@ -16,9 +17,9 @@ type Input struct {
 	Sum    string        `json:"sum,omitzero"`
 }
 
-// Inputs is the input manifest: everything that was fetched, sorted by name. Its digest
-// goes into the rebuild statement, so that rebuilders whose outputs differ can see whether
-// their inputs were the same.
+// Inputs is the input manifest: the sources and dependencies that a back-end fetched,
+// sorted by name. Its digest goes into the rebuild statement, so that rebuilders whose
+// outputs differ can see whether their inputs were the same.
 type Inputs []Input
 
 func (in Inputs) sorted() Inputs {

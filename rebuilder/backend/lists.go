@@ -14,8 +14,13 @@ import (
 )
 
 // checkLists returns a build failure if one of files, which are in dir, is a checksum list
-// whose signature would vouch for bytes that nobody built. The publisher chooses the
-// back-end and the rules, so the check applies to all of them.
+// such as SHA256SUMS with an entry that matches none of files. A signature over that list
+// would vouch for bytes that nobody built.
+//
+// For a Git tag with version 2 or later of the built-in build rules, any file with a
+// checksum entry counts as a list. For other recipes, only a file that is named like a list
+// or begins with an entry does, and nothing is checked if noVote is true. They cannot be
+// exempt from votes' checks, because the publisher chooses the back-end and the rules.
 func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string, noVote bool) error {
 	scope := checksums.PlainLists
 	remedy := "list only the files that are released"
@@ -39,7 +44,8 @@ func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string
 	if _, refused := errors.AsType[*checksums.Error](err); !refused {
 		return err
 	}
-	// A semicolon would end the reason, and let the source write the advice.
+	// In a failure's message, the text after "; " is shown as advice. The source must not
+	// be able to write that.
 	return failure(attest.BuildFailed, "%s; %s, or put the list into an archive if it describes other files",
 		strings.ReplaceAll(err.Error(), ";", ","), remedy)
 }

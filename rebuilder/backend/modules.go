@@ -20,9 +20,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// importModules copies the modules in the Go download cache download to the directory
-// proxy, which then serves as GOPROXY. It verifies the main module's zip file against the
-// recipe, and the other zip files against the main module's go.sum.
+// importModules copies the modules from download, the go command's download cache, to the
+// directory proxy, which then serves as GOPROXY for a build without a network. It verifies
+// the main module's zip file against the recipe, and the other zip files against the main
+// module's go.sum.
 func importModules(download, proxy string, job Job) (Inputs, error) {
 	inputs, err := copyModules(download, proxy)
 	if err != nil {
@@ -71,6 +72,8 @@ func removeUnusedParents(inputs Inputs, proxy, mainZip string, sums map[string]s
 		ext := path.Ext(in.Name)
 		stem := strings.TrimSuffix(in.Name, ext)
 		mod, _, _ := strings.Cut(in.Name, "/@v/")
+		// A sum for the zip file keeps all files of that version. A sum for go.mod alone
+		// keeps its .mod and .info files.
 		inGoSum := sums[stem+".zip"] != "" || ext != ".zip" && sums[stem+".mod"] != ""
 		if inGoSum || !strings.HasPrefix(mainModule, mod+"/") {
 			kept = append(kept, in)
@@ -109,9 +112,9 @@ func checkSums(inputs Inputs, mainZip, proxy string, sums map[string]string) err
 	return nil
 }
 
-// readGoSum reads the go.sum file member from zipFile, and returns the sums of zip and mod
-// files by their paths on a proxy. A missing go.sum is not an error, because a module
-// without dependencies has none.
+// readGoSum reads the go.sum that has the name member in zipFile, and returns the sums of
+// zip and mod files by their paths on a proxy. A missing go.sum is not an error, because a
+// module without dependencies has none.
 func readGoSum(zipFile, member string) (map[string]string, error) {
 	z, err := zip.OpenReader(zipFile)
 	if err != nil {
