@@ -15,12 +15,12 @@ import (
 
 // checkLists returns a build failure if one of files, which are in dir, is a checksum list
 // such as SHA256SUMS with an entry that matches none of files. A signature over that list
-// would vouch for bytes that nobody built.
+// would vouch for bytes that nobody built. Before a vote, the check applies to every
+// back-end, because the publisher chooses the back-end.
 //
 // For a Git tag with version 2 or later of the built-in build rules, any file with a
 // checksum entry counts as a list. For other recipes, only a file that is named like a list
-// or begins with an entry does, and nothing is checked if noVote is true. They cannot be
-// exempt from votes' checks, because the publisher chooses the back-end and the rules.
+// or begins with an entry counts, and nothing is checked if noVote is true.
 func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string, noVote bool) error {
 	scope := checksums.PlainLists
 	remedy := "list only the files that are released"
