@@ -47,8 +47,8 @@ var tools = []tool{
 // Lock files in these directories are ignored. They belong to tests and examples, or to
 // bundled third-party code.
 var (
-	notBuilt = []string{"bench", "benches", "benchmarks", "example", "examples", "fixtures", "fuzz", "test", "testdata", "tests", "testsuite"}
-	bundled  = []string{"node_modules", "third_party", "vendor"}
+	testDirs       = []string{"bench", "benches", "benchmarks", "example", "examples", "fixtures", "fuzz", "test", "testdata", "tests", "testsuite"}
+	thirdPartyDirs = []string{"node_modules", "third_party", "vendor"}
 )
 
 var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*`)
@@ -60,9 +60,9 @@ type Build struct {
 }
 
 // Needed reports whether the build has a tool that reads lock files. If not, no source has to be searched.
-func (b Build) Needed() bool { return slices.ContainsFunc(tools, b.has) }
+func (b Build) Needed() bool { return slices.ContainsFunc(tools, b.hasTool) }
 
-func (b Build) has(t tool) bool {
+func (b Build) hasTool(t tool) bool {
 	installed := slices.ContainsFunc(t.packages, func(name string) bool { return slices.Contains(b.Installed, name) })
 	return installed || b.matches(t.runs)
 }
@@ -84,7 +84,7 @@ type Choice struct {
 func (s *Sources) Choose(b Build) (Choice, error) {
 	var c Choice
 	for _, t := range tools {
-		if !b.has(t) {
+		if !b.hasTool(t) {
 			continue
 		}
 		if err := s.chooseFor(t, b, &c); err != nil {
@@ -175,7 +175,7 @@ func (s *Sources) hasVendored(t tool, candidates []string) bool {
 		return found
 	}
 	for name := range s.files {
-		if path.Base(name) == t.vendored && !containsAny(s.directories(name), notBuilt) {
+		if path.Base(name) == t.vendored && !containsAny(s.directories(name), testDirs) {
 			return true
 		}
 	}
@@ -189,7 +189,7 @@ func (s *Sources) candidates(t tool, b Build) []string {
 	nearest := map[string]int{}
 	for _, name := range slices.Sorted(maps.Keys(s.files)) {
 		directories := s.directories(name)
-		if !slices.Contains(t.files, path.Base(name)) || containsAny(directories, notBuilt) || containsAny(directories, bundled) {
+		if !slices.Contains(t.files, path.Base(name)) || containsAny(directories, testDirs) || containsAny(directories, thirdPartyDirs) {
 			continue
 		}
 		all = append(all, name)

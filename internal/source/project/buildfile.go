@@ -86,7 +86,7 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 		return f, nil
 	}
 	err = fmt.Errorf("%s: %w", FileName, err)
-	if _, withNewest := parseBuildFile(data, NewestRules); withNewest == nil {
+	if _, errWithNewest := parseBuildFile(data, NewestRules); errWithNewest == nil {
 		err = failure.Advise(err, "this build file requires a later version of the rules than %v; if a rebuilder lacks that version, its operator must upgrade it", rules)
 	}
 	return buildFile{}, err

@@ -53,9 +53,9 @@ type Project struct {
 	python    *python // nil unless the built-in rule builds it
 	// pythonRequires are the build requirements of a Python project, even if a command builds it.
 	pythonRequires []string
-	// sdistName is true for a Python project, whose sdist takes the file name
+	// isPython is true for a Python project, whose sdist takes the file name
 	// NAME-VERSION.tar.gz.
-	sdistName    bool
+	isPython     bool
 	command      string
 	outputs      []string
 	normalize    []string
@@ -172,7 +172,7 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 	}
 	p.setNameIfUnset(found.namedIn, found.name)
 	p.likelyName = found.likelyName
-	p.sdistName = true
+	p.isPython = true
 	p.pythonRequires = found.requires
 	if !f.wants(f.python) {
 		return nil
@@ -233,7 +233,7 @@ func (p *Project) CheckRelease(source, version string) error {
 		return fmt.Errorf("version %.100q cannot be a part of a file name: expected letters, digits and . _ + ~ -", version)
 	}
 	// Python's tools treat names as equal if their normalized forms are equal.
-	sameNormalName := p.sdistName && policy.NormalName(source) == policy.NormalName(p.name)
+	sameNormalName := p.isPython && policy.NormalName(source) == policy.NormalName(p.name)
 	if p.name != "" && source != p.name && !sameNormalName {
 		return &packaging.Contradiction{File: p.namedIn, What: "source", Requested: source, Found: p.name}
 	}

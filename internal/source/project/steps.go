@@ -32,7 +32,7 @@ func (p *Project) Steps(source, version string, submodules []string) []Step {
 	var steps []Step
 	if p.tarball {
 		name := source + "-" + version
-		if p.sdistName {
+		if p.isPython {
 			name += "-source"
 		}
 		steps = append(steps, Step{tarballScript, append([]string{name + ".tar.gz"}, submodules...)})
