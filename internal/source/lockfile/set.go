@@ -17,21 +17,24 @@ import (
 // Limits of the lock files of one tree.
 const (
 	MaxText      = 32 << 20 // bytes of the lock files together
-	MaxFiles     = 16_384   // packages that they list, and files that a build gets
-	MaxFileBytes = 2 << 30  // of each downloaded file
-	MaxBytes     = 8 << 30  // of these together
+	MaxFiles     = 16_384   // packages that they list, and files downloaded for them
+	MaxFileBytes = 2 << 30  // bytes of each downloaded file
+	MaxBytes     = 8 << 30  // bytes of the downloaded files together
 )
 
-// Set holds the packages that lock files list. The zero value is empty.
+// Set holds the packages that a project's lock files pin for npm, Cargo and Python. A build
+// has no network, so the rebuilder downloads these packages in advance. The zero value is
+// empty.
 type Set struct {
 	names  []string
 	npm    []npmPackage
 	crates []entry
 	python []PythonPackage
 
-	rules2     bool // see [ReadByRules2]
+	rules2 bool // reject entries that need version 3 of the rules
+	// usesRules3 is the result of [Set.UsesRules3].
 	usesRules3 bool
-	needNPM12  bool // a lock file has version 4
+	needNPM12  bool // an npm lock file has lockfileVersion 4, which needs npm 12
 }
 
 // readerFor returns the reader for a file of this name, or nil.
@@ -56,8 +59,10 @@ func Known(name string) bool { return readerFor(name) != nil }
 // the tree could not be read.
 func Read(tree fs.FS, names []string) (Set, error) { return Set{names: names}.read(tree) }
 
-// ReadByRules2 is [Read] for version 2 of the built-in rules. It rejects the entries that
-// require later rules, and [Set.Offline] then returns only the variables of version 2.
+// ReadByRules2 is like [Read], but for version 2 of the built-in rules, the versioned
+// procedure by which rebuilders build a Git tree. It rejects the entries that version 2
+// does not support, and [Set.Offline] then returns only the environment variables of that
+// version.
 func ReadByRules2(tree fs.FS, names []string) (Set, error) {
 	return Set{names: names, rules2: true}.read(tree)
 }
@@ -142,8 +147,8 @@ type Place struct {
 // String formats the place as the prefix of an error message.
 func (p Place) String() string { return fmt.Sprintf("%s: line %d", p.File, p.Line) }
 
-// Refusal is the error for an invalid lock file, or for a file that contradicts it.
-// Retrying does not help.
+// Refusal is an error at a line of a lock file: an entry is invalid, or a downloaded file
+// contradicts it. Retrying does not help.
 type Refusal struct {
 	place  Place
 	reason string
@@ -196,7 +201,8 @@ func (t *text) at(offset int) Place {
 	return Place{t.name, t.breaks + 1}
 }
 
-// entry is a locked file. Its name and version are safe in paths, URLs and messages.
+// entry is a file that a lock file pins, such as a package's tarball. Its name and version
+// are safe in paths, URLs and messages.
 type entry struct {
 	place         Place
 	name, version string // of its package

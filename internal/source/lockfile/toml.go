@@ -12,7 +12,7 @@ import (
 // Limits of a lock file in TOML.
 const (
 	maxTOMLMarks = 1 << 20 // commas, dots, equals signs and opening brackets, for each of which the parser may keep a node
-	maxTOMLKey   = 512     // bytes of a key, including the names of the tables that contain it
+	maxTOMLKey   = 512     // bytes of a dotted key within one [table]
 )
 
 // table is the TOML document, or an element of an array of tables. It is built from
@@ -35,6 +35,8 @@ func (t *table) appendTo(key string, at Place) *table {
 	return element
 }
 
+// parseTOML parses a lock file in TOML, such as Cargo.lock, and returns its top-level
+// table.
 func (t *text) parseTOML() (*table, error) {
 	marks := 0
 	for _, mark := range []byte(",.=[{") {
@@ -51,6 +53,8 @@ func (t *text) parseTOML() (*table, error) {
 		if e := p.Expression(); e.Kind == unstable.KeyValue {
 			err = t.storePair(current, e)
 		} else {
+			// A table header is a path from the top, and selects the table for the pairs
+			// that follow it.
 			current, err = t.follow(cursor{table: top}, e)
 			if e.Kind == unstable.ArrayTable {
 				current = cursor{table: current.table.appendTo(current.key, current.place)}
@@ -61,7 +65,9 @@ func (t *text) parseTOML() (*table, error) {
 		}
 	}
 	if syntax, ok := errors.AsType[*unstable.ParserError](p.Error()); ok {
-		offset := cap(t.data) - cap(syntax.Highlight) // Highlight is a subslice of the data, or nil at the end
+		// Highlight is a subslice of the data, so the capacities differ by its offset. A
+		// nil Highlight means the end of the data.
+		offset := cap(t.data) - cap(syntax.Highlight)
 		return nil, t.at(offset).refuse("invalid TOML: %s; %s", quote(syntax.Message), adviceLockAgain)
 	}
 	return top, p.Error()
@@ -90,6 +96,7 @@ func (t *text) follow(c cursor, n *unstable.Node) (cursor, error) {
 	return c, nil
 }
 
+// storePair stores a key-value pair below c.
 func (t *text) storePair(c cursor, pair *unstable.Node) error {
 	c, err := t.follow(c, pair)
 	if err != nil {

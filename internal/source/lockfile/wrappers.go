@@ -9,27 +9,31 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// A PKGBUILD expects a network, and chooses where the tools keep their downloads. Those
-// paths end up in the built packages. So a wrapper script with the tool's name copies the
-// locked files to where the tool would have put them, and then runs the real tool.
+// A PKGBUILD, the build script of an Arch Linux package, expects a network, and chooses
+// where cargo and npm keep their downloads. Those paths end up in the built packages, but a
+// rebuild has no network. So a wrapper script with the tool's name copies the files that
+// the lock files pin to where the tool would have put them, and then runs the real tool.
 
 const (
 	// WrapperDir is the subdirectory of the download directory that holds the wrappers. It
 	// must be first in the build's PATH.
 	WrapperDir = "bin"
-	// CargoConfigDir must be writable in a build with crates. cargo reads it from any working directory and with any
-	// home, and a project's own configuration takes precedence.
+	// CargoConfigDir is where the wrapper writes cargo's configuration, so it must be
+	// writable in a build with crates. cargo searches all parents of its working directory,
+	// and so finds this directory with any home. A project's own configuration takes
+	// precedence.
 	CargoConfigDir = "/.cargo"
 )
 
-// wrapperStart finds the real tool.
+// wrapperStart begins each wrapper. It sets $tool to the real tool, by searching PATH
+// without the wrappers' directory.
 const wrapperStart = `set -e
 tool=$(PATH=${PATH//"$downloads/` + WrapperDir + `:"/} command -v "${0##*/}")
 `
 
 // cargoWrapper unpacks the crates into the directory that the installed version of cargo
-// would use. A symlink would not work, since the compiler records its real working
-// directory.
+// would use. The name of that directory changed in cargo 1.70 and 1.85. A symlink would not
+// work, since the compiler records its real working directory.
 const cargoWrapper = `read -r _ version _ < <("$tool" --version)
 IFS=. read -r _ minor _ <<<"$version"
 if ((minor >= 85)); then
@@ -60,6 +64,9 @@ mv ` + CargoConfigDir + `/$$ ` + CargoConfigDir + `/config.toml
 exec "$tool" "$@"
 `
 
+// npmWrapper copies the downloaded packages into the cache directory that this call of npm
+// uses, and runs npm offline. The file _cacache/locked marks a cache that is already
+// filled.
 const npmWrapper = `export npm_config_registry=` + npmRegistry + ` npm_config_offline=true npm_config_audit=false npm_config_update_notifier=false
 export npm_config_allow_remote=all
 cache= previous=

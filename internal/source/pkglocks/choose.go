@@ -17,7 +17,7 @@ type tool struct {
 	name     string
 	packages []string // the Arch Linux packages that provide it
 	files    []string // file names that mark a project of this tool
-	vendored string   // a file name that shows that dependencies are vendored
+	vendored string   // a file name that shows that dependencies are vendored; empty for npm
 	// These patterns match commands in a PKGBUILD. runs matches those that use the
 	// project's dependencies, ignoresVendored those that download them even if they are
 	// vendored, and requiresLock those that cannot work without a lock file.
@@ -53,13 +53,17 @@ var (
 
 var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*`)
 
-// Build describes a build as far as the publisher knows it without running it.
+// Build describes the build of an Arch Linux package, as far as the publisher knows it
+// without running it. The build has no network, so [Sources.Choose] guesses from this
+// description which lock files list the dependencies to download in advance.
 type Build struct {
+	// PKGBUILD is the text of the package's build script.
 	PKGBUILD  string
-	Installed []string // names of packages
+	Installed []string // names of the packages in the build environment
 }
 
-// Needed reports whether the build has a tool that reads lock files. If not, no source has to be searched.
+// Needed reports whether the build installs or runs cargo, go or npm. If not, no source has
+// to be searched for lock files.
 func (b Build) Needed() bool { return slices.ContainsFunc(tools, b.hasTool) }
 
 func (b Build) hasTool(t tool) bool {
@@ -67,20 +71,23 @@ func (b Build) hasTool(t tool) bool {
 	return installed || b.matches(t.runs)
 }
 
+// commands returns the PKGBUILD without its comments.
 func (b Build) commands() string { return comment.ReplaceAllString(b.PKGBUILD, "") }
 
 func (b Build) matches(pattern *regexp.Regexp) bool { return pattern.MatchString(b.commands()) }
 
-// Choice is the lock files for a recipe.
+// Choice is the result of [Sources.Choose].
 type Choice struct {
+	// Names are the lock files for the recipe, each as SOURCE/PATH.
 	Names []string
 	// LeftOut has an error for each lock file that cannot be used, but that the build may
 	// not need.
 	LeftOut []error
 }
 
-// Choose returns the lock files that the build probably uses. It fails only if the PKGBUILD runs a
-// tool for which no lock file can be used, so that the build would fail for certain.
+// Choose returns the lock files that the build probably uses. It fails only if the PKGBUILD
+// seems to run a tool that needs dependencies, and these are neither vendored nor listed in
+// a usable lock file.
 func (s *Sources) Choose(b Build) (Choice, error) {
 	var c Choice
 	for _, t := range tools {
@@ -94,6 +101,7 @@ func (s *Sources) Choose(b Build) (Choice, error) {
 	return c, nil
 }
 
+// chooseFor adds the lock files of the tool t to c.
 func (s *Sources) chooseFor(t tool, b Build, c *Choice) error {
 	candidates := s.candidates(t, b)
 	vendored := s.hasVendored(t, candidates)
@@ -128,6 +136,8 @@ const vendorAdvice = "the packager runs `cargo vendor --locked cargo-vendor >car
 	"tar -czf cargo-vendor.tar.gz --transform 's,^cargo-vendor.toml$,.cargo/config.toml,' cargo-vendor cargo-vendor.toml` " +
 	"beside that Cargo.lock, adds cargo-vendor.tar.gz to the sources of the PKGBUILD, and builds the package again"
 
+// isForeignCrate reports whether err is about a crate from Git or a registry other than
+// crates.io, which rebuilders do not download.
 func isForeignCrate(err error) bool { return errors.Is(err, lockfile.ErrForeignCrate) }
 
 // addTo adds the lock file name to c, unless it lists no packages. It fails if rebuilders
@@ -167,8 +177,9 @@ func containsAny(directories, names []string) bool {
 	return slices.ContainsFunc(directories, func(d string) bool { return slices.Contains(names, d) })
 }
 
-// hasVendored reports whether the dependencies of the first candidate are among the sources. Go looks for
-// them beside the go.mod. The configuration of cargo can name any directory.
+// hasVendored reports whether the sources seem to contain vendored dependencies for t. For
+// Go, it checks the vendor directory beside the first candidate. For cargo, whose
+// configuration can name any directory, a vendored crate anywhere outside testDirs counts.
 func (s *Sources) hasVendored(t tool, candidates []string) bool {
 	if t.vendored == goVendored && candidates != nil {
 		_, found := s.files[path.Join(path.Dir(candidates[0]), "vendor", goVendored)]
@@ -182,8 +193,9 @@ func (s *Sources) hasVendored(t tool, candidates []string) bool {
 	return false
 }
 
-// candidates returns the lock files that are nearest to the top of each source, and those in a directory
-// that the PKGBUILD mentions. The nearest come first.
+// candidates returns the lock files of t that are nearest to the top of each source,
+// followed by deeper ones whose directory name occurs in the PKGBUILD. It ignores those in
+// testDirs and thirdPartyDirs.
 func (s *Sources) candidates(t tool, b Build) []string {
 	var all []string
 	nearest := map[string]int{}

@@ -12,10 +12,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
-// Parameter is the parameter of a recipe that names the lock files, separated by one space.
+// Parameter is the recipe parameter that names the lock files, separated by single spaces.
+// Each name has the form SOURCE/PATH: one of the recipe's sources, such as a tarball, and
+// the lock file's path in it.
 const Parameter = "locks"
 
-// plainPath matches paths that need no quoting in the parameter or in a message.
+// plainPath matches printable ASCII without spaces, which separate the names in the
+// parameter, and without semicolons, which start the advice in an error message.
 var plainPath = regexp.MustCompile(`\A[!-:<-~]{1,250}\z`)
 
 // CheckNames checks the number and the syntax of the lock file names in a [Parameter]. It

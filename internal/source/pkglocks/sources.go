@@ -55,8 +55,10 @@ type Sources struct {
 	tops map[string]string
 }
 
-// AddFile adds a source: a tar or zip archive, or a file whose name ends like the name of a lock
-// file. It skips other files. If it returns an error, it has added nothing of the source.
+// AddFile reads the local file at path file, and adds its lock files under the name source.
+// The file may be a tar or zip archive, or is itself a lock file if source ends in
+// Cargo.lock or package-lock.json. Other files are skipped. If AddFile returns an error, it
+// has added nothing.
 func (s *Sources) AddFile(ctx context.Context, source, file string) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -104,8 +106,8 @@ type scan struct {
 	source               string
 	files                memoryFS
 	filesLeft, bytesLeft int
-	// top is the first element of all paths so far, or "." if they have no common
-	// directory.
+	// top is the first element of all paths so far. It is "" before the first path, and "."
+	// if the paths have no common directory.
 	top string
 }
 
@@ -205,6 +207,7 @@ func (c *scan) addMember(name string, content io.Reader) error {
 	switch path.Base(name) {
 	case cargoLock, npmLock, npmShrinkwrap, goMod, goSum, "go.work", "go.work.sum":
 		limit = lockfile.MaxText + 1 // one byte too many, so that parsing rejects a larger file
+	// The limit stays zero, because only the presence of these files matters.
 	case cargoVendored, goVendored:
 	default:
 		return nil

@@ -23,16 +23,20 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// FileName is the name of the build file, in the project's directory.
+// FileName is the name of the build file: the optional YAML file in a project's directory
+// that tells rebuilders how to build it. Without a command in that file, the built-in rules
+// apply, which make a source tarball, Python packages or Go programs. The version of these
+// [Rules] also determines which settings the file may have.
 const FileName = ".reprosign.yaml"
 
 // Limits of a build file.
 const (
 	MaxFile    = 64 << 10 // bytes
-	MaxEntries = 128      // of each of its lists; see also [gitsource.MaxInputs]
+	MaxEntries = 128      // entries of a list; inputs are limited by [gitsource.MaxInputs]
 )
 
-// buildFile is a parsed build file. The zero value stands for a tree without a build file.
+// buildFile is a parsed build file. Most fields hold the setting of the same name; see
+// docs/reference/build-file.md.
 type buildFile struct {
 	name      string
 	tagSuffix string
@@ -50,13 +54,15 @@ type buildFile struct {
 	tarball, python, golang *bool
 	goOptions               gomodules.Options
 
+	// history is the setting history if that is true or false, and otherwise nil.
+	// fullHistory is true for the value full.
 	history        *bool
 	fullHistory    bool
 	skipSubmodules []string
-	subdirectories map[string]string // by the normal name of the source
+	subdirectories map[string]string // project directories, by normalized source name
 
-	// converted is true if the file was saved in a form that requires version 4 of the
-	// rules, such as UTF-16.
+	// converted is true if the text needed the decoding that version 4 of the rules
+	// introduced, for example from UTF-16.
 	converted bool
 	// isBlank is true if the file exists, but contains only white space.
 	isBlank bool
@@ -64,7 +70,7 @@ type buildFile struct {
 
 // Input is a file that the build requires besides the tree.
 type Input struct {
-	Name   string // in the directory of inputs, and among the recipe's sources
+	Name   string // its file name in the build, and its name among the recipe's sources
 	URL    string
 	SHA256 attest.Digest
 }
@@ -86,6 +92,7 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 		return f, nil
 	}
 	err = fmt.Errorf("%s: %w", FileName, err)
+	// If the newest rules accept the file, the cause is the version of the rules.
 	if _, errWithNewest := parseBuildFile(data, NewestRules); errWithNewest == nil {
 		err = failure.Advise(err, "this build file requires a later version of the rules than %v; if a rebuilder lacks that version, its operator must upgrade it", rules)
 	}

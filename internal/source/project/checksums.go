@@ -7,9 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Checksums returns the name of the checksum file that the rebuilder writes, or "" for
-// none. A leading * stands for the name of each released file, which then gets its own
-// checksum file.
+// Checksums returns the name of the checksum file that the rebuilder adds to the release of
+// source at version, such as SHA256SUMS, or "" for none. A name such as *.sha256 requests a
+// separate checksum file for each file, whose name replaces the *.
 func (p *Project) Checksums(source, version string) string {
 	if p.checksums == "" {
 		return ""
@@ -17,6 +17,9 @@ func (p *Project) Checksums(source, version string) string {
 	return expandPattern(p.checksums, source, version)
 }
 
+// checkChecksums validates the build file's setting checksums. It tries the name with
+// sample values for the variables and the *, and rejects true and false, which suggest that
+// the setting was mistaken for a switch.
 func checkChecksums(s string) error {
 	name := expandPattern(s, "name", "1")
 	if strings.HasPrefix(name, "*.") {

@@ -21,8 +21,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
-// Project describes how a tree is built.
+// Project describes how a Git tree is built. That is set by the tree's optional build file,
+// [FileName], and by the built-in rules, which make a source tarball, a Python sdist and
+// wheel, or Go programs without any configuration. The publisher and each rebuilder derive
+// the Project from the tree independently.
 type Project struct {
+	// Rules is the version of the built-in rules.
 	Rules Rules
 	// Subdirectory is the path of the project in the repository, or empty for its top.
 	Subdirectory string
@@ -36,7 +40,8 @@ type Project struct {
 	// GoPrograms is true if the built-in rule builds its programs.
 	Go         *gomodules.Module
 	GoPrograms bool
-	// GoModules is set in place of Go for a build that gets locked modules, and has its own toolchain.
+	// GoModules is set in place of Go if the build gets locked Go modules, but brings its
+	// own toolchain.
 	GoModules *gomodules.Module
 	// Locks are the locked dependencies, apart from Go's.
 	Locks lockfile.Set
@@ -45,26 +50,29 @@ type Project struct {
 	// from setup.py, which is used if name is empty.
 	name, namedIn, likelyName string
 
-	tagSuffix string // as in [buildFile]
-	converted bool   // as in [buildFile]
-	isBlank   bool   // as in [buildFile]
-	chosen    bool   // see [Summary]
-	tarball   bool
-	python    *python // nil unless the built-in rule builds it
+	tagSuffix string // removed from the tag to get the version, such as -final
+	converted bool   // the build file needed decoding, for example from UTF-16
+	isBlank   bool   // the build file exists, but has only white space
+	chosen    bool   // the build file has a command, or turns on the tarball or Python
+	// tarball is true if the built-in rule makes a source tarball.
+	tarball bool
+	python  *python // nil unless the built-in rule builds it
 	// pythonRequires are the build requirements of a Python project, even if a command builds it.
 	pythonRequires []string
-	// isPython is true for a Python project, whose sdist takes the file name
-	// NAME-VERSION.tar.gz.
-	isPython     bool
-	command      string
-	outputs      []string
-	normalize    []string
-	checksums    string
+	// isPython is true for a Python project, even if a command builds it, unless the build
+	// file has python: false. The file name NAME-VERSION.tar.gz is then left to the sdist.
+	isPython bool
+	// The next four fields are the build file's settings of the same names.
+	command   string
+	outputs   []string
+	normalize []string
+	checksums string
+	// requirements are the Debian packages that the build needs.
 	requirements []requirement
 }
 
-// Read reads the build file and the project's own metadata. Apart from errors of ctx and tree,
-// every error is the fault of the source, and names the file and the cause.
+// Read reads the build file and the project's own metadata, such as pyproject.toml. Apart
+// from errors of ctx and tree, every error is the fault of the source.
 func Read(ctx context.Context, tree fs.FS, rules Rules) (*Project, error) {
 	return ReadIn(ctx, tree, "", rules)
 }
@@ -122,7 +130,8 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	if p.Image != "" {
 		return p, nil
 	}
-	// The built-in rules use git, and a command that runs git describe must not silently get no version.
+	// git is always installed: the built-in rules use it, and without it a command that
+	// runs git describe would silently get no version.
 	for _, name := range append(f.packages, "git") {
 		p.requirements = append(p.requirements, requirement{name: name})
 	}
@@ -184,6 +193,7 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 	return p.preparePython()
 }
 
+// addGo sets p.Go and p.GoPrograms if the project has a go.mod and is built with Go.
 func (p *Project) addGo(top fs.FS, f buildFile) error {
 	if isOff(f.golang) {
 		return nil
@@ -192,12 +202,15 @@ func (p *Project) addGo(top fs.FS, f buildFile) error {
 	switch {
 	case err != nil:
 		return err
+	// Without go.mod, the setting go is valid only for a command that has Go checksum files
+	// in locks.
 	case !found && f.golang != nil && (f.goLocks == nil || f.command == ""):
 		return fmt.Errorf("%s has the setting go, but there is no go.mod beside it", FileName)
 	case !found:
 		return nil
 	}
 	withoutMajor, _, _ := module.SplitPathVersion(modfile.ModulePath(data))
+	// A name guessed from setup.py takes precedence over the module's name.
 	if p.likelyName == "" {
 		p.setNameIfUnset("go.mod", path.Base(withoutMajor))
 	}
@@ -223,8 +236,8 @@ func (p *Project) addGo(top fs.FS, f buildFile) error {
 var versionPattern = regexp.MustCompile(`\A[A-Za-z0-9][A-Za-z0-9._+~-]{0,99}\z`)
 
 // CheckRelease returns an error if the tree cannot be released under the name source and
-// version. If the tree declares another name or version, the error is a
-// *[packaging.Contradiction].
+// version. The error is a *[packaging.Contradiction] if these are valid, but the project
+// declares another name, or is built by the rule for Python and declares another version.
 func (p *Project) CheckRelease(source, version string) error {
 	if err := CheckName(source); err != nil {
 		return fmt.Errorf("source name: %w; write a name into %s", err, FileName)
@@ -248,8 +261,8 @@ func (p *Project) CheckRelease(source, version string) error {
 }
 
 // CheckRecipe returns an error unless a recipe has the tree's image and inputs, and a Go
-// toolchain that suits the tree. parameters are the recipe's parameters, and inputs its
-// sources other than the packs and the build environment.
+// toolchain that suits the tree. parameters are the recipe's parameters, and inputs are its
+// sources other than the Git packs and the list of the build environment.
 func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Source) error {
 	if image := parameters["image"]; image != p.Image {
 		return fmt.Errorf("the request's image is not the image that %s names: %s", FileName, cmp.Or(p.Image, "none"))

@@ -40,7 +40,8 @@ func Tree(files Files) fstest.MapFS {
 	return tree
 }
 
-// Registry is a mirror for Python, npm and Cargo.
+// Registry is a test mirror for Python, npm and Cargo. Mirrors has its URLs, and Requests
+// counts the requests that it has received.
 type Registry struct {
 	Mirrors  lockfile.Mirrors
 	Requests atomic.Int64
@@ -84,8 +85,9 @@ func (r *Registry) Get(path string) string {
 	return content
 }
 
-// NPM publishes a package with a program of its name, which prints name and version, and returns its
-// integrity. members are added to package.json, each with a comma after it.
+// NPM publishes a package whose program prints name and version, and returns the package's
+// integrity value for package-lock.json. members is JSON text that is inserted into
+// package.json; each member in it must end with a comma.
 func (r *Registry) NPM(name, version, members string) string {
 	packed := r.tarball(Files{
 		"package/package.json": fmt.Sprintf(`{%s "name": %q, "version": %q, "bin": "index.js"}`, members, name, version),
@@ -96,7 +98,9 @@ func (r *Registry) NPM(name, version, members string) string {
 	return "sha512-" + base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// Crate publishes a library with the constant VERSION and the function file, and returns its entry for Cargo.lock.
+// Crate publishes a library and returns its entry for Cargo.lock. The library has a
+// constant VERSION, and a function file() that returns the path at which its source was
+// compiled.
 func (r *Registry) Crate(name, version string) string {
 	identity := fmt.Sprintf("name = %q\nversion = %q\n", name, version)
 	packed := r.tarball(Files{
