@@ -14,9 +14,9 @@ import (
 // *[packaging.Contradiction] if the pattern would match with another version. Tools name
 // their files after the version inside them, so the project then has the wrong version.
 func (p *Project) checkOtherVersion(built fs.FS, pattern, name, version string) error {
-	const mark = "\x00" // no file name has it
-	marked := path.Clean(expandPattern(pattern, name, mark))
-	before, after, found := strings.Cut(path.Base(marked), mark)
+	const versionMark = "\x00" // no file name has it
+	marked := path.Clean(expandPattern(pattern, name, versionMark))
+	before, after, found := strings.Cut(path.Base(marked), versionMark)
 	if !found {
 		return nil
 	}
@@ -26,7 +26,7 @@ func (p *Project) checkOtherVersion(built fs.FS, pattern, name, version string) 
 	if err != nil {
 		return nil //nolint:nilerr // the pattern is not UTF-8, and the caller has an error of its own
 	}
-	matches, err := p.glob(built, strings.ReplaceAll(marked, mark, "*"))
+	matches, err := p.glob(built, strings.ReplaceAll(marked, versionMark, "*"))
 	for _, match := range matches {
 		if m := expression.FindStringSubmatch(path.Base(match)); m != nil && CheckName(m[0]) == nil {
 			c := &packaging.Contradiction{File: m[0], What: "version", Requested: version, Found: m[1]}

@@ -115,8 +115,8 @@ func adviseOnContradiction(err error, tag string) error {
 	case !ok:
 		return err
 	case c.What == "version":
-		usual := fmt.Sprintf("the version in %s must match the tag %q: fix one of them, and tag again", c.File, tag)
-		return failure.Advise(err, "%s", versionAdvice(c, usual))
+		defaultAdvice := fmt.Sprintf("the version in %s must match the tag %q: fix one of them, and tag again", c.File, tag)
+		return failure.Advise(err, "%s", versionAdvice(c, defaultAdvice))
 	}
 	return failure.Advise(err, "leave out --source, or change the name in %s", c.File)
 }
@@ -180,8 +180,8 @@ func Architecture(p *policy.Policy, s *policy.Suite, machine string) string {
 		listed = append(listed, r.Architectures...)
 	}
 	// Rebuilders may use another name for the machine's architecture, such as x86_64.
-	elsewhere := func(name string) bool { return packaging.Architecture(name) != packaging.Architecture(machine) }
-	for _, name := range slices.Concat(slices.DeleteFunc(slices.Clone(listed), elsewhere), listed) {
+	isOtherArchitecture := func(name string) bool { return packaging.Architecture(name) != packaging.Architecture(machine) }
+	for _, name := range slices.Concat(slices.DeleteFunc(slices.Clone(listed), isOtherArchitecture), listed) {
 		operators := map[string]bool{}
 		for _, r := range p.Invited(s, name) {
 			operators[r.Operator] = true

@@ -101,7 +101,7 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 		return nil, err
 	}
 	p := &Project{
-		Rules: rules, Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.chooses(),
+		Rules: rules, Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.choosesBuild(),
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
 		FullHistory: f.fullHistory, converted: f.converted, isBlank: f.isBlank, tagSuffix: f.tagSuffix,
 	}

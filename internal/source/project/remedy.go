@@ -64,8 +64,8 @@ func (p *Project) AdviseLock(err error, step string, further ...string) error {
 // AdviseOnPackages adds advice to err, the reason why the plan's packages cannot be
 // installed.
 func (p *Plan) AdviseOnPackages(err error) error {
-	named := func(r requirement) bool { return r.spec != "" && strings.Contains(err.Error(), r.name) }
-	if slices.ContainsFunc(p.project.requirements, named) {
+	isPythonToolInError := func(r requirement) bool { return r.spec != "" && strings.Contains(err.Error(), r.name) }
+	if slices.ContainsFunc(p.project.requirements, isPythonToolInError) {
 		return p.project.AdviseLock(err, p.project.NewerTools())
 	}
 	return failure.Advise(err, "name packages of these archives, or an image, in %s, or %s", FileName, p.project.NewerTools())

@@ -50,13 +50,13 @@ func (f *buildFile) readSubdirectories(n ast.Node) error {
 // directory itself is not enough, because examples and test data declare names too.
 func checkSignedDirectory(top fs.FS, rules Rules, source, subdirectory string) error {
 	f, err := readBuildFile(top, rules)
-	switch signed := f.subdirectories[policy.NormalName(source)]; {
-	case err != nil || signed == subdirectory:
+	switch assigned := f.subdirectories[policy.NormalName(source)]; {
+	case err != nil || assigned == subdirectory:
 		return err
-	case signed == "":
+	case assigned == "":
 		return fmt.Errorf("the signed tree does not say that %s is in %q; add subdirectories: {%[1]s: %[2]q} to %s at the top of the repository, and tag again",
 			source, subdirectory, FileName)
 	default:
-		return fmt.Errorf("the signed tree says that %s is in %q; submit that directory", source, signed)
+		return fmt.Errorf("the signed tree says that %s is in %q; submit that directory", source, assigned)
 	}
 }

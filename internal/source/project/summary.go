@@ -31,7 +31,7 @@ func (p *Project) Summary() Summary {
 // Summary returns what is built.
 func (p *Plan) Summary() Summary { return p.project.Summary() }
 
-func (f buildFile) chooses() bool {
+func (f buildFile) choosesBuild() bool {
 	return f.command != "" || f.tarball != nil && *f.tarball || f.python != nil && *f.python
 }
 
