@@ -7,15 +7,18 @@ import _ "embed"
 //go:embed rules/line_endings.sh
 var lineEndingsScript string
 
-// CheckoutSteps returns the steps that apply Git's line-ending attributes to the checkout.
-// They must run before those of [Project.Steps]. submodules are the paths of the checkout's
-// submodules.
+// CheckoutSteps returns the build steps that give files with the Git attribute eol=crlf the
+// line endings that they have in a clone. Version 1 of the built-in rules has no such step.
+// The steps must run before those of [Project.Steps]. submodules are the paths of the
+// checkout's submodules.
 func (p *Project) CheckoutSteps(submodules []string) []Step {
 	if p.Rules == Rules1 {
 		return nil
 	}
 	script := lineEndingsScript
-	if p.Image != "" { // the image may lack a recent git, but does so on every rebuilder
+	// Skip the step if the project's container image has no git that can select files by
+	// attribute. All rebuilders use the same image, so they all skip it.
+	if p.Image != "" {
 		script = "git ls-files ':(attr:eol)' >/dev/null 2>&1 || exit 0\n" + script
 	}
 	return []Step{{script, submodules}}

@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
-// lockPath matches paths that need no quoting in a message.
+// lockPath matches a short path without control characters, wildcards or semicolons, which
+// start the advice in an error message.
 var lockPath = regexp.MustCompile(`\A[^\x00-\x1f\x7f-\x9f;*?]{1,200}\z`)
 
 // otherLocks maps unsupported lock files to the command that produces a supported lock
@@ -29,11 +30,15 @@ var otherLocks = map[string]string{
 	"pnpm-lock.yaml": "npm install --package-lock-only",
 }
 
+// addLock validates and stores one entry of the build file's setting locks. That setting
+// names the lock files whose dependencies rebuilders download before the build, which has
+// no network.
 func (f *buildFile) addLock(name string) error {
 	name = path.Clean(name)
 	switch command := otherLocks[path.Base(name)]; {
 	case path.IsAbs(name) || !lockPath.MatchString(name) || slices.Contains(strings.Split(name, "/"), ".git"):
 		return errors.New("expected the path of a file in the project, without wildcards, such as web/package-lock.json")
+	// A repeated entry is ignored.
 	case slices.Contains(f.locks, name) || slices.Contains(f.goLocks, name):
 	case path.Ext(name) == ".sum":
 		f.goLocks = append(f.goLocks, name)
@@ -62,8 +67,8 @@ func (f *buildFile) resolveLocks(subdirectory string) error {
 	return nil
 }
 
-// adviseOnCrates adds the next step to an error about a crate that rebuilders cannot download. It
-// returns other errors as they are.
+// adviseOnCrates adds advice on vendoring to an error about a crate from Git or a private
+// registry, which rebuilders do not download. It returns other errors unchanged.
 func adviseOnCrates(err error, top fs.FS) error {
 	refusal, ok := errors.AsType[*lockfile.Refusal](err)
 	if !ok || !errors.Is(err, lockfile.ErrForeignCrate) {
@@ -83,7 +88,7 @@ func adviseOnCrates(err error, top fs.FS) error {
 
 // LockPaths returns the lock files that buildFile in subdirectory names, and the module
 // file of each Go checksum file. The paths are relative to the top of the repository. It
-// returns nil for an invalid build file, which [Read] rejects.
+// returns nil if buildFile does not parse, or names a lock file outside the repository.
 func LockPaths(buildFile []byte, subdirectory string) []string {
 	f, err := parseBuildFile(buildFile, NewestRules)
 	if err != nil || f.resolveLocks(subdirectory) != nil {
@@ -105,6 +110,8 @@ func (p *Project) addGoLocks(tree fs.FS, f buildFile) error {
 	locks, err := gomodules.ReadLocks(tree, f.goLocks)
 	switch {
 	case err != nil:
+	// The build brings its own toolchain if it has go: false, or an image and no setting
+	// go.
 	case p.Go == nil && (isOff(f.golang) || f.golang == nil && f.image != ""):
 		p.GoModules = locks.Dependencies()
 	default:

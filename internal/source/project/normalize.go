@@ -8,7 +8,10 @@ import (
 	"strings"
 )
 
-// normalizeArchives runs in the build environment, whose compressors are the same on every rebuilder.
+// normalizeArchives is the script behind the build file's setting normalize. It rewrites
+// the archives that the setting names, so that the order, times and owners of their members
+// do not vary between builds. It runs in the build environment, whose compressors are the
+// same on every rebuilder.
 //
 //go:embed rules/normalize.py
 var normalizeArchives string
@@ -17,7 +20,8 @@ var normalizeArchives string
 // are compressed.
 var normalizeRequirements = []requirement{{name: "python3"}, {name: "zstd"}}
 
-// unlikeInPython finds syntax that means one thing in Python's patterns and another in output patterns.
+// unlikeInPython matches backslashes and negated character classes, which Python's patterns
+// interpret differently from [path.Match].
 var unlikeInPython = regexp.MustCompile(`\\|\[[!^]`)
 
 func checkNormalizePattern(pattern string) error {
@@ -37,8 +41,9 @@ func (p *Project) normalizeStep(source, version string) Step {
 	return step
 }
 
-// NormalizePattern returns an entry for the setting normalize that matches only this released file,
-// also in later versions. It is empty if the file is not among the build file's outputs.
+// NormalizePattern returns an entry to suggest for the setting normalize, so that it covers
+// the released file with the base name file. The version in the name is replaced by a
+// variable. The result is empty if no pattern in the build file's outputs matches file.
 func (p *Plan) NormalizePattern(file string) string {
 	for _, pattern := range p.project.outputs {
 		if ok, _ := path.Match(path.Base(expandPattern(pattern, p.Source, p.Version)), file); ok {

@@ -10,7 +10,9 @@ import (
 	"strings"
 )
 
-// maxPattern bounds an entry of outputs, in bytes, and so the time to match one name.
+// maxPattern limits the length in bytes of a pattern in the build file's setting outputs,
+// and so the time to match one name. These patterns select the files to release after the
+// build file's command has run.
 const maxPattern = 1024
 
 func checkPattern(pattern string) error {
@@ -29,7 +31,8 @@ func checkPattern(pattern string) error {
 	return nil
 }
 
-// expandPattern replaces the variables of a pattern.
+// expandPattern replaces $REPROSIGN_NAME and $REPROSIGN_VERSION in pattern, and cleans the
+// path.
 func expandPattern(pattern, name, version string) string {
 	variables := strings.NewReplacer("$REPROSIGN_NAME", name, "${REPROSIGN_NAME}", name, "$REPROSIGN_VERSION", version, "${REPROSIGN_VERSION}", version)
 	return path.Clean(variables.Replace(pattern))
@@ -98,7 +101,7 @@ func (p *Project) glob(built fs.FS, pattern string) ([]string, error) {
 		var next []string
 		for _, dir := range matches {
 			if info, err := fs.Stat(built, dir); err != nil || !info.IsDir() {
-				continue // also a link that leaves the checkout
+				continue // also skips a symlink that leaves the checkout
 			}
 			entries, _ := fs.ReadDir(built, dir) // what cannot be read matches nothing
 			for _, e := range entries {

@@ -10,16 +10,20 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// checkOtherVersion diagnoses a pattern that matches no file. Its error wraps a
-// *[packaging.Contradiction] if the pattern would match with another version. Tools name
-// their files after the version inside them, so the project then has the wrong version.
+// checkOtherVersion diagnoses a pattern of the build file's outputs that matches no file in
+// built, the checkout after the build. Its error wraps a *[packaging.Contradiction] if it
+// finds a file whose name has another version in place of $REPROSIGN_VERSION. Tools name
+// their files after the version in the project's metadata, so that version then differs
+// from the release's.
 func (p *Project) checkOtherVersion(built fs.FS, pattern, name, version string) error {
-	const versionMark = "\x00" // no file name has it
+	const versionMark = "\x00" // stands for the version; no file name contains it
 	marked := path.Clean(expandPattern(pattern, name, versionMark))
 	before, after, found := strings.Cut(path.Base(marked), versionMark)
 	if !found {
 		return nil
 	}
+	// Translate the pattern's base name into a regular expression that captures the
+	// version. Tools write UNKNOWN if they find no version.
 	wildcards := strings.NewReplacer(`\*`, `.*?`, `\?`, `.`)
 	expression, err := regexp.Compile(`\A` + wildcards.Replace(regexp.QuoteMeta(before)) +
 		`((?:\d|UNKNOWN)[\w.+~-]{0,80}?)` + wildcards.Replace(regexp.QuoteMeta(after)) + `\z`)

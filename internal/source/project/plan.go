@@ -22,7 +22,7 @@ import (
 
 // Parameters of a recipe, beside those that [attest.Recipe.Git] reads.
 const (
-	ParamRules = "rules" // see [Rules]
+	ParamRules = "rules" // the version of the built-in build rules; see [Rules]
 	ParamGo    = "go"    // the Go toolchain, such as go1.26.1, if [Project.Go] is set
 	// ParamSubdirectory is the path of the project in the repository. It is absent for the top.
 	ParamSubdirectory = "subdirectory"
@@ -33,19 +33,22 @@ const MaxInput = 4 << 30
 
 // Options are the publisher's choices for [NewPlan].
 type Options struct {
-	// Source defaults to the name that the tree declares, or else the repository's name.
-	// Version defaults to the tag's version.
+	// Source and Version name the release. Source defaults to [Project.Name], or else to
+	// the name of the project's subdirectory or repository. Version defaults to the tag's
+	// version, without the build file's tag_suffix.
 	Source, Version string
 	// Architecture is the architecture of the machines that build; see [Architecture].
 	Architecture string
-	// Rules is the version of the built-in rules. If it is zero, the recipe names the
-	// earliest version that builds the tree as the newest version does.
+	// Rules is the version of the built-in rules. If it is zero, the recipe names version
+	// 2, or a later version if the tree needs it.
 	Rules Rules
 	// Fetch downloads the inputs.
 	Fetch fetch.Client
 }
 
-// Plan holds the content of a release request for a Git source.
+// Plan holds the content of a release request for a Git source. It is derived from the tree
+// and its build file, [FileName], so that rebuilders can derive the same values and compare
+// them.
 type Plan struct {
 	Source, Version, Architecture string
 	// Recipe has no build environment until [Plan.SetEnvironment] adds one.
@@ -59,9 +62,9 @@ type Plan struct {
 	project *Project
 }
 
-// NewPlan plans the request for src, and fails if the rebuilders would reject its tree. It
-// downloads each input to check its digest and learn its size. Errors have a [failure]
-// status.
+// NewPlan plans the request for src. It fails if the project is invalid, or contradicts the
+// release's name or version; such errors have the status [failure.Usage]. It downloads each
+// input of the build file to check its digest and learn its size.
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
 	p, err := ReadIn(ctx, src, src.Subdirectory, cmp.Or(o.Rules, NewestRules))
 	if err != nil {
@@ -168,11 +171,12 @@ func (p *Plan) SetEnvironment(list buildenv.List) error {
 	return nil
 }
 
-// Architecture returns the default architecture of a request in suite s. That is machine if
-// enough operators to reach the threshold build for it, and otherwise the first
-// architecture for which that holds. If there is none, it returns machine.
+// Architecture returns the default architecture of a request in suite s: one for which
+// enough operators build to reach the threshold. It prefers machine, in the policy's
+// spelling, and otherwise takes the first in the policy's list of rebuilders. If there is
+// none, it returns machine.
 //
-// It never chooses "all". A tarball and a pure wheel are also built on some machine, in an
+// It skips "all". A tarball and a pure wheel are also built on some machine, in an
 // environment for that machine, and are accepted under every architecture.
 func Architecture(p *policy.Policy, s *policy.Suite, machine string) string {
 	var listed []string
@@ -181,6 +185,7 @@ func Architecture(p *policy.Policy, s *policy.Suite, machine string) string {
 	}
 	// Rebuilders may use another name for the machine's architecture, such as x86_64.
 	isOtherArchitecture := func(name string) bool { return packaging.Architecture(name) != packaging.Architecture(machine) }
+	// Try the spellings of the machine's architecture first, and then all architectures.
 	for _, name := range slices.Concat(slices.DeleteFunc(slices.Clone(listed), isOtherArchitecture), listed) {
 		operators := map[string]bool{}
 		for _, r := range p.Invited(s, name) {

@@ -26,21 +26,26 @@ const (
 
 // python is the metadata of a Python project that can be read without running its files.
 type python struct {
-	// name and version are empty if only the build can tell them. namedIn is the file that has them.
+	// name and version are empty if they are not read from static metadata; version comes
+	// only from [project] in pyproject.toml. namedIn is the file that has them.
 	name, version, namedIn string
 	// likelyName is the name that a pattern found in setup.py. It is only a guess, because
 	// setup.py is a program, so it cannot contradict a request.
 	likelyName string
-	requires   []string // to build, as in PEP 508
-	compiles   bool
-	pyproject  []byte
+	requires   []string // build requirements, in the syntax of PEP 508
+	// compiles is true if the project seems to declare extension modules.
+	compiles bool
+	// pyproject is the text of pyproject.toml.
+	pyproject []byte
 
-	// From version 2 of the rules on, see [Project.preparePython]:
+	// [Project.preparePython] sets these fields for version 2 and later of the built-in
+	// rules.
 	wheels map[string]int // number of locked versions and input wheels, by normalized name
 	rule   []byte         // an encoded [pythonRule]
 }
 
-// pyproject is the part of pyproject.toml that decides on name and environment.
+// pyproject is the part of pyproject.toml that determines the project's name, version and
+// build environment.
 type pyproject struct {
 	BuildSystem *struct {
 		Requires []string `toml:"requires"`
@@ -175,7 +180,8 @@ func requiredBySetup(setupCfg, setupPy string) []string {
 	return slices.DeleteFunc(requires, func(r string) bool { return r == "" })
 }
 
-// iniValue returns a value of a file for Python's configparser, with the indented lines that continue it.
+// iniValue returns the value of key in section of file, the text of an INI file such as
+// setup.cfg. The value includes the indented lines that continue it.
 func iniValue(file, section, key string) string {
 	var value strings.Builder
 	inSection := false
@@ -202,4 +208,5 @@ func iniValue(file, section, key string) string {
 	return value.String()
 }
 
+// isOff reports whether an optional setting is present and false.
 func isOff(setting *bool) bool { return setting != nil && !*setting }

@@ -14,6 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
+// These scripts are the built-in rule that builds a Python project's sdist and wheel, from
+// version 2 of the [Rules] on.
 var (
 	//go:embed rules/python2.sh
 	python2Script string
@@ -37,15 +39,20 @@ type pythonRule struct {
 	Backend     string   `json:"backend"`
 	BackendPath []string `json:"backendPath"`
 	Requires    []string `json:"requires"`
-	// Declared are the keys of [project] that have a value.
+	// Declared are the keys of the table [project] whose value is or contains a nonempty
+	// string. The script checks the wheel's metadata against them.
 	Declared []string `json:"declared"`
-	// Inputs are the names of the inputs that are wheels.
-	Inputs  []string `json:"inputs"`
-	HasLock bool     `json:"hasLock"`
-	// Alternatives are the entries of the projects that are locked more than once.
+	// Inputs are the names of the build file's inputs that are wheels.
+	Inputs []string `json:"inputs"`
+	// HasLock is true if the project's lock files pin Python packages.
+	HasLock bool `json:"hasLock"`
+	// Alternatives lists the packages that have several entries in the lock files. The
+	// script chooses among these entries by their markers.
 	Alternatives []alternative `json:"alternatives"`
 }
 
+// alternative is one locked version of a package. Marker is its environment marker (PEP
+// 508), such as python_version < "3.12".
 type alternative struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
@@ -129,6 +136,8 @@ func (p *Project) pythonStep() Step {
 	if p.Rules == Rules1 {
 		return Step{Script: pythonScript, Args: append([]string{checkRequirements, normalizeSdist}, p.python.requires...)}
 	}
+	// The script takes the encoded pythonRule, and then the name and text of each Python
+	// file that it needs.
 	return Step{Script: python2Script, Args: []string{
 		string(p.python.rule),
 		"check_requirements.py", checkRequirements,

@@ -11,7 +11,9 @@ import (
 )
 
 const (
-	// PythonLock is the file that [Project.LockCommand] writes.
+	// PythonLock is the lock file that pins a Python project's build tools. A project needs
+	// it if Debian's versions of these tools do not suit. The command from
+	// [Project.LockCommand] writes it.
 	PythonLock = "pylock.build.toml"
 	// maxRemedy is the maximum length in bytes of the advice that a rebuilder's statement
 	// carries to the publisher.
@@ -29,8 +31,9 @@ func (p *Project) NewerTools() string {
 // lockable matches a requirement that is neither an option, a path nor a URL, and is safe to print.
 var lockable = regexp.MustCompile(`\A[A-Za-z0-9][\w .*+!~<=>,;()\[\]"'-]*\z`)
 
-// LockCommand returns the shell command that locks the project's build requirements and further
-// ones. It is empty if there is nothing to lock.
+// LockCommand returns the shell command that locks the project's build requirements and
+// those in further, skipping any that lockable does not match. It returns "" if none is
+// left, or under version 1 of the built-in rules, which has no lock files.
 func (p *Project) LockCommand(further ...string) string {
 	var all []string
 	for _, r := range slices.Concat(p.pythonRequires, further) {
@@ -47,8 +50,8 @@ func (p *Project) LockCommand(further ...string) string {
 }
 
 // AdviseLock appends advice to err, an error about Python's build tools, after a semicolon.
-// The advice is step, and as an alternative to lock the tools, if there are any to lock.
-// further is passed to [Project.LockCommand].
+// The advice is the text step, such as "use a newer Debian". If [Project.LockCommand]
+// returns a command for further, locking the tools is offered as an alternative.
 func (p *Project) AdviseLock(err error, step string, further ...string) error {
 	command := p.LockCommand(further...)
 	if command == "" {
@@ -58,6 +61,8 @@ func (p *Project) AdviseLock(err error, step string, further ...string) error {
 	if whole := step + ": " + command; len(whole) <= maxRemedy {
 		return fmt.Errorf("%w; %s", err, whole)
 	}
+	// The command is too long for a statement, so attach it as separate advice, which only
+	// a local build prints.
 	return failure.Advise(fmt.Errorf("%w; %s the command that reprosign build prints", err, step), "to write the lock, run: %s", command)
 }
 

@@ -34,7 +34,8 @@ var debianNames = map[string]string{
 	"scikit-build":   "python3-skbuild",
 }
 
-// compilerUsers are the Python projects that are only required to compile extensions.
+// compilerUsers are the Python build requirements that suggest that a project compiles
+// extensions.
 var compilerUsers = []string{"cffi", "cython", "meson-python", "nanobind", "pybind11", "scikit-build", "scikit-build-core"}
 
 var (
@@ -47,9 +48,10 @@ var (
 	lowerBound = regexp.MustCompile(`(?:>=?|==|~=)\s*(\d+(?:\.\d+)*?)(?:\.0+)*(?:\.\*)?\s*(?:[,)]|\z)`)
 )
 
-// requirements returns the Debian packages that the built-in rule needs to build the
-// project. withCommand is true if the build file's command runs after the rule; that
-// command may rely on python3 -m build.
+// requirements returns the Debian packages that the built-in rule for Python needs to build
+// the project. A build tool that the project supplies as a locked or input wheel (p.wheels)
+// needs no package of its own. withCommand is true if the build file's command runs after
+// the rule; that command may rely on python3 -m build.
 func (p *python) requirements(withCommand bool) []requirement {
 	var all []requirement
 	if len(p.wheels) > 0 {
@@ -95,8 +97,9 @@ func (p *Project) Packages() []string {
 	return slices.Compact(names)
 }
 
-// CheckVersions returns an error that names the first package of the list that is older than the
-// project requires. The build would find that out too, but only after the environment is installed.
+// CheckVersions returns an error if a package in list is older than the lower bound of the
+// Python build requirement that it stands for. The build would detect that too, but only
+// after the environment is installed.
 func (p *Project) CheckVersions(list buildenv.List) error {
 	for _, r := range p.requirements {
 		at := slices.IndexFunc(list.Packages, func(have buildenv.Package) bool { return have.Name == r.name })
@@ -104,6 +107,7 @@ func (p *Project) CheckVersions(list buildenv.List) error {
 			continue
 		}
 		have := list.Packages[at].Version
+		// Compare without Debian's epoch, the number before the colon.
 		if packaging.CompareVersions(have[strings.IndexByte(have, ':')+1:], r.minVersion) < 0 {
 			return p.AdviseLock(fmt.Errorf("the project requires %.60s, but %s %s of the build environment is too old", r.spec, r.name, have), p.NewerTools())
 		}

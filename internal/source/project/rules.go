@@ -8,11 +8,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Rules is a version of the built-in rules, which every Git recipe names. Any change that
-// makes the same tree and environment produce different files requires a new version. A
-// rebuilder that lacks the version then reports that, instead of voting for a different
-// result. Earlier versions never change, so that their releases can be rebuilt.
-// docs/spec/git-backend.md lists the differences.
+// Rules is a version of the built-in rules, the procedure by which rebuilders build a Git
+// tree. Every Git recipe names a version. Any change that makes the same tree and
+// environment produce different files requires a new version. A rebuilder that lacks the
+// version then reports that, instead of voting for a different result. Earlier versions
+// never change, so that their releases can be rebuilt. docs/spec/git-backend.md lists the
+// differences.
 type Rules int
 
 // The versions of the built-in rules.
@@ -37,9 +38,11 @@ func (r Rules) Check() error {
 }
 
 // sufficientRules returns the default version of the rules for p. That is version 2, which
-// more rebuilders support, unless the project uses a later feature.
+// more rebuilders support, unless the project uses a later feature. top is the whole
+// repository, and version is the release version that the user requested, or "".
 func (p *Project) sufficientRules(top *gitsource.Tree, version string) Rules {
-	// For a signed tag, rebuilders also read the build file at the top, and report its faults.
+	// For a signed tag, rebuilders also read the build file at the top of the repository,
+	// so the rules must suffice for that file too. Its errors are reported by that check.
 	atTop, _ := readBuildFile(top, NewestRules)
 	switch {
 	case p.tagSuffix != "" || atTop.tagSuffix != "" || dropsSuffix(gitsource.TagVersion(top.Tag), version):
@@ -52,7 +55,8 @@ func (p *Project) sufficientRules(top *gitsource.Tree, version string) Rules {
 	return Rules2
 }
 
-// RulesOf returns the version that a recipe names, or zero if it names none.
+// RulesOf returns the version that a recipe names, or zero if the parameter is missing or
+// not a number.
 func RulesOf(r attest.Recipe) Rules {
 	n, err := strconv.Atoi(r.Parameters[ParamRules])
 	if err != nil {

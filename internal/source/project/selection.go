@@ -10,9 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Selector returns the [gitsource.Selector] that reads from the build file which
-// submodules, histories and inputs a project requires. subdirectory is the project's path,
-// or empty for the top of the tree. If rules is zero, the newest rules apply.
+// Selector returns the [gitsource.Selector] that reads from the project's build file which
+// submodules, Git history and inputs the build requires. subdirectory is the project's
+// path, or empty for the top of the tree.
+//
+// rules is the version of the built-in build rules; zero means the newest. For version 1,
+// which always takes all submodules and no history, Selector returns nil.
 func Selector(rules Rules, subdirectory string) gitsource.Selector {
 	if rules == Rules1 {
 		return nil

@@ -23,11 +23,14 @@ type Choices struct {
 
 // CheckSignedRelease returns an error if c could release something that the tag's signer
 // did not intend, such as another source or version. Publishers and rebuilders call it for
-// a source that has tag keys. archives are the suite's archives. It does not verify the
-// signature.
+// a source that has tag keys: the maintainers' keys, one of which must have signed the tag.
+// archives are the distribution archives from which the suite takes build environments. It
+// does not verify the signature.
 func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 	version := gitsource.TagVersion(c.Tag)
-	short, _ := SplitTagSuffix(version) // RestrictSignedTree allows only one of the two
+	// short is the version without a suffix such as -final. RestrictSignedTree later
+	// decides which of the two spellings applies.
+	short, _ := SplitTagSuffix(version)
 	switch {
 	case !c.isOwnTag(c.Tag):
 		return fmt.Errorf("the tag %q may be meant for another source than %s; sign a tag such as %q or %q", c.Tag, c.Source, "v"+version, c.Source+"-"+version)
@@ -44,8 +47,11 @@ var plainVersion = regexp.MustCompile(`(?i)\A\d{1,8}([._-]\d{1,8}){0,4}([._-]?(a
 
 // RestrictSignedTree complements [CheckSignedRelease] with the checks that need the tree.
 // It returns an error unless the tree assigns c.Subdirectory and c.Version to the source.
-// It then hides the earlier tags that none of keys has signed, except plain version tags of
-// this source, and returns the results of [gitsource.Tree.RestrictTags].
+//
+// The tag's signature does not cover earlier tags, which a build can read. So
+// RestrictSignedTree then hides those that none of keys has signed, except plain version
+// tags of this source, whose annotations it blanks. It returns the names of the hidden and
+// the blanked tags.
 func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
 	if err := checkSignedDirectory(tree, rules, c.Source, c.Subdirectory); err != nil {
 		return nil, nil, err

@@ -13,14 +13,16 @@ var (
 	pythonScript string
 	//go:embed rules/check_requirements.py
 	checkRequirements string
-	// Unlike normalizeArchives, normalizeSdist renames the top directory, copies hard links
-	// and gives symlinks the mode 755. Version 1 of the rules requires exactly that output.
+	// normalizeSdist is the script that makes an sdist reproducible. Unlike
+	// normalizeArchives, it renames the top directory, copies hard links and gives symlinks
+	// the mode 755. Version 1 of the built-in rules requires exactly that output.
 	//go:embed rules/normalize_sdist.py
 	normalizeSdist string
 )
 
-// Step is a script for sh -e, with its arguments. It starts in the checkout, whose parent
-// directory it may write to, and has the variables that docs/reference/build-file.md lists.
+// Step is one step of a build: a script for sh -e, with its arguments. It starts in the
+// checkout, whose parent directory it may write to, and has the variables that
+// docs/reference/build-file.md lists.
 type Step struct {
 	Script string
 	Args   []string
@@ -33,6 +35,7 @@ func (p *Project) Steps(source, version string, submodules []string) []Step {
 	if p.tarball {
 		name := source + "-" + version
 		if p.isPython {
+			// NAME-VERSION.tar.gz is the name of the Python sdist.
 			name += "-source"
 		}
 		steps = append(steps, Step{tarballScript, append([]string{name + ".tar.gz"}, submodules...)})

@@ -18,7 +18,9 @@ func within(top fs.FS, subdirectory string) (fs.FS, error) {
 	return fs.Sub(top, cmp.Or(subdirectory, "."))
 }
 
-// readSubdirectories reads a mapping from names of sources to their directories.
+// readSubdirectories reads the build file's setting subdirectories. In a repository with
+// several projects, it maps the name under which each is released (its source) to its
+// directory.
 func (f *buildFile) readSubdirectories(n ast.Node) error {
 	mapping, ok := n.(*ast.MappingNode)
 	if !ok {
@@ -45,9 +47,10 @@ func (f *buildFile) readSubdirectories(n ast.Node) error {
 	return nil
 }
 
-// checkSignedDirectory returns an error unless subdirectory is the directory that the top
-// build file assigns to source, or is the top if it assigns none. A name declared in the
-// directory itself is not enough, because examples and test data declare names too.
+// checkSignedDirectory keeps a publisher from releasing an arbitrary directory of a signed
+// tag. It returns an error unless subdirectory is the directory that the top build file
+// assigns to source, or is the top if it assigns none. A name declared in the directory
+// itself is not enough, because examples and test data declare names too.
 func checkSignedDirectory(top fs.FS, rules Rules, source, subdirectory string) error {
 	f, err := readBuildFile(top, rules)
 	switch assigned := f.subdirectories[policy.NormalName(source)]; {

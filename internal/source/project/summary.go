@@ -9,9 +9,10 @@ import (
 
 // Summary describes what a project builds, for code that advises its maintainer.
 type Summary struct {
-	// Builds is as in [Plan].
+	// Builds describes the outputs, such as "a source tarball, an sdist and a wheel".
 	Builds string
-	// These fields report which built-in rules apply.
+	// These fields report which built-in rules apply. Those rules build a source tarball,
+	// Python packages and Go programs without a command in the project's build file.
 	Tarball, Python, GoPrograms bool
 	// CompiledWheel is true if the wheel is likely to contain compiled code.
 	CompiledWheel bool
@@ -31,12 +32,13 @@ func (p *Project) Summary() Summary {
 // Summary returns what is built.
 func (p *Plan) Summary() Summary { return p.project.Summary() }
 
+// choosesBuild returns the value for [Summary.Chosen].
 func (f buildFile) choosesBuild() bool {
 	return f.command != "" || f.tarball != nil && *f.tarball || f.python != nil && *f.python
 }
 
-// PythonTools returns the normalized names of a Python project's unconditional build
-// requirements.
+// PythonTools returns the normalized names of a Python project's build requirements, except
+// those with an environment marker or a URL.
 func (p *Project) PythonTools() []string {
 	var names []string
 	for _, spec := range p.pythonRequires {

@@ -49,9 +49,9 @@ const (
 )
 
 // meteredFS is a file system that limits the work done through it. It fails permanently
-// once a limit is exceeded, its context is done, or an unsafe symlink is reached. Callers
-// may mistake that failure for a missing file, so the creator of a meteredFS must check err
-// afterwards.
+// once a limit is exceeded, its context is done, or the tree reports an unsafe symlink,
+// such as one that leaves it. Callers may mistake that failure for a missing file, so the
+// creator of a meteredFS must check err afterwards.
 type meteredFS struct {
 	ctx          context.Context // the methods of fs.FS take none
 	tree         fs.FS
