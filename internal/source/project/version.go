@@ -76,9 +76,9 @@ func tagSuffixAdvice(tagged string) string {
 }
 
 // versionAdvice returns the usual advice, unless the two versions differ only by the tag's suffix.
-func versionAdvice(c *packaging.Contradiction, usual string) string {
+func versionAdvice(c *packaging.Contradiction, defaultAdvice string) string {
 	if !dropsSuffix(c.Requested, c.Found) {
-		return usual
+		return defaultAdvice
 	}
 	return tagSuffixAdvice(c.Requested) + "; or, for a source without tag keys, pass --version " + c.Found
 }

@@ -65,7 +65,7 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 	r.Sources = append(r.Sources, dsc.Files...)
 	r.Sources = append(r.Sources, attest.Source{Name: filepath.Base(path), SHA256: attest.SHA256(data), Size: int64(len(data))})
 	if err == nil {
-		base, err = withoutFile(base, r.Sources)
+		base, err = trimFileName(base, r.Sources)
 	}
 	if err != nil {
 		return fail(err)
@@ -101,9 +101,9 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 	return (&url.URL{Scheme: "file", Path: dir}).String(), nil
 }
 
-// withoutFile returns the URL of the directory that holds files. base may be that URL or,
+// trimFileName returns the URL of the directory that holds files. base may be that URL or,
 // as users often paste it, the URL of one of the files.
-func withoutFile(base string, files []attest.Source) (string, error) {
+func trimFileName(base string, files []attest.Source) (string, error) {
 	base = strings.TrimSuffix(base, "/")
 	slash := strings.LastIndexByte(base, '/')
 	directory := base[:max(slash, 0)]

@@ -105,12 +105,12 @@ func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
 
 // localDSC reads the .dsc of r from next to the file recipe, or from one of its file URLs.
 // It returns the name of the .dsc, which is empty if no local file has the right digest.
-func localDSC(recipe string, r attest.Recipe) (string, packaging.SourcePackage, error) {
+func localDSC(recipePath string, r attest.Recipe) (string, packaging.SourcePackage, error) {
 	for _, s := range r.Sources {
 		if !IsDSC(s.Name) {
 			continue
 		}
-		places := []string{filepath.Join(filepath.Dir(recipe), s.Name)}
+		places := []string{filepath.Join(filepath.Dir(recipePath), s.Name)}
 		for _, from := range s.URLs {
 			if u, err := url.Parse(from); err == nil && u.Scheme == "file" {
 				places = append(places, u.Path)

@@ -146,9 +146,9 @@ func configureCommand(t *tree, configure string) string {
 // releaseDist adds the archives of make dist to the outputs. configure is the path of
 // configure.ac. The patterns begin with a wildcard, because the name before the version can
 // be computed or set in a Makefile.
-func (d *draft) releaseDist(t *tree, configure string) {
+func (d *draft) releaseDist(t *tree, configurePath string) {
 	const stem = "*-$REPROSIGN_VERSION"
-	options := strings.Join(automakeOptions.FindAllString(t.code(configure, "Makefile.am"), -1), " ")
+	options := strings.Join(automakeOptions.FindAllString(t.code(configurePath, "Makefile.am"), -1), " ")
 	if options != "" && !strings.Contains(options, "no-dist-gzip") {
 		d.releaseArchive(stem + ".tar.gz")
 	}
@@ -175,9 +175,9 @@ func (d *draft) releaseDist(t *tree, configure string) {
 var copiedMacros = regexp.MustCompile(`(\A|/)(ax_\w+|lt[\w~]+|libtool|aclocal|pkg|gettext|iconv|lib-\w+)\.m4\z`)
 
 // lacksArchiveMacro reports whether a macro of the Autoconf Archive is used of which the tree has no copy.
-func lacksArchiveMacro(configure string, files []string) bool {
+func lacksArchiveMacro(configure string, macroFiles []string) bool {
 	copied := map[string]bool{}
-	for _, file := range files {
+	for _, file := range macroFiles {
 		copied[path.Base(file)] = true
 	}
 	return slices.ContainsFunc(archiveMacro.FindAllStringSubmatch(configure, -1), func(m []string) bool {

@@ -71,7 +71,7 @@ done`
 
 // packageCrates adds the commands that package the released crates, after the published
 // crates of the workspace that they depend on. locked is " --locked" or empty.
-func (d *draft) packageCrates(released, all []*crate, locked string) {
+func (d *draft) packageCrates(released, all []*crate, lockedFlag string) {
 	unvisited := map[string]*crate{}
 	for _, c := range all {
 		if c.isPublished() {
@@ -100,9 +100,9 @@ func (d *draft) packageCrates(released, all []*crate, locked string) {
 		visit(c.Package.Name)
 	}
 	if len(order) == 1 {
-		d.addCommands("cargo package --no-verify" + locked + " -p " + order[0])
+		d.addCommands("cargo package --no-verify" + lockedFlag + " -p " + order[0])
 	} else if order != nil {
-		if locked == "" {
+		if lockedFlag == "" {
 			d.addCommands("cargo generate-lockfile")
 		}
 		d.addCommands(fmt.Sprintf(packageInOrder, strings.Join(order, " ")))
@@ -121,7 +121,7 @@ var crateTools = []tool{
 	{`jemalloc-sys"|"openssl-src"`, "make"},
 }
 
-func (d *draft) buildCrate(t *tree, c *crate, programs []string, locked string) {
+func (d *draft) buildCrate(t *tree, c *crate, programs []string, lockedFlag string) {
 	name := c.Package.Name
 	d.installTools(crateTools, t.text(cargoLock))
 	var files []string
@@ -130,7 +130,7 @@ func (d *draft) buildCrate(t *tree, c *crate, programs []string, locked string) 
 	}
 	// The archive is named after cargo's version, so that the output pattern does not match
 	// if the tag has another version.
-	d.addCommands("cargo build --release"+locked+" -p "+name,
+	d.addCommands("cargo build --release"+lockedFlag+" -p "+name,
 		fmt.Sprintf(`top=%s-v$(cargo pkgid -p %[1]s | sed 's/.*[#@]//')-$(rustc --print host-tuple)`, name),
 		`mkdir "target/$top"`, "cp -- "+words.Shell(slices.Concat(files, topDocuments(t))...)+` "target/$top"`, `tar -czf "target/$top.tar.gz" -C target "$top"`)
 	d.releaseArchive("target/" + name + "-v$REPROSIGN_VERSION-*.tar.gz")

@@ -200,9 +200,9 @@ func (w withoutBuildFile) Open(name string) (fs.File, error) {
 
 // choose returns the draft of the first template that suits t, or nil if none does. If only
 // is not empty, it tries just the template of that name.
-func choose(t *tree, only string) (*draft, error) {
+func choose(t *tree, kindName string) (*draft, error) {
 	for _, k := range kinds {
-		if only != "" && only != k.name {
+		if kindName != "" && kindName != k.name {
 			continue
 		}
 		d, err := k.draft(t)
@@ -212,7 +212,7 @@ func choose(t *tree, only string) (*draft, error) {
 		if d == nil {
 			continue
 		}
-		if only == "" {
+		if kindName == "" {
 			d.mentionOtherKinds(t, k)
 		}
 		if text := describeIgnoredOthers(t); text != "" {
@@ -243,12 +243,12 @@ func (d *draft) mentionOtherKinds(t *tree, chosen kind) {
 
 // draftWithoutTemplate returns a draft that just selects the built-in rules. It fails if
 // they are known to leave something out, or if only names a template that does not apply.
-func draftWithoutTemplate(t *tree, only string) (*draft, error) {
+func draftWithoutTemplate(t *tree, kindName string) (*draft, error) {
 	switch {
-	case only != "" && !slices.Contains(Kinds(), only):
-		return nil, failure.Usagef("there is no template %q; expected %s", only, words.Or(Kinds()))
-	case only != "" && (only != "go" || !t.has("go.mod")):
-		return nil, failure.Usagef("the commit has nothing to release with %s; commit the project's files, or pass --init without a template name", only)
+	case kindName != "" && !slices.Contains(Kinds(), kindName):
+		return nil, failure.Usagef("there is no template %q; expected %s", kindName, words.Or(Kinds()))
+	case kindName != "" && (kindName != "go" || !t.has("go.mod")):
+		return nil, failure.Usagef("the commit has nothing to release with %s; commit the project's files, or pass --init without a template name", kindName)
 	}
 	if found := append(ignoredFindings(t), ignoredUploadFindings(t)...); len(found) > 0 {
 		return nil, failure.Advise(failure.Usagef("no template suits this project: %s", found[0].Text), adviceCommand)
