@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// SplitTagSuffix separates -RELEASE or -final from the end of a tag's version. A release may drop only
-// these suffixes, because any other could mark a version that is not final. Without one, suffix is empty.
+// SplitTagSuffix splits a tag's version, such as 1.0-final, into 1.0 and the suffix
+// -RELEASE or -final. A release may drop only these suffixes, because any other could mark
+// a version that is not final. If version has neither, suffix is empty.
 func SplitTagSuffix(version string) (short, suffix string) {
 	at := strings.LastIndexByte(version, '-')
 	if at <= 0 || checkTagSuffix(version[at:]) != nil {
@@ -27,14 +28,16 @@ func checkTagSuffix(s string) error {
 	return nil
 }
 
-// dropsSuffix reports whether tagged ends in -RELEASE or -final, and equals version without
-// that suffix.
+// dropsSuffix reports whether tagged ends in -RELEASE or -final, and the rest equals
+// version according to [pep440.Equal].
 func dropsSuffix(tagged, version string) bool {
 	short, suffix := SplitTagSuffix(tagged)
 	return suffix != "" && pep440.Equal(short, version)
 }
 
-// CheckTagVersion is [gitsource.CheckVersion], but from [Rules5] on the version may lack the tag's suffix.
+// CheckTagVersion returns an error unless tag names version, as [gitsource.CheckVersion]
+// does. From version 5 of the built-in rules on, version may also lack the tag's -RELEASE
+// or -final.
 func CheckTagVersion(rules Rules, tag, version string) error {
 	if rules >= Rules5 && dropsSuffix(gitsource.TagVersion(tag), version) {
 		return nil
@@ -75,7 +78,8 @@ func tagSuffixAdvice(tagged string) string {
 	return fmt.Sprintf("write tag_suffix: %s into %s, and tag again", suffix, FileName)
 }
 
-// versionAdvice returns the usual advice, unless the two versions differ only by the tag's suffix.
+// versionAdvice returns advice for the version mismatch c. That is defaultAdvice, unless
+// the requested version is the project's version plus -RELEASE or -final.
 func versionAdvice(c *packaging.Contradiction, defaultAdvice string) string {
 	if !dropsSuffix(c.Requested, c.Found) {
 		return defaultAdvice

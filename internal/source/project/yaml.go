@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/yamlguard"
 )
 
-// maxTokens bounds the YAML of a build file.
+// maxTokens limits the number of YAML tokens in a build file (.reprosign.yaml).
 const maxTokens = 4096
 
 // parseYAML returns the one document in a text, or nil if there are only comments.
@@ -141,6 +141,8 @@ func texts(name string, to *[]string, check func(string) error) reader {
 	}))
 }
 
+// boolean returns a reader that stores true or false in *to, which stays nil if the setting
+// is absent.
 func boolean(to **bool) reader {
 	return func(n ast.Node) error {
 		b, ok := n.(*ast.BoolNode)

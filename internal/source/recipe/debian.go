@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// DebianOptions are the parts of a recipe that a .dsc does not have. Each may be empty.
+// DebianOptions are the parts of a recipe that a .dsc, the description of a Debian source
+// package, does not have. Each may be empty.
 type DebianOptions struct {
 	URLBase string // where rebuilders download the files; the default is the directory of the .dsc
 	Build   string // which packages are built: binary, any or all
@@ -89,8 +90,9 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 			return "", err
 		}
 		if digest != f.SHA256 {
-			// Do not print the actual digest. With it, the author of a malicious .dsc could
-			// get a secret file uploaded.
+			// Do not print the actual digest. The author of a malicious .dsc could name a
+			// secret file in this directory, learn its digest from the error, and get the
+			// file uploaded with a second .dsc.
 			return "", fmt.Errorf("%s in the same directory does not have the expected SHA-256 %v", f.Name, f.SHA256)
 		}
 	}

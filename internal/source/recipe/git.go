@@ -24,14 +24,16 @@ type GitOptions struct {
 type Git struct {
 	*project.Plan
 
-	// Checked is the verified source that the recipe was made from.
+	// Checked is the verified Git source that the recipe was made from.
 	Checked *gitsource.Source
-	// Files are the local files that a build needs and that have no URL.
+	// Files are the local files that the build needs: the Git packs, and the files that
+	// [Git.AddEnvironment] adds.
 	Files []archive.File
 }
 
-// FromGit packs the tag t into the existing directory dir and makes its recipe, without a
-// build environment. The caller must close the result.
+// FromGit writes the objects of the tag t as Git packs into the existing directory dir, and
+// makes the recipe that builds them. The recipe has no build environment until
+// [Git.AddEnvironment] is called. The caller must close the result.
 func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) (*Git, error) {
 	o.Fetch.Select = project.Selector(o.Plan.Rules, t.Subdirectory)
 	source, err := gitsource.Fetch(ctx, t, dir, o.Fetch)

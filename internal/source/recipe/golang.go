@@ -25,7 +25,7 @@ type GoModule struct {
 	Zip, Download string
 	URLs          []string // of the zip file
 
-	GOOS, GOARCH, Tags, Names string // optional parameters of the back-end
+	GOOS, GOARCH, Tags, Names string // optional recipe parameters; Tags are build tags
 }
 
 // Golang makes the recipe for programs of a Go module.
@@ -66,7 +66,7 @@ func downloadedZip(path, mod, version string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var d struct{ Path, Version, Zip, Error string } // among others
+	var d struct{ Path, Version, Zip, Error string } // the output has further members, which are ignored
 	if err := json.Unmarshal(data, &d); err != nil {
 		return "", fmt.Errorf("%s: %w", path, jsonerror.Plain(err))
 	}

@@ -20,9 +20,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Checker returns an error if every rebuilder would reject the recipe of a request. The
-// caller supplies it, because the checks are in the back-ends, which this package does not
-// import.
+// Checker returns an error if rebuilders would reject the recipe of a request. A recipe
+// names a back-end (the kind of build), its parameters and the source files. The caller
+// supplies the Checker, because the checks are in the back-ends, which this package does
+// not import.
 type Checker func(attest.Request) error
 
 // maxFile bounds a recipe as people write it, with comments and spaces.
@@ -92,7 +93,7 @@ func setIfNotEmpty(parameters map[string]string, name, value string) {
 	}
 }
 
-// maxYAMLTokens is twice what the largest recipe needs.
+// maxYAMLTokens limits the number of YAML tokens in a recipe.
 const maxYAMLTokens = 16 << 10
 
 // jsonOfYAML converts a recipe from YAML to JSON.
@@ -116,8 +117,8 @@ func jsonOfYAML(data []byte) ([]byte, error) {
 	return nil, fmt.Errorf("it contains %d YAML documents, separated by lines of ---; put each recipe into a file of its own", documents)
 }
 
-// checkTokens rejects octal numbers and aliases. A few lines of aliases can expand to more
-// than fits into memory.
+// checkTokens rejects octal numbers and aliases. A number with a leading zero would be
+// misread, and a few lines of aliases can expand to more than fits into memory.
 func checkTokens(text string) error {
 	for _, w := range lexer.Tokenize(text) {
 		switch w.Type {

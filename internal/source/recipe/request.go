@@ -90,8 +90,9 @@ func fillFromDSC(r *attest.Request, name string, dsc packaging.SourcePackage) er
 	return err
 }
 
-// architectureOf returns this machine's architecture if dsc builds for it. Otherwise it
-// returns the only architecture of dsc, or an error if there are several.
+// architectureOf returns this machine's architecture if dsc can be built on it. Otherwise
+// it returns the architecture that dsc lists, or an error if dsc lists several or a
+// wildcard such as any-arm.
 func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
 	here := attest.Request{Source: dsc.Name, Version: dsc.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
 	if dsc.Check(name, here) == nil {
@@ -103,8 +104,9 @@ func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
 	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); submit it with --arch", name, strings.Join(dsc.Architectures, " "), here.Architecture)
 }
 
-// localDSC reads the .dsc of r from next to the file recipe, or from one of its file URLs.
-// It returns the name of the .dsc, which is empty if no local file has the right digest.
+// localDSC reads the .dsc of r from the directory of recipePath, or from one of its file
+// URLs, and checks that r has the files that the .dsc lists. It returns the name of the
+// .dsc, which is empty if no local file has the right digest.
 func localDSC(recipePath string, r attest.Recipe) (string, packaging.SourcePackage, error) {
 	for _, s := range r.Sources {
 		if !IsDSC(s.Name) {

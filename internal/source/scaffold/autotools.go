@@ -71,6 +71,9 @@ var (
 	automakeOptions   = regexp.MustCompile(`AM_INIT_AUTOMAKE(\([^)]*)?|AUTOMAKE_OPTIONS(\\\n|.)*`)
 )
 
+// draftAutotools is the template for Autoconf projects. It drafts a build file whose
+// command generates configure and runs make dist, or packs the source itself if there is no
+// such target. It returns nil for a tree without configure.ac or configure.in.
 func draftAutotools(t *tree) (*draft, error) {
 	file := autoconfFile(t)
 	if file == "" {
@@ -115,7 +118,8 @@ func draftAutotools(t *tree) (*draft, error) {
 	if t.needsPackages() {
 		d.addCommands("make clean  # keeps compiled files out of the tarball")
 	}
-	// Without that flag, the second attempt would pack what a failed rule has left, such as an empty file.
+	// Without .DELETE_ON_ERROR, the second make dist would pack what a failed rule has
+	// left, such as an empty file.
 	d.addCommands("make dist --eval=.DELETE_ON_ERROR: || { make && make dist; }  # some files may require a build")
 	d.releaseDist(t, file)
 	return d, nil
@@ -143,7 +147,7 @@ func configureCommand(t *tree, configure string) string {
 	return line
 }
 
-// releaseDist adds the archives of make dist to the outputs. configure is the path of
+// releaseDist adds the archives of make dist to the outputs. configurePath is the path of
 // configure.ac. The patterns begin with a wildcard, because the name before the version can
 // be computed or set in a Makefile.
 func (d *draft) releaseDist(t *tree, configurePath string) {
@@ -153,6 +157,8 @@ func (d *draft) releaseDist(t *tree, configurePath string) {
 		d.releaseArchive(stem + ".tar.gz")
 	}
 	for _, f := range sourceFormats {
+		// If the Automake options lack a format that the project's release scripts publish,
+		// make it with its own target.
 		if !strings.Contains(options, f.automake) {
 			if options == "" || !f.pattern.MatchString(t.procedure.text) {
 				continue
@@ -172,9 +178,12 @@ func (d *draft) releaseDist(t *tree, configurePath string) {
 	}
 }
 
+// copiedMacros matches the m4 files that projects usually copy from Libtool, gettext or the
+// Autoconf Archive.
 var copiedMacros = regexp.MustCompile(`(\A|/)(ax_\w+|lt[\w~]+|libtool|aclocal|pkg|gettext|iconv|lib-\w+)\.m4\z`)
 
-// lacksArchiveMacro reports whether a macro of the Autoconf Archive is used of which the tree has no copy.
+// lacksArchiveMacro reports whether the text configure uses an AX_ macro of the Autoconf
+// Archive whose m4 file is not among macroFiles.
 func lacksArchiveMacro(configure string, macroFiles []string) bool {
 	copied := map[string]bool{}
 	for _, file := range macroFiles {
@@ -242,9 +251,10 @@ func (d *draft) addConfigureToArchive(t *tree, script string) {
 
 var autoconfError = regexp.MustCompile(`AC_MSG_(ERROR|FAILURE)|A[CS]_ERROR|\bexit 1`)
 
-// needAutoconfChecks records the pkg-config modules that the text configure checks for, and
-// the libraries, headers and programs whose check is closely followed by an error. It does
-// not evaluate conditions, because a needless package only costs time.
+// needAutoconfChecks records as needs of the build the pkg-config modules that the text
+// configure checks for, and the libraries, headers and programs whose check is closely
+// followed by an error. It does not evaluate conditions, because a needless package only
+// costs time.
 func (d *draft) needAutoconfChecks(configure string) {
 	for _, c := range calls(configure, `PKG_CHECK_MODULES|AC_CHECK_LIB|AC_SEARCH_LIBS|AC_CHECK_HEADERS?|AC_(?:CHECK|PATH)_(?:PROG|TOOL)S?`) {
 		switch {

@@ -9,6 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
+// describeIgnoredCargo returns a sentence about what the release of a Rust project lacks
+// without a build file, or "" if t is no such project or builds its Rust code as part of a
+// Python wheel.
 func describeIgnoredCargo(t *tree) string {
 	if !t.has("Cargo.toml") || buildsWheelWith(t, "maturin", "setuptools-rust", "setuptools_rust") {
 		return ""
@@ -19,11 +22,16 @@ func describeIgnoredCargo(t *tree) string {
 // vendoredCrates matches the setting that cargo vendor prints. A project with that setting needs no download.
 var vendoredCrates = regexp.MustCompile(`(?m)^\s*replace-with\s*=\s*["']vendored-sources["']`)
 
+// draftCargo is the template for Rust projects. It drafts a build file that makes the
+// .crate files of the published crates, and archives of their programs. It returns nil if
+// there is nothing to release.
 func draftCargo(t *tree) (*draft, error) {
 	if err := t.checkNoMember("Cargo.toml", cargoLock); err != nil {
 		return nil, err
 	}
 	all, err := readCrates(t)
+	// Keep the crates that are published or have programs. By convention, an unpublished
+	// xtask is the project's own build tool.
 	crates := slices.DeleteFunc(slices.Clone(all), func(c *crate) bool { return !c.isPublished() && (c.programs(t) == nil || c.Package.Name == "xtask") })
 	if len(crates) == 0 {
 		return nil, err
@@ -42,6 +50,8 @@ func draftCargo(t *tree) (*draft, error) {
 	d.packageCrates(crates, all, locked)
 	for i, c := range crates {
 		var programs []string
+		// Build the programs of the main crate, which comes first, and of the published
+		// crates.
 		if i == 0 || c.isPublished() {
 			programs = c.programs(t)
 		}
@@ -69,8 +79,9 @@ for crate in %s; do
   printf '{"files":{},"package":"%%.64s"}' "$(sha256sum "$file")" >"target/vendor/$(basename "$file" .crate)/.cargo-checksum.json"
 done`
 
-// packageCrates adds the commands that package the released crates, after the published
-// crates of the workspace that they depend on. locked is " --locked" or empty.
+// packageCrates adds the commands that package the published crates among released, after
+// the published crates of the workspace that they depend on. lockedFlag is " --locked" or
+// empty.
 func (d *draft) packageCrates(released, all []*crate, lockedFlag string) {
 	unvisited := map[string]*crate{}
 	for _, c := range all {
@@ -121,6 +132,8 @@ var crateTools = []tool{
 	{`jemalloc-sys"|"openssl-src"`, "make"},
 }
 
+// buildCrate adds the commands that compile c and pack programs into a tarball, and that
+// install them if the project needs debs or rpms.
 func (d *draft) buildCrate(t *tree, c *crate, programs []string, lockedFlag string) {
 	name := c.Package.Name
 	d.installTools(crateTools, t.text(cargoLock))

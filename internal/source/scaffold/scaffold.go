@@ -1,6 +1,9 @@
 // Package scaffold writes a first build file for a project ([Generate]), and reports likely
 // problems with a release, both before it is built ([Review]) and afterwards ([Inspect]).
 //
+// The build file, .reprosign.yaml, tells rebuilders how to build a Git tag. Without it they
+// apply the built-in rules, which make a source tarball, Python packages or Go programs.
+//
 // Each supported build system has a template, a function that recognizes the project and
 // fills in a draft of the build file. Templates guess from the files of a tree, and run
 // none of them. No rebuilder uses this package: it writes an ordinary build file, which the
@@ -33,7 +36,8 @@ type Source struct {
 	// Submodules are the paths of the project's submodules, relative to Tree.
 	Submodules []string
 
-	// top is the whole repository, of which Tree is this subdirectory. It may be nil.
+	// top is the whole repository, and subdirectory is the path of Tree in it. top may be
+	// nil if subdirectory is empty.
 	top          fs.FS
 	subdirectory string
 }
@@ -56,9 +60,10 @@ func (s Source) HasBuildFile() bool { return (&tree{Source: s}).has(project.File
 type kind struct {
 	name string
 	// describeIgnored returns a sentence that names a file of this build system, and what
-	// the built-in rules would leave out. It returns "" for a tree of another kind.
+	// the built-in rules would leave out. It returns "" if it finds nothing that they leave
+	// out.
 	describeIgnored func(*tree) string
-	// draft returns the draft of a build file, or nil for a tree of another kind.
+	// draft returns the draft of a build file, or nil if the template does not apply.
 	draft func(*tree) (*draft, error)
 }
 
@@ -68,7 +73,7 @@ type kind struct {
 var kinds = []kind{
 	{"autotools", describeIgnoredAutotools, draftAutotools},
 	{"go", describeIgnoredGo, draftGo},
-	{nfpmKind, func(*tree) string { return "" }, draftGo}, // It is the template go with [tree].wantsNfpm.
+	{nfpmKind, func(*tree) string { return "" }, draftGo}, // draftGo checks [tree].wantsNfpm
 	{"python", func(*tree) string { return "" }, draftPython},
 	{"meson", describeIgnoredMeson, draftMeson},
 	{"cargo", describeIgnoredCargo, draftCargo},
@@ -89,8 +94,9 @@ func Kinds() []string {
 type Options struct {
 	// Kind is one of [Kinds]. If it is empty, the first that suits the tree is taken.
 	Kind string
-	// Keyring describes the checkout's [KeyringScript], which need not be committed yet. A project
-	// with that script has a package repository, so its release needs packages.
+	// Keyring describes the checkout's [KeyringScript], which packs the keys of the
+	// project's package repository and need not be committed yet. A project with that
+	// script has such a repository, so its release needs debs or rpms.
 	Keyring Keyring
 	// Maintainer is the name and e-mail address for new packages, as in "Example <packages@example.org>".
 	// It may be empty.
@@ -118,8 +124,8 @@ type File struct {
 	Warnings []string
 }
 
-// Generate returns a new build file for s, ignoring any that is committed. Errors have a
-// [failure] status.
+// Generate returns a new build file for s, ignoring any that is committed. Errors other
+// than that of ctx have the status [failure.Usage].
 func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	hasKeyring := o.Keyring != Keyring{}
 	t := &tree{Source: s, keyring: o.Keyring, maintainer: o.Maintainer, wantsNfpm: o.Kind == nfpmKind}
@@ -198,8 +204,8 @@ func (w withoutBuildFile) Open(name string) (fs.File, error) {
 	return w.FS.Open(name)
 }
 
-// choose returns the draft of the first template that suits t, or nil if none does. If only
-// is not empty, it tries just the template of that name.
+// choose returns the draft of the first template that suits t, or nil if none does. If
+// kindName is not empty, it tries just the template of that name.
 func choose(t *tree, kindName string) (*draft, error) {
 	for _, k := range kinds {
 		if kindName != "" && kindName != k.name {
@@ -219,7 +225,7 @@ func choose(t *tree, kindName string) (*draft, error) {
 			d.omitf("%s", text)
 		}
 		if k.name != "go" && k.name != nfpmKind && len(d.command) > 0 && t.has("go.mod") {
-			d.withoutGo = true // a command would get a toolchain
+			d.withoutGo = true // otherwise the command would get a Go toolchain that it does not need
 		}
 		return d, nil
 	}
@@ -242,7 +248,9 @@ func (d *draft) mentionOtherKinds(t *tree, chosen kind) {
 }
 
 // draftWithoutTemplate returns a draft that just selects the built-in rules. It fails if
-// they are known to leave something out, or if only names a template that does not apply.
+// they are known to leave something out, or if the user has named a template in kindName.
+// The exception is "go" for a Go module, whose template returns no draft if the built-in
+// rules suffice.
 func draftWithoutTemplate(t *tree, kindName string) (*draft, error) {
 	switch {
 	case kindName != "" && !slices.Contains(Kinds(), kindName):
