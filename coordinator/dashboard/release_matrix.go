@@ -22,18 +22,26 @@ type Cell struct {
 const (
 	// viewAbsent says that a build gave no artifact of that name.
 	viewAbsent policy.View = "absent"
-	// viewBuilt says that there is nothing to compare a file with: all builds differ
-	// from the claim, which is secret or does not name the file.
+	// viewBuilt says that there is nothing to compare a file with: no build counts as
+	// agreeing, and the publisher's claim (the digests of its own build) is secret or does
+	// not name the file.
 	viewBuilt policy.View = "built"
 )
 
 // voteMatrix returns the table of who built what: one row for each vote of v, and the file
 // names of its columns. more is the number of files beyond maxMatrixFiles that it leaves
-// out. During the embargo, sets and published are empty, and the rows have no cells.
+// out.
+//
+// sets holds the files of each distinct build, by the digest of the set, and published
+// holds the files of the publisher's claim. While a release's digests are secret, sets is
+// empty, and the rows have no cells.
 func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published ...attest.Artifact) (votes []Vote, files []string, more int) {
 	votes = []Vote{}
-	reference := digests(published) // the agreed files if there are any, else the published files
-	referenceIsComplete := false    // whether a file that is not in the reference differs
+	// Each cell compares a build with the reference: the files of a build that agrees, or
+	// else the published files. If the reference is complete, a file that it lacks counts
+	// as differing.
+	reference := digests(published)
+	referenceIsComplete := false
 	var builds []map[string]attest.Digest
 	for _, from := range v.Votes {
 		votes = append(votes, Vote{
@@ -50,7 +58,9 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 		return votes, nil, 0
 	}
 	alike, unlike := splitByAgreement(builds, digests(published))
-	if !referenceIsComplete && !v.Claimed { // without an agreed set or a claim, the reference is the files that all builds share
+	// Without an agreeing build or a claim, the reference is the files that all builds
+	// share.
+	if !referenceIsComplete && !v.Claimed {
 		for _, name := range alike {
 			reference[name] = builds[0][name]
 		}
@@ -97,8 +107,9 @@ func splitByAgreement(builds []map[string]attest.Digest, published map[string]at
 	return alike, unlike
 }
 
-// compareCell compares the file name in built with reference. If reference lacks the file,
-// the result is "differs" if whole is true, and otherwise [viewBuilt].
+// compareCell compares the file name in built with reference. If built has the file and
+// reference lacks it, the result is "differs" if referenceIsComplete is true, and otherwise
+// [viewBuilt].
 func compareCell(name string, built, reference map[string]attest.Digest, referenceIsComplete bool) Cell {
 	digest, ok := built[name]
 	switch {
@@ -137,6 +148,7 @@ func fileRows(r Release) []fileRow {
 	return rows
 }
 
+// digests returns the SHA-256 of each file in list, by name.
 func digests(list attest.Artifacts) map[string]attest.Digest {
 	m := make(map[string]attest.Digest, len(list))
 	for _, a := range list.Files() {

@@ -18,6 +18,8 @@ const (
 	rankChecksums
 )
 
+// rankOf returns the rank of a file with the given name and artifact kind. Any kind other
+// than a plain file or an executable counts as a package.
 func rankOf(name, kind string) fileRank {
 	switch {
 	case kind != packaging.File && kind != packaging.Executable:

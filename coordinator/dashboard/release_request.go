@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// requestOf reads the request of v from the log. It returns the zero value if no checkpoint
-// covers the opening yet, or if the log is old and does not hold the request.
+// requestOf reads the publisher's request for the release v from the log. It returns the
+// zero value if the published log does not hold the request, because the entry is too new
+// or was written by an old version.
 func (b *Board) requestOf(ctx context.Context, v *coordinator.View) (attest.Request, error) {
 	body, err := b.reader.Body(ctx, v.Request)
 	if errors.Is(err, coordinator.ErrNotFound) {
@@ -27,7 +28,8 @@ func (b *Board) requestOf(ctx context.Context, v *coordinator.View) (attest.Requ
 	return attest.ParseRequest(e.Payload)
 }
 
-// gitOf returns the tag and the commit of a release, or nil if it is not from Git.
+// gitOf returns the tag and the commit of a release. It returns nil if the release is not
+// from Git, or if [Board.requestOf] finds no request.
 func (b *Board) gitOf(ctx context.Context, v *coordinator.View) (*evidence.Git, error) {
 	request, err := b.requestOf(ctx, v)
 	if err != nil || request.Recipe.Backend != attest.GitBackend {
@@ -40,9 +42,9 @@ func (b *Board) gitOf(ctx context.Context, v *coordinator.View) (*evidence.Git, 
 	return evidence.GitOf(rules, request), nil
 }
 
-// namedByPublisher returns a warning if only the request, and not the files themselves,
-// states the source and version of a decided release. Otherwise it returns "". See
-// [evidence.NamedByPublisher].
+// namedByPublisher returns a warning if only the publisher vouches for the source name or
+// version of a file of the decided release v, as [evidence.NamedByPublisher] defines it. It
+// returns "" otherwise, and for the zero request.
 func namedByPublisher(request attest.Request, v *coordinator.View) string {
 	if request.Recipe.Backend == "" {
 		return ""
@@ -51,6 +53,7 @@ func namedByPublisher(request attest.Request, v *coordinator.View) string {
 	for i, a := range v.Artifacts {
 		artifacts[i] = a.Artifact
 	}
+	// Drop the label "named by the publisher: ", and keep the explanation.
 	_, why, _ := strings.Cut(evidence.NamedByPublisher(request.Recipe.Backend, artifacts), ": ")
 	return why
 }

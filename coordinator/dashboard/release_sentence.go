@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// headOf returns the headline for the state of v.
+// headOf returns the headline for the state of v. A release is one attempt at a request; if
+// it fails and is not final, another attempt follows.
 func headOf(v *coordinator.View) string {
 	switch v.State {
 	case coordinator.Signed:
@@ -38,14 +39,17 @@ func headOf(v *coordinator.View) string {
 	return string(v.State)
 }
 
-// sentenceOf returns the sentence that follows the headline. It is the coordinator's own
-// reason; the dashboard does not evaluate the votes again.
+// sentenceOf returns the sentence that follows the headline. It is the reason that the
+// coordinator gives, without a prefix that would repeat the headline. The dashboard does
+// not evaluate the votes again.
 func sentenceOf(v *coordinator.View) string {
 	return strings.TrimPrefix(v.Reason, "withdrawn: ") + "."
 }
 
-// nextStep returns advice for a release that ended unsigned or rests on a stolen key, and
-// "" for other releases.
+// nextStep returns advice for a release that rests on a stolen key, or that was the last
+// attempt at its request and ended in a conflict or expired. For other releases it returns
+// "". git is true for a release from a Git tag, and found describes how the builds differ;
+// it may be nil.
 func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
 	if v.State == coordinator.Stolen {
 		return reason.AfterTheft
@@ -62,8 +66,9 @@ const (
 	tailBytes = 4 << 10
 )
 
-// addFailure sets r.Failed if no rebuilder could build the release, and then adds the end
-// of one failed build's log.
+// addFailure sets r.Failed if the release ended in a conflict because its build failed and
+// no rebuilder could build it. If the log of a failed build is available, it then also sets
+// r.FailedBy and r.LogEnd.
 func (b *Board) addFailure(ctx context.Context, r *Release) error {
 	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
 	if !r.Failed || b.explanations == nil {

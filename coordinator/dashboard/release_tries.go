@@ -8,7 +8,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// mostTries bounds the tries that the page of a release lists.
+// mostTries bounds the tries that the page of a release lists. Tries are releases that
+// build the same thing: they have the same suite, source, version, architecture and part
+// (Debian's "any" or "all" packages).
 const mostTries = 100
 
 // summaries returns releases as lists show them.
@@ -56,8 +58,8 @@ func (b *Board) listed(ctx context.Context, f coordinator.Filter, limit int) ([]
 	return b.summaries(ctx, views)
 }
 
-// triesOf returns the releases of the same suite, source, version, architecture and part as v,
-// oldest first and with v itself. It returns none if v is the only one.
+// triesOf returns the last mostTries tries of the same build as v, oldest first. v itself
+// counts as a try. The result is empty if v is the only one.
 func (b *Board) triesOf(ctx context.Context, v *coordinator.View) ([]Summary, error) {
 	tries, err := b.standings.Tries(ctx, []attest.Digest{v.Release})
 	ids := tries[v.Release]

@@ -11,7 +11,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// votes serves the signed statements of rebuilders about a release, once its embargo is over.
+// votes serves the signed statements of rebuilders about a release as an [evidence.Votes]
+// file, with the artifact sets and policies that are needed to check them. It responds with
+// 404 while the release's digests are secret.
 func (b *Board) votes(r *http.Request) (any, error) {
 	v, err := b.disclosedRelease(r)
 	if err != nil {
@@ -35,6 +37,7 @@ func (b *Board) votes(r *http.Request) (any, error) {
 		out.Sets = append(out.Sets, sets[digest])
 	}
 	slices.Reverse(policies) // now oldest first
+	// End the chain of policies with the one under which the release was opened.
 	if i := slices.IndexFunc(policies, func(e *attest.Envelope) bool { return e.Digest() == v.Policy }); i >= 0 {
 		policies = policies[:i+1]
 	}

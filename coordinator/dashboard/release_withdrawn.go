@@ -13,8 +13,9 @@ import (
 // mostWithdrawn bounds the withdrawn files on the page about indexes.
 const mostWithdrawn = 200
 
-// withdrawalOf returns a withdrawal in force that names the file sum, or nil if there is
-// none.
+// withdrawalOf returns the newest withdrawal in force in which an admin has named the file
+// with the SHA-256 sum, or nil if there is none. It does not find withdrawals of whole
+// releases.
 func (b *Board) withdrawalOf(ctx context.Context, sum attest.Digest) (*coordinator.FileWithdrawal, error) {
 	if sum.IsZero() {
 		return nil, nil
@@ -26,9 +27,10 @@ func (b *Board) withdrawalOf(ctx context.Context, sum attest.Digest) (*coordinat
 	return &found[0], nil
 }
 
-// undecidedArtifact handles the lookup of a file that is in no decision. It returns a
-// [Found] with a warning if the file was built or published. If the file is withdrawn, only
-// approved or unknown, it returns a 404 error that says so.
+// undecidedArtifact handles the lookup of a file that is in no release's decision. If an
+// admin has withdrawn the file, it returns a 404 error that says so. Otherwise, if the file
+// is publicly known as a build that the rebuilders did not agree on, it returns a [Found]
+// with a warning. Any other file gets the 404 error of [Board.notRebuiltError].
 func (b *Board) undecidedArtifact(ctx context.Context, sum attest.Digest) (any, error) {
 	w, err := b.withdrawalOf(ctx, sum)
 	if err != nil {
@@ -59,8 +61,9 @@ func (b *Board) describeWithdrawal(ctx context.Context, statement attest.Digest)
 	return wordsOfRecord[attest.RecordWithdrawal], nil
 }
 
-// describeAdminsApproval describes the logged approval with the digest statement: a lift,
-// an exemption or a rollback.
+// describeAdminsApproval describes the logged approval with the digest statement. It has
+// special texts for a lift (the cancellation of a withdrawal), an exemption of packages by
+// name, and a rollback, and a general text for other approvals.
 func (b *Board) describeAdminsApproval(ctx context.Context, statement attest.Digest) (string, error) {
 	body, err := b.reader.Body(ctx, statement)
 	if err != nil {

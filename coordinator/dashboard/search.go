@@ -22,8 +22,8 @@ import (
 // similarNames bounds the names that a search without a result lists.
 const similarNames = 20
 
-// Search holds the contents of the search page, which is shown if a query does not have
-// exactly one result.
+// Search holds the contents of the search page, which is shown if a query does not lead
+// straight to another page.
 type Search struct {
 	Schema  string   `json:"schema"`
 	Query   string   `json:"query"`
@@ -31,9 +31,11 @@ type Search struct {
 	Similar []string `json:"similar,omitzero"` // names that begin with the query
 	// Withdrawn is the withdrawal of the file with this digest, which is in no decision.
 	Withdrawn *coordinator.FileWithdrawal `json:"withdrawn,omitzero"`
-	// Found lists the matching releases, unless exactly one matches beyond doubt.
+	// Found is the result of a search for releases that matched none or several, or whose
+	// only match is doubtful because a part of the package URL could not be checked.
 	Found *bus.Found `json:"found,omitzero"`
-	// Approvals are the newest ones that the query names, if there are several.
+	// Approvals lists the newest approvals that match, if there are several. An approval
+	// permits signing a file or tag that nobody rebuilt.
 	Approvals []Approved `json:"approvals,omitzero"`
 }
 
@@ -84,6 +86,8 @@ func readQuery(text string) (query string, kind queryKind) {
 func digestOf(text string) string {
 	const digestDigits = 64
 	apart := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	// Join consecutive hexadecimal words until they have the length of a digest. Start over
+	// after any other word, or if they get too long.
 	digits := ""
 	for word := range strings.FieldsFuncSeq(strings.ToLower(text), apart) {
 		digits += word
@@ -151,8 +155,9 @@ func (b *Board) search(r *http.Request) (any, error) {
 	return b.findReleases(r, page, q, query)
 }
 
-// findReleases redirects to the single release that q names, or returns a page with the
-// candidates. Among several tries it picks the newest, whose page links to the others.
+// findReleases redirects to the single release or file that q matches, or returns a page
+// with the candidates. text is the query from which q was parsed. Matches that have the
+// same digest and belong to repeated builds of the same packages count as one.
 func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text string) (any, error) {
 	found, err := b.match(r.Context(), q)
 	if err != nil {
@@ -181,7 +186,8 @@ func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text 
 	return link("/releases/" + m.Release.String()), nil
 }
 
-// namesFor returns the package names that begin with name. It adds name itself if a source has that name.
+// namesFor returns up to similarNames package names that begin with name. It adds name
+// itself if a source has that name.
 func (b *Board) namesFor(ctx context.Context, name string) ([]string, error) {
 	names, err := b.reader.NamesLike(ctx, name, similarNames)
 	if err != nil || slices.Contains(names, name) {
@@ -195,7 +201,8 @@ func (b *Board) namesFor(ctx context.Context, name string) ([]string, error) {
 }
 
 // findDigest redirects to the release, file, approval, queued request or statement with the
-// given digest. For a withdrawn file or an unknown digest, it returns the search page.
+// given digest. It returns the search page for an unknown digest, for several matching
+// approvals, and for a withdrawn file that is in no decision.
 func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (any, error) {
 	if _, err := b.reader.View(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + digest.String()), err
@@ -231,6 +238,7 @@ func (b *Board) findName(r *http.Request, page Search, name string) (any, error)
 	if err != nil {
 		return nil, err
 	}
+	// A file that has the same name as its package leads to the package's page instead.
 	if len(files) > 0 && files[0].Name != name {
 		return link(fmt.Sprintf("/releases/%v?file=%v", files[0].Release, files[0].SHA256)), nil
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// findApproved tries filters in order, and stops at the first that matches. It returns a
+// findApproved searches the approvals, which permit signing a file or tag that nobody
+// rebuilt. It tries filters in order, and stops at the first that matches. It returns a
 // redirect for a single approval, a page for several, and nil if no filter matches.
 func (b *Board) findApproved(ctx context.Context, page Search, filters ...coordinator.ApprovedFilter) (answer any, err error) {
 	for _, f := range filters {

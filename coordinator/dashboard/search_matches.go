@@ -23,8 +23,8 @@ type Matches struct {
 
 var matchParameters = parameters{"q": "8 to 64 digits of the id of a release, of the digest of a request or of the SHA-256 of a file; NAME=VERSION; or a package URL"}
 
-// matches serves the JSON search. It returns all matches, and leaves the choice to the
-// client.
+// matches serves the JSON search. It returns up to [search.MaxMatches] matches, and leaves
+// the choice to the client.
 func (b *Board) matches(r *http.Request) (any, error) {
 	asked, err := matchParameters.read(r)
 	if err != nil {
@@ -50,10 +50,13 @@ func (b *Board) match(ctx context.Context, q search.Query) (bus.Found, error) {
 	return q.Run(ctx, b.searchIndex, b.policies.byDigest)
 }
 
+// shortRelease matches the path of a release with an incomplete ID. Its groups are the text
+// before the ID, the ID, and the text after it.
 var shortRelease = regexp.MustCompile(`^((?:/api/v1)?/releases/)([0-9a-fA-F]{1,63})(/.*)?$`)
 
-// withShortIDs redirects a URL that has a prefix of a release ID to the URL with the full
-// ID. It passes all other requests to next.
+// withShortIDs redirects a GET or HEAD request whose path has a prefix of a release ID, of
+// at least [search.MinDigits] digits, to the path with the full ID. It passes all other
+// requests to next.
 func (b *Board) withShortIDs(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		parts := shortRelease.FindStringSubmatch(r.URL.EscapedPath())
@@ -73,8 +76,8 @@ func (b *Board) withShortIDs(next http.Handler) http.Handler {
 }
 
 // expandShortID returns the path before + ID + after, with the full ID of the release that
-// begins with prefix. If several do, a page redirects to the search, and a JSON route gets
-// an error.
+// begins with prefix. If several do, it returns the URL of the search for an HTML page, and
+// an error for any other route.
 func (b *Board) expandShortID(r *http.Request, before, prefix, after string) (link, error) {
 	found, err := b.match(r.Context(), search.Query{Prefix: prefix})
 	if err != nil {

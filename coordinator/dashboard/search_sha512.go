@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// FileReleases are the decided releases that have a file, newest first.
+// FileReleases lists the releases whose logged decision includes a certain file, the last
+// opened first.
 type FileReleases struct {
 	Schema   string        `json:"schema"`
 	Releases []FileRelease `json:"releases"`
@@ -28,8 +29,9 @@ type FileRelease struct {
 
 var sha512Parameters = parameters{"suite": "only releases of this suite"}
 
-// releasesWith lists the decided releases that contain the file with a given SHA-512. For a
-// file under embargo it returns the same empty list as for an unknown file.
+// releasesWith lists up to maxLimit releases whose logged decision includes the file with a
+// given SHA-512. A file whose digest is still secret gets the same empty list as an unknown
+// file.
 func (b *Board) releasesWith(r *http.Request) (any, error) {
 	if b.bySHA512 == nil {
 		return nil, errNoPage

@@ -25,19 +25,25 @@ type Suite struct {
 
 	Rules  []string  `json:"rules"`  // in sentences, from the newest policy
 	Policy uint64    `json:"policy"` // serial of that policy
-	Open   []Summary `json:"open"`   // releases that are not decided, newest first
-	Causes []Cause   `json:"causes"` // why builds of the newest releases do not count
-	Chart  Chart     `json:"chart"`
-	Drawn  Chart     `json:"-"` // the published versions of the same packages
-	// ApprovalCertificates are the fingerprints of the certificates that sign by approval, and nothing else.
+	Open   []Summary `json:"open"`   // held releases, then those being built; each newest first
+	Causes []Cause   `json:"causes"` // why recent builds did not agree
+	// Chart counts the packages by day and by the result of their newest version, for the
+	// JSON. Drawn counts their published versions instead, for the HTML page.
+	Chart Chart `json:"chart"`
+	Drawn Chart `json:"-"`
+	// ApprovalCertificates are the fingerprints of the certificates that sign only approved
+	// files and tags, which several people have permitted although nobody rebuilt them.
 	ApprovalCertificates []string   `json:"approvalCertificates,omitzero"`
 	Approvals            []Approved `json:"approvals,omitempty"` // the newest ones, newest first
-	// PublishedVersions has all packages of the suite if they are few, and else none.
+	// PublishedVersions lists the published version of each package, unless the suite has
+	// more than versionsOfSuite packages.
 	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
-	Shown             publishedPart               `json:"-"`
+	// Shown is what the HTML page shows about the published versions.
+	Shown publishedPart `json:"-"`
 }
 
-// Cause is the number N of the rebuilders' answers that have the view View.
+// Cause counts the rebuilders' answers that have the same outcome, such as "differs" or
+// "build-failed".
 type Cause struct {
 	View policy.View `json:"view"`
 	N    int         `json:"n"`
@@ -54,6 +60,8 @@ func (s Suite) CausesChart() Chart {
 
 var errNoSuite = &problem{http.StatusNotFound, "No such suite", "No policy or release names this suite. The home page lists all suites."}
 
+// suite serves the page about a suite. The suite need not be in the newest policy, as long
+// as it has a release or an approval.
 func (b *Board) suite(r *http.Request) (any, error) {
 	name := r.PathValue("suite")
 	if checkWord(name) != nil {
@@ -116,8 +124,9 @@ func rulesOf(p *policy.Policy, suite string) []string {
 	return rules
 }
 
-// causesOf counts the answers to the newest releases of suite that differed, failed or were
-// equivocations. The most frequent view comes first.
+// causesOf counts the answers that differed, failed or were equivocations (two different
+// votes of one operator), most frequent first. It covers only the releases of suite that
+// are among the recent releases in o.
 func causesOf(o *overview, suite string) []Cause {
 	causes := []Cause{}
 	for _, r := range o.releases {

@@ -19,8 +19,8 @@ const (
 const (
 	// chartDays is how many days a chart of packages covers.
 	chartDays = 60
-	// fewDays is the largest number of non-empty days that are drawn as rows, each with its
-	// date.
+	// fewDays is the largest number of non-empty days for which a chart is drawn as rows,
+	// each with its date, instead of as columns.
 	fewDays = 7
 )
 
@@ -68,8 +68,8 @@ func (c Chart) Top() int {
 	return top
 }
 
-// TopLine returns the y coordinate of the top of the largest column. The space above it is
-// needed because small values are drawn with a minimum height.
+// TopLine returns the y coordinate that stands for the value [Chart.Top]. The space above
+// it is needed because small values are drawn with a minimum height of 2.
 func (c Chart) TopLine() int { return 2 * len(c.Series) }
 
 // Ends returns the labels of the first and the last column of a chart that is not empty.
@@ -87,7 +87,8 @@ func (c Chart) Empty() bool {
 	return true
 }
 
-// Busy returns the columns that are not 0, newest first.
+// Busy returns the columns that are not 0, in reverse order, so that the newest day comes
+// first.
 func (c Chart) Busy() []ChartColumn {
 	var busy []ChartColumn
 	for i := len(c.Columns) - 1; i >= 0; i-- {
@@ -98,8 +99,8 @@ func (c Chart) Busy() []ChartColumn {
 	return busy
 }
 
-// Few reports whether the chart has at most fewDays non-empty columns, which are then drawn
-// as rows.
+// Few reports whether the chart has at most fewDays non-empty columns. The template then
+// draws them as rows.
 func (c Chart) Few() bool { return len(c.Busy()) <= fewDays }
 
 // Trimmed returns the chart without the columns at both ends that are 0.
@@ -126,7 +127,7 @@ func (c Chart) Row(column ChartColumn) []Bar {
 	return bars
 }
 
-// Sum returns the values of the column together.
+// Sum returns the sum of the column's values.
 func (c ChartColumn) Sum() int {
 	sum := 0
 	for _, v := range c.Values {
@@ -158,7 +159,8 @@ func (c Chart) Bars() []Bar {
 	return bars
 }
 
-// chartOfDays counts the packages of a suite by their result, for JSON.
+// chartOfDays counts the packages of a suite by day and by the result of their newest
+// version, for the JSON.
 func chartOfDays(counts []standing.Count, suite string, today time.Time) Chart {
 	var series []ChartSeries
 	for _, r := range results {
@@ -167,7 +169,9 @@ func chartOfDays(counts []standing.Count, suite string, today time.Time) Chart {
 	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(results, coordinator.Result(n.Result)) })
 }
 
-// chartOfRatings counts the published versions of a suite's packages, for its page.
+// chartOfRatings counts the packages of a suite by day and by the rating of their published
+// version, such as reproduced or failed, for the HTML page. Only the ratings that occur in
+// the suite get a series.
 func chartOfRatings(counts []standing.Count, suite string, today time.Time) Chart {
 	var drawn []standing.Rating
 	var series []ChartSeries
@@ -182,7 +186,8 @@ func chartOfRatings(counts []standing.Count, suite string, today time.Time) Char
 	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(drawn, standing.Rating(n.Rated)) })
 }
 
-// toneInChart returns the colour of a rating. In a chart, nothing but the colour tells the ratings apart.
+// toneInChart returns the color of a rating, as a class of the style sheet. Some ratings
+// get another color than elsewhere, because in a chart nothing else tells them apart.
 func toneInChart(r standing.Rating) string {
 	switch r {
 	case standing.RatedPublisherDiffers:
@@ -196,8 +201,9 @@ func toneInChart(r standing.Rating) string {
 	}
 }
 
-// countByDay shows the packages of a suite by the day on which the release that counts was
-// opened, up to today.
+// countByDay returns a chart of the counts of suite, with a column for each of the last
+// chartDays days. A package belongs to the day on which the release that determines its
+// result was opened. seriesOf returns the index in series to which a count is added.
 func countByDay(counts []standing.Count, suite string, today time.Time, series []ChartSeries, seriesOf func(standing.Count) int) Chart {
 	c := Chart{Title: "Packages of " + suite + " by the day of their last rebuild", Series: series}
 	const day = 24 * time.Hour
