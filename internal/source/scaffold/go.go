@@ -116,9 +116,9 @@ func usesGoreleaser(t *tree) bool {
 // goreleaserFiles returns the paths of goreleaser's configuration files. The default names
 // come first, in goreleaser's own search order.
 func goreleaserFiles(t *tree) []string {
-	usual := []string{".config/goreleaser.yml", ".config/goreleaser.yaml", ".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml"}
+	defaultNames := []string{".config/goreleaser.yml", ".config/goreleaser.yaml", ".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml"}
 	var files []string
-	for _, name := range usual {
+	for _, name := range defaultNames {
 		if t.has(name) {
 			files = append(files, name)
 		}

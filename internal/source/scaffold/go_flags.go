@@ -73,7 +73,7 @@ func goVersionScript(t *tree) string {
 // have neither.
 func draftGoFlags(t *tree, module string) (*draft, error) {
 	script := goVersionScript(t)
-	from, platforms := goPlatforms(t)
+	platformsFile, platforms := goPlatforms(t)
 	if script == "" && platforms == nil {
 		return nil, nil
 	}
@@ -87,9 +87,9 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 		platforms = []string{nativePlatform}
 		d.notef("the programs are only for Linux; add your other platforms to the command")
 	} else {
-		d.notef("the platforms are taken from %q; check them", from)
+		d.notef("the platforms are taken from %q; check them", platformsFile)
 	}
-	if rare := goRarePlatform.FindAllString(t.code(cmp.Or(from, script)), -1); rare != nil {
+	if rare := goRarePlatform.FindAllString(t.code(cmp.Or(platformsFile, script)), -1); rare != nil {
 		slices.Sort(rare)
 		d.omitf("left out: the programs for %s; add the platforms that you ship to the build file", words.And(slices.Compact(rare)))
 	}

@@ -49,9 +49,9 @@ func Inspect(built fs.FS, name, version string) []Finding {
 type contents struct {
 	top   string
 	files map[string]string
-	// empty names an empty member that is usually generated from the Git history, such as
+	// emptyMember names an empty member that is usually generated from the Git history, such as
 	// ChangeLog.
-	empty string
+	emptyMember string
 }
 
 var unpackers = map[string]func(io.Reader) (io.Reader, error){
@@ -100,7 +100,7 @@ func readContents(built fs.FS, name string) (*contents, error) {
 			text, err = io.ReadAll(io.LimitReader(content, MaxFile))
 		}
 		if (file == "ChangeLog" || file == "AUTHORS") && header.Typeflag == tar.TypeReg && header.Size == 0 {
-			c.empty = file
+			c.emptyMember = file
 		}
 		if header.Typeflag != tar.TypeDir {
 			c.files[file] = string(text)
@@ -118,24 +118,24 @@ var configureVersion = regexp.MustCompile(`(?m)^PACKAGE_VERSION='(.*)'$`)
 
 func (c *contents) check(name, version string) []Finding {
 	var found []Finding
-	stated := group(configureVersion, c.files["configure"])
+	statedVersion := group(configureVersion, c.files["configure"])
 	if p, err := parseNPM(c.files["package.json"]); err == nil && c.top == "package" {
-		stated = p.Version
+		statedVersion = p.Version
 		found = c.checkNPM(name, p)
 	}
 	if manifest := new(crate); path.Ext(name) == ".crate" && project.ParseTOML([]byte(c.files["Cargo.toml"]), manifest) == nil {
-		_, stated = manifest.identity()
+		_, statedVersion = manifest.identity()
 	}
 	found = append(found, inspectSdist(name, c.files["PKG-INFO"])...)
-	if c.empty != "" {
+	if c.emptyMember != "" {
 		found = append(found, Finding{
-			Text:     name + " has an empty " + c.empty,
+			Text:     name + " has an empty " + c.emptyMember,
 			Advice:   "if a tool writes it from Git, read the output of build --verbose: the build has earlier commits, but not their files",
 			Harmless: true, // many projects commit an empty one for Automake
 		})
 	}
-	if version != "" && stated != "" && !pep440.Equal(stated, version) {
-		found = append(found, versionMismatch(name, stated, version))
+	if version != "" && statedVersion != "" && !pep440.Equal(statedVersion, version) {
+		found = append(found, versionMismatch(name, statedVersion, version))
 	}
 	return found
 }

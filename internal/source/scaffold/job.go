@@ -132,14 +132,14 @@ func (r *jobReader) reportUnknownKeys(n *yamlnode.Node, kind, known string) {
 
 // releaseJobs returns the jobs for which releases or providesFiles is true, or nil if no
 // job releases. It ignores jobs that already run reprosign.
-func (r *jobReader) releaseJobs(jobs *yamlnode.Node, releases, providesFiles func(job *yamlnode.Node) bool) []*yamlnode.Node {
+func (r *jobReader) releaseJobs(jobs *yamlnode.Node, isRelease, providesFiles func(job *yamlnode.Node) bool) []*yamlnode.Node {
 	var found []*yamlnode.Node
 	anyReleases := false
 	for _, name := range jobs.Keys() {
 		job := jobs.Get(name)
 		switch {
 		case r.mentions(job, usesReprosign):
-		case releases(job):
+		case isRelease(job):
 			anyReleases = true
 			found = append(found, job)
 		case providesFiles(job):
@@ -197,13 +197,13 @@ func (r *jobReader) readGitLab(config *yamlnode.Node) {
 		r.report(included, "setting", "include")
 	}
 	// Templates count as jobs, since extends is not resolved.
-	own := &yamlnode.Node{Members: map[string]*yamlnode.Node{}}
+	gitLabJobs := &yamlnode.Node{Members: map[string]*yamlnode.Node{}}
 	for _, name := range config.Keys() {
 		if job := config.Get(name); job.Get("script", "extends", "trigger", "release", "run") != nil && name != "variables" {
-			own.Members[name] = job
+			gitLabJobs.Members[name] = job
 		}
 	}
-	jobs := r.releaseJobs(own,
+	jobs := r.releaseJobs(gitLabJobs,
 		func(job *yamlnode.Node) bool {
 			return job.Get("release") != nil || r.mentions(job, publishes) || r.mentions(job.Get("rules", "only"), forTags)
 		},
