@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// crate is a Cargo.toml.
+// crate is the part of a Cargo.toml from which the build file for a Rust project is
+// generated.
 type crate struct {
 	Package   cratePackage `toml:"package"`
 	Workspace struct {
@@ -30,11 +31,12 @@ type crate struct {
 	// Target has further dependencies, by platform.
 	Target map[string]crate `toml:"target"`
 
+	// dir is the directory of the Cargo.toml, or "." at the project's top.
 	dir string
 }
 
-// cratePackage is the table [package]. Fields have type any because a value that is
-// inherited from the workspace is written as a table.
+// cratePackage is the table [package]. Most fields have type any because a value that is
+// inherited from the workspace is written as a table, as in version.workspace = true.
 type cratePackage struct {
 	Name        string `toml:"name"`
 	Version     any    `toml:"version"`
@@ -44,6 +46,8 @@ type cratePackage struct {
 	License     any    `toml:"license"`
 }
 
+// inherit takes the version, publish, rust-version and license from the workspace's
+// package, where p marks them as inherited.
 func (p *cratePackage) inherit(from cratePackage) {
 	for own, shared := range map[*any]any{&p.Version: from.Version, &p.Publish: from.Publish, &p.RustVersion: from.RustVersion, &p.License: from.License} {
 		if _, inherited := (*own).(map[string]any); inherited {
@@ -69,7 +73,9 @@ func (c *crate) hasDependencies() bool {
 	return len(c.Dependencies)+len(c.BuildDependencies)+len(c.DevDependencies)+len(c.Target) > 0
 }
 
-// requires returns the names of the dependencies that stay when the crate is published, sorted.
+// requires returns the sorted names of the crate's dependencies, possibly with repetitions.
+// It omits dev-dependencies that state no version themselves, since cargo drops unversioned
+// ones when it publishes.
 func (c *crate) requires() []string {
 	var names []string
 	add := func(dependencies map[string]any, onlyWithVersion bool) {
@@ -90,7 +96,9 @@ func (c *crate) requires() []string {
 	return names
 }
 
-// programs returns the names of the crate's programs that need no additional features.
+// programs returns the names of the [[bin]] entries that need no additional features.
+// Without such a section, it returns the package's name if the crate has a main file for
+// that program.
 func (c *crate) programs(t *tree) []string {
 	var names []string
 	for _, bin := range c.Bin {

@@ -22,8 +22,9 @@ var clockReaders = []struct {
 	{"xgettext", regexp.MustCompile(`_GNU_GETTEXT|_PROG_INTLTOOL|\bxgettext\b`)},
 }
 
-// fixClock adds commands that run the clockReaders used in text under faketime, with the
-// commit's time. The rest of the build is not wrapped, because make needs the real time.
+// fixClock adds commands to the draft of a build file that run the clockReaders used in
+// text under faketime, with the commit's time, so that their output is reproducible. The
+// rest of the build is not wrapped, because make needs the real time.
 func (d *draft) fixClock(text string) {
 	var programs []string
 	for _, r := range clockReaders {
@@ -44,9 +45,10 @@ func (d *draft) fixClock(text string) {
 		"PATH=$HOME:$PATH")
 }
 
-// InspectDates returns a finding if a member of the tarball name contains the minute or the
-// day of the build, which ended at finished. It searches the first [MaxFile] bytes of each
-// member. Two consecutive builds would agree on such a date, but rebuilders would not.
+// InspectDates returns a finding if a member of the tarball name contains one of the
+// strings that [stampsOf] derives from finished, the time at which the build ended. It
+// searches the first [MaxFile] bytes of each member. Two consecutive builds would agree on
+// such a date, but rebuilders would not.
 func InspectDates(built fs.FS, name string, committed, finished time.Time) []Finding {
 	stamps := stampsOf(committed.UTC(), finished.UTC())
 	var found []Finding

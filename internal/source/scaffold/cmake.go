@@ -15,12 +15,16 @@ var (
 	cpackEndings    = map[string]string{"TGZ": ".tar.gz", "TXZ": ".tar.xz", "TBZ2": ".tar.bz2", "ZIP": ".zip"}
 )
 
-// asCMakePackage lists the paths for find_package. It includes the files that CMake's own
-// find modules look for.
+// asCMakePackage lists the path patterns by which the Debian package for a call of
+// find_package is looked up. % stands for the name in that call. The list includes the
+// files that CMake's own find modules look for.
 var asCMakePackage = slices.Concat([]string{
 	"*/cmake/*/%Config.cmake", "*/cmake/*/%-config.cmake", "share/*/cmake/%Config.cmake", "lib/pkgconfig/lib%.pc", "include/%/version.hpp",
 }, asModule, asProgram)
 
+// describeIgnoredCMake returns a sentence about what the release of a CMake project lacks
+// without a build file, or "" if t is no such project or runs CMake as part of a Python
+// build.
 func describeIgnoredCMake(t *tree) string {
 	if !t.has("CMakeLists.txt") || buildsWheelWith(t, "cmake", "scikit", "skbuild") {
 		return ""
@@ -28,6 +32,9 @@ func describeIgnoredCMake(t *tree) string {
 	return "CMakeLists.txt is ignored: nothing is compiled or packed with CPack"
 }
 
+// draftCMake is the template for CMake projects. It drafts a build file that releases the
+// source, packed by CPack if the project's scripts do that. If the project needs debs or
+// rpms, the build also compiles it. It returns nil for a tree without CMakeLists.txt.
 func draftCMake(t *tree) (*draft, error) {
 	if !t.has("CMakeLists.txt") {
 		return nil, nil
@@ -81,6 +88,8 @@ func draftCMake(t *tree) (*draft, error) {
 // cpackSuffix matches what follows the version in the name of the source package.
 var cpackSuffix = regexp.MustCompile(`CPACK_SOURCE_PACKAGE_FILE_NAME\s[^()]*\}([\w.-]*)`)
 
+// needCMakePackages records the packages and pkg-config modules that the CMake code in text
+// marks as REQUIRED.
 func (d *draft) needCMakePackages(text string) {
 	for _, c := range calls(text, `(?i:find_package|pkg_check_modules|pkg_search_module)`) {
 		switch args := wordsOf(c.arg(0)); {
@@ -104,7 +113,7 @@ func (d *draft) needCMakePackage(name string) {
 
 // cmakeModules maps find modules of CMake to Debian packages. It lists the modules that a lookup by file name gets wrong.
 var cmakeModules = map[string]string{
-	"Git": "", "Iconv": "", "Intl": "", "OpenMP": "", "PkgConfig": "", "Threads": "", // Every environment has these.
+	"Git": "", "Iconv": "", "Intl": "", "OpenMP": "", "PkgConfig": "", "Threads": "", // no further package is needed
 
 	"BZip2":    "libbz2-dev",
 	"Curses":   "libncurses-dev",

@@ -12,10 +12,12 @@ var (
 	cmakeInstallRule = regexp.MustCompile(`(?i)\binstall\s*\(`)
 )
 
-// installWithCMake adds the steps that compile the project outside the checkout, and install it into
-// installRoot. text has the project's CMake files.
+// installWithCMake adds to the draft of a build file the commands that compile the project
+// outside the checkout, and install it into installRoot, from which debs and rpms are made.
+// text has the project's CMake files.
 func (d *draft) installWithCMake(t *tree, text string) {
-	// Find modules that the project has copied try the libraries of many systems.
+	// Read only the CMakeLists.txt files, because find modules that the project has copied
+	// try the libraries of many systems.
 	lists := t.code(t.find("CMakeLists.txt")...)
 	d.installTools(slices.Concat(cursesTools, docBookTools), lists)
 	d.needCMakeLibraries(lists)
@@ -29,8 +31,8 @@ func (d *draft) installWithCMake(t *tree, text string) {
 	}
 }
 
-// needCMakeLibraries records the libraries that the CMake code in text links by name, or
-// fails without.
+// needCMakeLibraries records as needs of the build the libraries that the CMake code in
+// text seems to require or to link by name.
 func (d *draft) needCMakeLibraries(text string) {
 	for _, c := range calls(text, `(?i:find_package|find_library)`) {
 		args := wordsOf(c.arg(0))
@@ -44,6 +46,7 @@ func (d *draft) needCMakeLibraries(text string) {
 		}
 	}
 
+	// The project's own targets are not system libraries.
 	targets := map[string]bool{}
 	for _, c := range calls(text, `(?i:add_library|project)`) {
 		name, _, _ := strings.Cut(strings.Join(wordsOf(c.arg(0)), " "), " ")

@@ -12,9 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
-// draft is a build file that a template fills in. Empty settings are left out.
+// draft is a build file (.reprosign.yaml) under construction, with notes and warnings for
+// the maintainer. A template, the function for one build system, fills it in. Empty
+// settings are left out.
 type draft struct {
-	kind string // see [File.Kind]
+	kind string // the build system, such as "autotools"
 
 	name      string
 	packages  []string // in any order, with repetitions
@@ -30,19 +32,21 @@ type draft struct {
 	// more holds additional lines of YAML, such as "tarball: true".
 	more []string
 
-	// supportFiles are described at [File.SupportFiles].
+	// supportFiles are the texts of further files to write with the build file, by path.
 	supportFiles map[string]string
-	// payload is nil unless the command installs files for packScript.
+	// payload describes the files that the command installs to be packed into a deb or rpm.
+	// It is nil if there are none.
 	payload *payload
-	// copied holds the release job's scripts that the command runs in rewritten form.
+	// copied holds the scripts of the project's CI release job that the command runs in
+	// rewritten form.
 	copied []string
 	// needs are files that the build requires. [draft.lookUpNeeds] turns them into
 	// packages.
 	needs []apt.Need
 	// goChoices are the versions of Go that the release jobs request.
 	goChoices []goChoice
-	notes     []string // see [File.Notes]
-	warnings  []string // see [File.Warnings]
+	notes     []string // what the maintainer has to do or check
+	warnings  []string // why the build may fail or produce other files
 	// omissions are the warnings about what the build leaves out. The file has them as comments.
 	omissions []string
 }
@@ -135,9 +139,9 @@ func scalar(text string) string {
 	return strconv.Quote(text) // YAML has all of Go's escapes
 }
 
-// releaseArchive adds pattern to the outputs and to the setting normalize. The entry in
-// normalize matches any version, so that a file with the wrong version is reported as such
-// and not as missing.
+// releaseArchive adds pattern to the outputs and to the setting normalize, which makes the
+// metadata in archives reproducible. The entry in normalize matches any version, so that a
+// file with the wrong version is reported as such and not as missing.
 func (d *draft) releaseArchive(pattern string) {
 	d.outputs = append(d.outputs, pattern)
 	d.normalize = append(d.normalize, anyVersion.Replace(pattern))

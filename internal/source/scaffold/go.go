@@ -14,6 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
+// describeIgnoredGo returns a sentence about how the programs of the built-in rule for Go,
+// which applies without a build file, differ from those of the project's own release
+// scripts. It returns "" if it finds no difference.
 func describeIgnoredGo(t *tree) string {
 	if !t.rules.GoPrograms {
 		return ""
@@ -30,9 +33,9 @@ func describeIgnoredGo(t *tree) string {
 	return ""
 }
 
-// draftGo returns the draft for a Go module. It returns nil if there is no go.mod, or if no
-// packages are needed and the built-in rule already builds what the project's own scripts
-// do.
+// draftGo is the template for Go modules. It drafts a build file from the project's
+// goreleaser configuration, or else from its build scripts. It returns nil if there is no
+// go.mod or no program, or if the built-in rule seems to suffice.
 func draftGo(t *tree) (*draft, error) {
 	if !t.has("go.mod") {
 		return nil, nil
@@ -50,6 +53,7 @@ func draftGo(t *tree) (*draft, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", words.Plain(files[0]), err)
 	}
+	// The configuration skips all builds.
 	if r == nil {
 		return draftWithoutGoreleaser(t, module)
 	}
@@ -113,8 +117,8 @@ func usesGoreleaser(t *tree) bool {
 	return t.has("go.mod") && files != nil
 }
 
-// goreleaserFiles returns the paths of goreleaser's configuration files. The default names
-// come first, in goreleaser's own search order.
+// goreleaserFiles returns the paths of the files that seem to configure goreleaser. The
+// default names come first, in goreleaser's own search order.
 func goreleaserFiles(t *tree) []string {
 	defaultNames := []string{".config/goreleaser.yml", ".config/goreleaser.yaml", ".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml"}
 	var files []string

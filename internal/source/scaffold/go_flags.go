@@ -28,7 +28,8 @@ var (
 	goWithoutV = regexp.MustCompile(`\A\d|#(refs/tags/)?v|s.\^?v[/|,#]|v%|subst v,|-c ?2-|tr -d .?v`)
 )
 
-// The build's shell computes these values.
+// These are shell expressions that the build evaluates. A stamp is a value that the
+// linker's -X flag writes into a program.
 const (
 	goVersionStamp   = "$(go env GOVERSION)"
 	dateStamp        = "$(date -ud @$SOURCE_DATE_EPOCH +%FT%TZ)"
@@ -48,7 +49,8 @@ var goStamps = []struct {
 	{regexp.MustCompile(`(?i)\A(app|build|cli|current|git|release)?_?(version(str|string|number)?|tag|release)\z`), "$REPROSIGN_TAG"},
 }
 
-// goScripts returns the files in which projects call go build.
+// goScripts returns the paths of the files in which projects usually call go build. Some of
+// them may not exist.
 func goScripts(t *tree) []string {
 	top := []string{"GNUmakefile", "Makefile", "makefile", "justfile", "Justfile", "Taskfile.yml", "Taskfile.yaml", "magefile.go", "build.sh", ".promu.yml"}
 	return slices.Concat(top, t.list("scripts", "*build*"), t.list("scripts", "*release*"), t.list("hack", "*build*"), t.list(".github/workflows", "*.y*ml"))
@@ -68,9 +70,10 @@ func goVersionScript(t *tree) string {
 	return ""
 }
 
-// draftGoFlags returns a draft that builds the same programs as the built-in rule, but with
-// the -X flags and the platforms of the project's scripts. It returns nil if the scripts
-// have neither.
+// draftGoFlags drafts a build file that builds the same programs as the built-in rule for
+// Go, which applies without a build file, but with the -X flags and the platforms of the
+// project's scripts. It returns nil if there are no programs, or if the scripts neither set
+// a version nor build for several platforms.
 func draftGoFlags(t *tree, module string) (*draft, error) {
 	script := goVersionScript(t)
 	platformsFile, platforms := goPlatforms(t)
@@ -138,11 +141,13 @@ func (d *draft) buildGoPrograms(programs []gomodules.Program, platforms, linkerF
 }
 
 // goLinkerFlags translates the -s, -w and -X flags in the text script, for use in the
-// shell's double quotes. It warns of -X flags that it cannot evaluate.
+// shell's double quotes. It warns of -X flags that it cannot evaluate. module is the module
+// path, and name is the project's name, which may prefix a variable, as in helloVersion.
 func (d *draft) goLinkerFlags(script, module, name string) []string {
 	const maxFlags = 64
 	script = strings.NewReplacer("$(shell go list -m)", "$(go_module)", "$(go list -m)", "$(go_module)").Replace(script)
 	definitions := map[string]string{"go_module": module, "github.repository": strings.TrimPrefix(module, "github.com/")}
+	// Iterate backward, so that the first definition of a variable wins.
 	for _, m := range slices.Backward(goDefinition.FindAllStringSubmatch(script, -1)) {
 		definitions[m[1]] = strings.Trim(m[2], `"' `)
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-// nfpmKind is the template that packs a Go program with nfpm. It needs no keyring.
+// nfpmKind names the build file template that packs Go programs into debs and rpms with
+// nfpm. The user selects it with --init=nfpm, and need not have a package repository.
 const nfpmKind = "nfpm"
 
 // stampsAsTemplates translates the values of [goStamp] into goreleaser's templates. No template gives the
@@ -44,7 +45,8 @@ func draftNfpm(t *tree, module string) (*draft, error) {
 	return d, nil
 }
 
-// mentionNfpm suggests the template nfpm if the build makes Go programs but no packages.
+// mentionNfpm suggests the template nfpm if the project has Go programs, but the draft
+// makes no packages of them.
 func (d *draft) mentionNfpm(t *tree) {
 	if t.rules.GoPrograms && !t.needsPackages() && !slices.Contains(d.locks, goreleaser.NfpmLock) {
 		d.notef("the programs get no deb or rpm packages; for those, remove the build file and pass --init=%s", nfpmKind)

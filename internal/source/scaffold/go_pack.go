@@ -12,8 +12,10 @@ import (
 // packedArchitectures are the architectures of a Go program's packages. Go and Debian use the same names for them.
 var packedArchitectures = []string{"amd64", "arm64"}
 
-// draftGoPackages builds the module's programs for Linux, as tarballs and as a payload for packScript.
-// It returns nil for a module without programs.
+// draftGoPackages drafts a build file that builds the module's programs for Linux. It
+// releases them as tarballs, and leaves them in one directory for each architecture (the
+// payload), from which packScript makes debs and rpms. It returns nil for a module without
+// programs.
 func draftGoPackages(t *tree, module string) (*draft, error) {
 	programs, err := goPrograms(t)
 	if err != nil || len(programs) == 0 {
@@ -29,6 +31,7 @@ func draftGoPackages(t *tree, module string) (*draft, error) {
 		names = append(names, p.Name)
 		d.addCommands(fmt.Sprintf(`  CGO_ENABLED=0 GOARCH=$arch go build -trimpath -ldflags "$flags" -o "$bin"/%s`, words.Shell(p.Name, goPackagePath(p))))
 	}
+	// tar takes the documents from the checkout, and after -C "$bin" the programs.
 	members := append(topDocuments(t), "-C")
 	d.addCommands(`  tar -czf "`+goreleaser.Out+`/${REPROSIGN_NAME}_${REPROSIGN_VERSION}_linux_$arch.tar.gz" \`,
 		`    --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 `+words.Shell(members...)+` "$bin" `+words.Shell(names...),
@@ -40,8 +43,9 @@ func draftGoPackages(t *tree, module string) (*draft, error) {
 	return d, nil
 }
 
-// goPackageFlags returns the linker flags of the project's scripts, or else flags that set the usual
-// variables. The result is for use in the shell's double quotes.
+// goPackageFlags returns the linker flags of the first project script that sets a version,
+// or else flags that set main.version and main.commit. The result is for use in the shell's
+// double quotes.
 func (d *draft) goPackageFlags(t *tree, module string) string {
 	script := goVersionScript(t)
 	if script == "" {
@@ -52,7 +56,8 @@ func (d *draft) goPackageFlags(t *tree, module string) string {
 	return strings.Join(d.goLinkerFlags(t.code(script), module, t.Name), " ")
 }
 
-// noteGoArchitectures names packedArchitectures, and warns if the project's scripts build for other platforms.
+// noteGoArchitectures adds a note that names packedArchitectures, and warns if
+// [goPlatforms] finds further platforms.
 func (d *draft) noteGoArchitectures(t *tree) {
 	d.notef("the programs are built for Linux on %s", words.And(packedArchitectures))
 	script, platforms := goPlatforms(t)

@@ -24,8 +24,9 @@ var (
 	goRarePlatform = regexp.MustCompile(`\b(aix|android|dragonfly|illumos|ios|plan9|solaris|mips(64)?(le)?|ppc64|wasm)\b`)
 )
 
-// goPlatforms returns the first script that builds for several platforms, and these
-// platforms as GOOS/GOARCH.
+// goPlatforms guesses for which platforms a Go project releases. It returns the first of
+// [goScripts] that seems to build for several platforms, and these platforms as
+// GOOS/GOARCH. It skips GitHub workflows that do not mention a release.
 func goPlatforms(t *tree) (file string, platforms []string) {
 	for _, file := range goScripts(t) {
 		code := t.code(file)
@@ -39,9 +40,12 @@ func goPlatforms(t *tree) (file string, platforms []string) {
 	return "", nil
 }
 
+// goPlatformsIn returns the sorted platforms that code names, either as pairs or as a list
+// of systems and a list of architectures.
 func goPlatformsIn(code string) []string {
 	var found []string
 	add := func(os, arch string) {
+		// Recent versions of Go cannot build for windows/arm.
 		if goreleaser.IsPort(os, arch) && os+"/"+arch != "windows/arm" {
 			found = append(found, os+"/"+arch)
 		}

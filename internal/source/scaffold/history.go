@@ -10,8 +10,9 @@ import (
 var readsEarlierFiles = regexp.MustCompile(`\b(git|GIT|GIT_EXECUTABLE)\b[^|;&\n]*?[\s'"]((blame|whatchanged)\b|` +
 	`(log|shortlog|rev-list)\b[^|;&\n]*?[\s'"](--((num|short)?stat|name-status|name-only|summary|patch|follow)\b|-p\b|--[ \t]+[\w$"']))`)
 
-// requestFullHistory adds "history: full" if the build seems to read the files of earlier
-// commits. Some projects, such as xz, write their ChangeLog with git log --stat.
+// requestFullHistory adds "history: full" to the draft of a build file if its build seems
+// to read the files of earlier commits, which a build otherwise does not get. Some
+// projects, such as xz, write their ChangeLog with git log --stat.
 func (d *draft) requestFullHistory(t *tree) {
 	if len(d.command) == 0 {
 		return

@@ -43,14 +43,14 @@ func Inspect(built fs.FS, name, version string) []Finding {
 	return c.check(name, version)
 }
 
-// contents describes a tarball. files has its members by path below the directory top. The
-// values are the text of metadata files such as package.json, and are empty for other
-// members.
+// contents describes a tarball. files has its members other than directories, by their
+// paths below the first path element, top. The values are the text of metadata files such
+// as package.json, and are empty for other members.
 type contents struct {
 	top   string
 	files map[string]string
-	// emptyMember names an empty member that is usually generated from the Git history, such as
-	// ChangeLog.
+	// emptyMember names an empty member that is usually generated from the Git history,
+	// such as ChangeLog.
 	emptyMember string
 }
 
@@ -59,7 +59,9 @@ var unpackers = map[string]func(io.Reader) (io.Reader, error){
 	".bz2": decompress.Bzip2, ".xz": decompress.Files.XZ, ".zst": decompress.Files.Zstd,
 }
 
-// walkTarball calls visit for each member, until that returns an error.
+// walkTarball calls visit for each member of the compressed tarball name, until visit
+// returns an error. It returns [errors.ErrUnsupported] for an unknown file extension or too
+// many members.
 func walkTarball(built fs.FS, name string, visit func(*tar.Header, io.Reader) error) error {
 	unpack := unpackers[path.Ext(name)]
 	if unpack == nil {
@@ -119,6 +121,7 @@ var configureVersion = regexp.MustCompile(`(?m)^PACKAGE_VERSION='(.*)'$`)
 func (c *contents) check(name, version string) []Finding {
 	var found []Finding
 	statedVersion := group(configureVersion, c.files["configure"])
+	// npm pack puts all files into the directory "package".
 	if p, err := parseNPM(c.files["package.json"]); err == nil && c.top == "package" {
 		statedVersion = p.Version
 		found = c.checkNPM(name, p)

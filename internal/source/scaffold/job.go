@@ -18,16 +18,18 @@ var (
 	// publishes matches the commands and actions that publish a package.
 	publishes = regexp.MustCompile(upload.String() + `|\b(npm|yarn|pnpm|bun|lerna|changeset|cargo|uv|poetry|hatch|flit|pdm|maturin)( \S+){0,3} publish\b|` +
 		`(npm|pypi|clean)-publish|semantic-release|changesets/action|release-plz|twine upload|gem push|packages/generic`)
-	// mayRelease is a quick filter that avoids parsing files without a job for tags or
-	// releases.
+	// mayRelease matches signs of a job for tags or releases. A file that matches neither
+	// it nor publishes is not parsed.
 	mayRelease      = regexp.MustCompile(`\b(tags|release|include|CI_COMMIT_TAG)\b`)
 	forTags         = regexp.MustCompile(`\Atags\z|CI_COMMIT_TAG|refs/tags/|ref_type == .tag`)
 	usesReprosign   = regexp.MustCompile(`\breprosign (build|submit)\b`)
 	uploadsArtifact = regexp.MustCompile(`upload-artifact`)
 )
 
-// noteReleaseJobs adds a note for each part of the project's CI release jobs that the draft
-// does not reproduce, unless that part cannot change a released file.
+// noteReleaseJobs compares the draft of a build file with the project's release jobs in
+// GitHub Actions and GitLab CI. It adds notes on the parts that the draft does not seem to
+// reproduce, except those known to be harmless, so that the maintainer can copy what
+// affects the released files.
 func (d *draft) noteReleaseJobs(t *tree) {
 	top := t
 	if t.subdirectory != "" {
@@ -72,14 +74,18 @@ type jobReader struct {
 	// unsupported holds the descriptions of those steps and settings, by line number.
 	unsupported map[int][]string
 
-	// These maps cache results, because YAML aliases can lead to the same node many times.
+	// These maps cache results and suppress repetitions, because YAML aliases can lead to
+	// the same node many times.
 	mentioned map[search]bool
-	scripts   map[*yamlnode.Node]bool
-	visited   map[*yamlnode.Node]bool
-	reported  map[string]bool
-	goFiles   map[string]goChoice
+	// scripts caches the results of readScript.
+	scripts  map[*yamlnode.Node]bool
+	visited  map[*yamlnode.Node]bool
+	reported map[string]bool
+	// goFiles has the Go version in each file that a go-version-file input names.
+	goFiles map[string]goChoice
 }
 
+// search is the cache key of [jobReader.mentions].
 type search struct {
 	node    *yamlnode.Node
 	pattern *regexp.Regexp
@@ -130,8 +136,8 @@ func (r *jobReader) reportUnknownKeys(n *yamlnode.Node, kind, known string) {
 	}
 }
 
-// releaseJobs returns the jobs for which releases or providesFiles is true, or nil if no
-// job releases. It ignores jobs that already run reprosign.
+// releaseJobs returns the jobs for which isRelease or providesFiles is true, or nil if
+// isRelease is true for none. It ignores jobs that already run reprosign.
 func (r *jobReader) releaseJobs(jobs *yamlnode.Node, isRelease, providesFiles func(job *yamlnode.Node) bool) []*yamlnode.Node {
 	var found []*yamlnode.Node
 	anyReleases := false
@@ -186,7 +192,7 @@ func (r *jobReader) readStep(workflow, job, step *yamlnode.Node) {
 		r.readAction(step)
 		r.readSetupGo(workflow, job, step)
 	} else if !r.readScript(step.Get("run")) {
-		return // Its directory and variables cannot matter either.
+		return // The script is harmless, so its directory and variables do not matter.
 	}
 	r.readDirectory(step.Get("working-directory"))
 	r.readVariables(step.Get("env"))
@@ -196,7 +202,8 @@ func (r *jobReader) readGitLab(config *yamlnode.Node) {
 	if included := config.Get("include"); included != nil { // The release job may be there.
 		r.report(included, "setting", "include")
 	}
-	// Templates count as jobs, since extends is not resolved.
+	// Jobs are top-level keys beside other settings. GitLab's job templates count as jobs,
+	// since extends is not resolved.
 	gitLabJobs := &yamlnode.Node{Members: map[string]*yamlnode.Node{}}
 	for _, name := range config.Keys() {
 		if job := config.Get(name); job.Get("script", "extends", "trigger", "release", "run") != nil && name != "variables" {
