@@ -20,8 +20,8 @@ const (
 	typeAtom = "application/atom+xml; charset=utf-8"
 	// maxEntries bounds a feed.
 	maxEntries = 50
-	// maxAnswers is how many releases are searched for builds that failed or differ.
-	maxAnswers = 400
+	// maxSearchedReleases is how many releases are searched for builds that failed or differ.
+	maxSearchedReleases = 400
 )
 
 var errNoFeed = &problem{http.StatusNotFound, "Not found", "There is no such suite, package or rebuilder, or it has no data yet."}
@@ -125,7 +125,7 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 		return nil, err
 	}
 	name = strings.ToLower(name)
-	releases, err := b.reader.Listing(r.Context(), coordinator.Filter{Rebuilder: name}, maxAnswers)
+	releases, err := b.reader.Listing(r.Context(), coordinator.Filter{Rebuilder: name}, maxSearchedReleases)
 	if err != nil {
 		return nil, err
 	}
@@ -186,24 +186,24 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 	}
 	all = all[:min(len(all), maxEntries)]
 	ids := make([]attest.Digest, len(all))
-	for i, h := range all {
-		ids[i] = h.release.Release
+	for i, event := range all {
+		ids[i] = event.release.Release
 	}
 	compared, err := b.rates.Reproductions(r.Context(), ids)
 	if err != nil {
 		return nil, err
 	}
-	for _, h := range all {
-		if h.rebuilder == "" {
-			h.word = wordsOf(h.release.State, compared[h.release.Release].Comparison)
+	for _, event := range all {
+		if event.rebuilder == "" {
+			event.word = wordsOf(event.release.State, compared[event.release.Release].Comparison)
 		}
-		insecure, err := b.marks.insecure(r.Context(), h.release.Policy)
+		insecure, err := b.marks.insecure(r.Context(), event.release.Policy)
 		if err != nil {
 			return nil, err
 		}
 		f.Entries = append(f.Entries, feedEntry{
-			ID: urn(h.release.Release.String(), h.rebuilder, h.outcome), Title: fmt.Sprintf("%s %s %s: %s%s", h.release.Source, h.release.Version, h.release.Architecture, h.word, markOf(insecure)),
-			Updated: h.at.String(), Link: feedLink{"alternate", "/releases/" + h.release.Release.String()}, Summary: h.release.Reason,
+			ID: urn(event.release.Release.String(), event.rebuilder, event.outcome), Title: fmt.Sprintf("%s %s %s: %s%s", event.release.Source, event.release.Version, event.release.Architecture, event.word, markOf(insecure)),
+			Updated: event.at.String(), Link: feedLink{"alternate", "/releases/" + event.release.Release.String()}, Summary: event.release.Reason,
 		})
 		f.Updated = f.Entries[0].Updated
 	}

@@ -57,11 +57,11 @@ type stream struct {
 	clientSlots chan struct{} // a semaphore for the connected clients
 	replaySlots chan struct{} // a semaphore for the clients that read old updates from the database
 
-	mu     sync.Mutex
-	known  bool    // the buffer has caught up with the database at least once
-	recent []event // the updates with numbers in (since, last]; never modified in place
-	since  int64
-	last   int64
+	mu       sync.Mutex
+	caughtUp bool    // the buffer has caught up with the database at least once
+	recent   []event // the updates with numbers in (since, last]; never modified in place
+	since    int64
+	last     int64
 }
 
 // event is an update with its text in the format of server-sent events.
@@ -115,7 +115,7 @@ func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]
 // fetch appends the new updates from the database to the buffer, and wakes the clients.
 // Only [Board.Run] may call it, because it reads known and last without the lock.
 func (s *stream) fetch(ctx context.Context) error {
-	if !s.known {
+	if !s.caughtUp {
 		last, err := s.reader.LastUpdate(ctx)
 		if err != nil {
 			return err
@@ -152,10 +152,10 @@ func (s *stream) reset(after int64) {
 
 // add appends events to the buffer, and drops the oldest beyond maxRecent. all is true if
 // the database has no further updates.
-func (s *stream) add(events []event, all bool) {
+func (s *stream) add(events []event, caughtUp bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.known = s.known || all
+	s.caughtUp = s.caughtUp || caughtUp
 	if len(events) == 0 {
 		return
 	}
@@ -172,7 +172,7 @@ func (s *stream) add(events []event, all bool) {
 func (s *stream) newest() (int64, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.last, s.known
+	return s.last, s.caughtUp
 }
 
 // after returns up to sendBatch updates that follow number, and the number from which the
@@ -220,21 +220,21 @@ type subscription struct {
 // parseSubscription returns the [subscription] for the parameter "topic" and the header
 // Last-Event-ID of r.
 func parseSubscription(r *http.Request) (any, error) {
-	f := subscription{after: -1}
+	sub := subscription{after: -1}
 	topic := r.URL.Query().Get("topic")
 	suite, isSuite := strings.CutPrefix(topic, topicSuite)
 	id, isRelease := strings.CutPrefix(topic, topicRelease)
 	switch {
 	case topic == topicAll, topic == "" && r.URL.Path != "/events":
-		f.matches = func(event) bool { return true }
+		sub.matches = func(event) bool { return true }
 	case isSuite && suite != "" && len(suite) <= maxFilter:
-		f.matches = func(e event) bool { return e.Suite == suite }
+		sub.matches = func(e event) bool { return e.Suite == suite }
 	case isRelease:
 		release, err := attest.ParseDigest(id)
 		if err != nil {
 			return nil, badRequest("The topic %q names no release: its id has 64 lower-case hexadecimal digits.", topicRelease)
 		}
-		f.matches = func(e event) bool { return e.Release == release }
+		sub.matches = func(e event) bool { return e.Release == release }
 	default:
 		return nil, badRequest("Give one topic: all, suite/NAME or release/ID.")
 	}
@@ -244,15 +244,15 @@ func parseSubscription(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, badRequest("Last-Event-ID is not the number of an update.")
 		}
-		f.after = int64(number)
+		sub.after = int64(number)
 	}
-	return f, nil
+	return sub, nil
 }
 
 // events streams updates until the client disconnects or is too slow, the request times
 // out, or the board stops.
 func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error {
-	f, ok := value.(subscription)
+	sub, ok := value.(subscription)
 	if !ok {
 		return errInternal
 	}
@@ -266,8 +266,8 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 	if !ok {
 		return errDatabaseDown
 	}
-	if f.after < 0 || f.after > newest { // a number beyond the newest must come from another database
-		f.after = newest
+	if sub.after < 0 || sub.after > newest { // a number beyond the newest must come from another database
+		sub.after = newest
 	}
 	h := w.Header()
 	h.Set("Content-Type", response.TypeEvents)
@@ -278,46 +278,46 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 	}
 	from := time.Now()
 	defer func() { extendDeadline(w, time.Since(from)) }()
-	b.sendEvents(w, r, f)
+	b.sendEvents(w, r, sub)
 	return nil
 }
 
 // sendEvents writes the body of a stream: the updates that match f, and keep-alive
 // messages.
-func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, f subscription) {
+func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, sub subscription) {
 	connection := http.NewResponseController(w)
 	// Begin with an ID without data, which gives the client a position to resume from and
 	// shows proxies that the stream is alive. The random retry delay keeps the clients of a
 	// stopped board from all reconnecting at once.
 	var text bytes.Buffer
-	fmt.Fprintf(&text, "retry: %d\nid: %d\n\n", 1000+rand.IntN(4000), f.after) //nolint:gosec // no secret
+	fmt.Fprintf(&text, "retry: %d\nid: %d\n\n", 1000+rand.IntN(4000), sub.after) //nolint:gosec // no secret
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
 	for {
 		change := b.updates.wait()
-		events, upTo, err := b.updates.after(r.Context(), f.after)
+		events, upTo, err := b.updates.after(r.Context(), sub.after)
 		if err != nil {
 			return // the client reconnects with the last number that it got
 		}
 		for _, e := range events {
-			if f.matches(e) {
+			if sub.matches(e) {
 				text.WriteString(e.text)
 			}
 		}
-		f.after = upTo
+		sub.after = upTo
 		if text.Len() > 0 {
 			_ = connection.SetWriteDeadline(time.Now().Add(streamWriteTimeout))
 			if _, err := text.WriteTo(w); err != nil || connection.Flush() != nil {
 				return
 			}
 		}
-		if newest, _ := b.updates.newest(); f.after < newest {
+		if newest, _ := b.updates.newest(); sub.after < newest {
 			continue
 		}
 		select {
 		case <-change:
 		case <-beat.C:
-			fmt.Fprintf(&text, "id: %d\n\n", f.after)
+			fmt.Fprintf(&text, "id: %d\n\n", sub.after)
 		case <-b.poll.ended:
 			return
 		case <-r.Context().Done():

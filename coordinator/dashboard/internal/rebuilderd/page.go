@@ -38,9 +38,9 @@ var recordFilters = []string{"distribution", "release", "component", "architectu
 // column returns a function that reads the field of T with the JSON name name, as text that
 // sorts in the same order as the field. It returns false if T has no such field.
 func column[T record](name string) (func(*T) string, bool) {
-	all := reflect.TypeFor[T]()
-	for i := range all.NumField() {
-		if all.Field(i).Tag.Get("json") != name {
+	recordType := reflect.TypeFor[T]()
+	for i := range recordType.NumField() {
+		if recordType.Field(i).Tag.Get("json") != name {
 			continue
 		}
 		return func(r *T) string {
@@ -71,13 +71,13 @@ func filter[T record](all []T, q url.Values) []T {
 		if !ok || !q.Has(name) {
 			continue
 		}
-		var some []T
+		var matching []T
 		for i := range all {
 			if value(&all[i]) == q.Get(name) {
-				some = append(some, all[i])
+				matching = append(matching, all[i])
 			}
 		}
-		all = some
+		all = matching
 	}
 	return all
 }
@@ -170,9 +170,9 @@ func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 	return page, nil
 }
 
-func numberOf(q url.Values, name string, otherwise int32) (int32, error) {
+func numberOf(q url.Values, name string, fallback int32) (int32, error) {
 	if !q.Has(name) {
-		return otherwise, nil
+		return fallback, nil
 	}
 	const decimal, bits = 10, 32
 	n, err := strconv.ParseInt(q.Get(name), decimal, bits)

@@ -186,19 +186,19 @@ func jobsV0(queue []Job) []jobV0 {
 // QueueV0 lists the releases that are being built, up to the limit in the request's JSON
 // body.
 func (a *API) QueueV0(w http.ResponseWriter, r *http.Request) (any, error) {
-	var question struct {
+	var request struct {
 		Limit *int `json:"limit"`
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
-	if err != nil || json.Unmarshal(body, &question) != nil || question.Limit != nil && *question.Limit < 0 {
+	if err != nil || json.Unmarshal(body, &request) != nil || request.Limit != nil && *request.Limit < 0 {
 		return nil, badRequest(`The body must be JSON such as {"limit": 25}, or {} for no limit.`)
 	}
 	queue, err := a.source.Queue(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	if question.Limit != nil {
-		queue = queue[:min(*question.Limit, len(queue))]
+	if request.Limit != nil {
+		queue = queue[:min(*request.Limit, len(queue))]
 	}
 	return struct {
 		Now   *string `json:"now"`
