@@ -10,10 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// results lists the results that a [coordinator.Standing] can have. Only the JSON shows them.
+// results lists the results that the newest version of a package can have.
 var results = []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultFailed, coordinator.ResultWaiting}
 
-// ratings are the ways in which the rate of the newest versions counts a package.
+// ratings lists the categories in which the reproducibility rate counts the newest version
+// of a package. Unlike results, they show whether two builds were compared. The first four
+// are parallel to results.
 var ratings = []coordinator.Result{
 	coordinator.Result(standing.Reproduced), coordinator.Result(standing.NotReproduced), coordinator.ResultFailed, coordinator.ResultWaiting,
 	coordinator.Result(standing.BuiltOnce),
@@ -40,16 +42,18 @@ type SuiteShare struct {
 	Waiting  int    `json:"waiting"`
 	Insecure bool   `json:"insecure"` // the policy of some of these results is marked as insecure
 
-	Signed int `json:"signed"` // the equal packages that are signed
+	Signed int `json:"signed"` // the packages in Equal that are signed
 	Ended  int `json:"ended"`  // all that are not waiting
 	Open   int `json:"open"`   // the same as Waiting
 
-	// These three divide the equal and the differing packages by whether two builds agree.
+	// These three divide the packages in Equal and Differs by whether two builds agree.
+	// Equal alone does not show that, because a suite may require only one build.
 	Reproduced    int `json:"reproduced"`
 	NotReproduced int `json:"notReproduced"`
 	BuiltOnce     int `json:"builtOnce"` // or only partly compared
 
-	// Published counts the published versions instead. Pages show only these numbers, and Waiting.
+	// Published counts the packages by their published version, which may be older than the
+	// newest. The rate on the HTML pages comes from these numbers.
 	Published publishedShare `json:"published"`
 }
 
@@ -63,6 +67,7 @@ func (s SuiteShare) Rated() int { return s.Packages() - s.BuiltOnce }
 // ones. It is rounded down, so it is 100 only if all are equal.
 func (s SuiteShare) Percent() int {
 	const per = 100
+	// Signed is part of Equal, so it matters only if Equal was left unset.
 	return per * max(s.Equal, s.Signed) / max(1, s.Packages())
 }
 
@@ -89,7 +94,8 @@ func (s SuiteShare) Results() []ResultCount {
 	return all
 }
 
-// packageCounts are the numbers behind shares and charts.
+// packageCounts holds the counts of packages by their newest and by their published
+// version. Shares and charts are computed from them.
 type packageCounts struct{ newest, published []standing.Count }
 
 func (b *Board) counts(ctx context.Context, now time.Time) (packageCounts, error) {
@@ -102,7 +108,8 @@ func (b *Board) counts(ctx context.Context, now time.Time) (packageCounts, error
 	return packageCounts{newest, published}, err
 }
 
-// sharesOf returns the share of each suite that has packages, the largest suite first.
+// sharesOf returns the share of each suite in counts, ordered by [SuiteShare.Packages],
+// largest first.
 func sharesOf(counts packageCounts) []SuiteShare {
 	shares := []SuiteShare{}
 	for _, c := range counts.newest {

@@ -3,7 +3,7 @@ package dashboard
 import "slices"
 
 // livePage is implemented by pages that update themselves while they show an unfinished
-// release.
+// release. Such a page subscribes to a topic of the server-sent events.
 type livePage interface {
 	// topic returns the topic of the updates that can change the page, or "" if the page
 	// shows nothing unfinished.
@@ -32,8 +32,9 @@ func (r Release) topic() string {
 	return topicRelease + r.Release.String()
 }
 
-// topic follows a whole suite, or all suites, because the next attempt and other
-// architectures have their own release IDs.
+// topic follows the suite of the package's unfinished releases, or all suites if they are
+// in several. Following single releases would miss the next attempt and other
+// architectures, which have their own release IDs.
 func (p PackagePage) topic() string {
 	topic := ""
 	for _, l := range p.Latest {

@@ -20,7 +20,8 @@ const (
 	typeAtom = "application/atom+xml; charset=utf-8"
 	// maxEntries bounds a feed.
 	maxEntries = 50
-	// maxSearchedReleases is how many releases are searched for builds that failed or differ.
+	// maxSearchedReleases is how many of a rebuilder's newest releases are searched for
+	// builds that failed or differ.
 	maxSearchedReleases = 400
 )
 
@@ -61,6 +62,7 @@ type feedEvent struct {
 	at        attest.Time
 }
 
+// suiteFeed serves the feed of the releases of a suite that were recently signed or ended.
 func (b *Board) suiteFeed(r *http.Request) (any, error) {
 	suite, err := feedOf(r)
 	if err != nil {
@@ -105,8 +107,8 @@ func (b *Board) packageFeed(r *http.Request) (any, error) {
 	return b.feed(r, "Releases of the package "+name, outcomes(found))
 }
 
-// outcomes returns an event for each release in found that is signed or final. It leaves
-// out releases that are still open, or that another attempt follows.
+// outcomes returns an event for each release in found that is signed or final. A release is
+// not final while it is open, or if another attempt at the same request follows it.
 func outcomes(found []*coordinator.View) []feedEvent {
 	var all []feedEvent
 	for _, v := range found {
@@ -180,6 +182,7 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 		return nil, err
 	}
 	slices.SortStableFunc(all, func(a, b feedEvent) int { return cmp.Compare(b.at, a.at) })
+	// Atom requires a time even for an empty feed, so Updated starts as the Unix epoch.
 	f := feed{
 		ID: urn(installation, r.URL.Path), Title: title, Updated: attest.Time(0).String(), Author: cmp.Or(b.templates.owner.Name, "reprosign"),
 		Links: []feedLink{{"self", r.URL.EscapedPath()}, {"alternate", "/"}},
@@ -211,7 +214,8 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 	return response.File{Data: append([]byte(xml.Header), append(data, '\n')...), ContentType: typeAtom, Cache: response.CacheCheck}, err
 }
 
-// installation returns the digest of the first policy, which no other installation has.
+// installation returns the digest of the first policy, which identifies this installation
+// of reprosign in the IDs of feeds. It returns "" if there is no policy yet.
 func (b *Board) installation(ctx context.Context) (string, error) {
 	all, err := b.reader.Policies(ctx)
 	if err != nil || len(all) == 0 {
@@ -224,6 +228,7 @@ func (b *Board) installation(ctx context.Context) (string, error) {
 // 9562).
 func urn(texts ...string) string {
 	d := attest.SHA256([]byte(strings.Join(texts, "\n")))
+	// Set the version (8) and the variant bits.
 	d[6], d[8] = d[6]&0x0f|0x80, d[8]&0x3f|0x80
 	return fmt.Sprintf("urn:uuid:%x-%x-%x-%x-%x", d[:4], d[4:6], d[6:8], d[8:10], d[10:16])
 }

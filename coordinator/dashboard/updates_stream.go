@@ -45,10 +45,10 @@ const (
 // isStream reports whether path serves server-sent events.
 func isStream(path string) bool { return path == "/events" || path == "/api/v1/events" }
 
-// stream fans the updates of releases out to all clients of server-sent events. [Board.Run]
-// fetches new updates into a buffer, and notifies the embedded signal. Each client's
-// handler then reads from the buffer at its own pace, or from the database if it is further
-// behind.
+// stream fans the updates of releases out to all clients of server-sent events. Updates
+// have ascending numbers, which serve as event IDs. [Board.Run] fetches new updates into a
+// buffer, and notifies the embedded signal. Each client's handler then reads from the
+// buffer at its own pace, or from the database if it is further behind.
 type stream struct {
 	signal
 
@@ -113,7 +113,7 @@ func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]
 }
 
 // fetch appends the new updates from the database to the buffer, and wakes the clients.
-// Only [Board.Run] may call it, because it reads known and last without the lock.
+// Only [Board.Run] may call it, because it reads caughtUp and last without the lock.
 func (s *stream) fetch(ctx context.Context) error {
 	if !s.caughtUp {
 		last, err := s.reader.LastUpdate(ctx)
@@ -150,8 +150,8 @@ func (s *stream) reset(after int64) {
 	s.recent = nil
 }
 
-// add appends events to the buffer, and drops the oldest beyond maxRecent. all is true if
-// the database has no further updates.
+// add appends events to the buffer, and drops the oldest beyond maxRecent. caughtUp is true
+// if the database has no further updates.
 func (s *stream) add(events []event, caughtUp bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,13 +208,15 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 	if len(events) > 0 {
 		since = max(since, events[len(events)-1].Sequence)
 	}
-	return events, since, err // skip to the buffer's start, because older updates may have been deleted
+	// The database has no more updates, so continue at the buffer's start at the earliest.
+	// The numbers before it may belong to deleted updates.
+	return events, since, err
 }
 
 // subscription selects the updates that a client gets.
 type subscription struct {
 	matches func(event) bool
-	after   int64 // the number of the last update that it got, or -1
+	after   int64 // the number of the client's last update, or -1 for only new ones
 }
 
 // parseSubscription returns the [subscription] for the parameter "topic" and the header
@@ -225,6 +227,7 @@ func parseSubscription(r *http.Request) (any, error) {
 	suite, isSuite := strings.CutPrefix(topic, topicSuite)
 	id, isRelease := strings.CutPrefix(topic, topicRelease)
 	switch {
+	// Only the API's route has a default topic.
 	case topic == topicAll, topic == "" && r.URL.Path != "/events":
 		sub.matches = func(event) bool { return true }
 	case isSuite && suite != "" && len(suite) <= maxFilter:
@@ -317,6 +320,7 @@ func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, sub subscript
 		select {
 		case <-change:
 		case <-beat.C:
+			// An ID without data serves as the keep-alive message.
 			fmt.Fprintf(&text, "id: %d\n\n", sub.after)
 		case <-b.poll.ended:
 			return

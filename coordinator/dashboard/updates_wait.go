@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// Limits of long polling.
+// Limits of long polling, in which a request waits until its response changes.
 const (
 	// maxWait is the longest wait. It is below the usual timeouts of proxies and servers.
 	maxWait = 50 * time.Second
@@ -61,6 +61,7 @@ type longPoll struct {
 
 	changes     <-chan struct{} // [Config].Changes; may be nil
 	waiterSlots chan struct{}   // a semaphore for the waiting requests
+	// reloadSlots is a semaphore for the waiting requests that reload their data.
 	reloadSlots chan struct{}
 	ended       chan struct{} // closed when [Board.Run] returns
 }
@@ -72,13 +73,15 @@ func newLongPoll(changes <-chan struct{}) *longPoll {
 	}
 }
 
-// Run receives from [Config].Changes until ctx ends. For each change it invalidates the
-// caches that depend on it, wakes the long polls, and sends the new updates to the streams.
-// When ctx ends, it ends all long polls and streams, and later requests do not wait.
+// Run receives from [Config].Changes until ctx ends. After a change, it invalidates the
+// cached overview, concerns, findings and pages, wakes the long polls, and sends the new
+// updates to the streams of server-sent events. When ctx ends, it ends all long polls and
+// streams, and later requests do not wait.
 func (b *Board) Run(ctx context.Context) {
 	defer close(b.poll.ended)
 	defer b.pageCache.stop()
 	failing := false
+	// The timer again triggers a fetch without a change: at the start, and after a failure.
 	for again := time.After(0); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
@@ -109,7 +112,7 @@ func (b *Board) Run(ctx context.Context) {
 
 // await returns the result of fill. If r is a long poll and the client already has that
 // result, await first waits until the result changes, the client's wait times out, or the
-// board stops.
+// board stops. It does not wait if maxWaiters requests are already waiting.
 func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) (any, error) {
 	timeout := requestedWait(r)
 	if timeout == 0 {
@@ -171,8 +174,8 @@ func extendDeadline(w http.ResponseWriter, waited time.Duration) {
 }
 
 // requestedWait returns how long r asks to wait for a changed response, at most maxWait. A
-// long poll is a request for a JSON route with both If-None-Match and "Prefer: wait=N" (RFC
-// 7240). For other requests the result is 0.
+// long poll is a request for a JSON route, other than the event stream, with both
+// If-None-Match and "Prefer: wait=N" (RFC 7240). For other requests the result is 0.
 func requestedWait(r *http.Request) time.Duration {
 	if kindOf(r.URL.Path) != kindJSON || isStream(r.URL.Path) || r.Header.Get("If-None-Match") == "" {
 		return 0

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// fileOf returns a handler that finds the request's package with named, and serves the file
-// that read returns for it. The file is not cached, so that the database decides each time
-// whether it is public.
+// fileOf returns a handler that calls named to find the package that the request names, and
+// serves the file that read returns for that package. The handler does not cache the file,
+// so that the database decides each time whether it is public.
 func (a *API) fileOf(named func(*inventory, *http.Request) (binaryPackage, error), read func(context.Context, binaryPackage) (response.File, error)) Handler {
 	return func(r *http.Request) (any, error) {
 		in, err := a.inventory(r.Context())
@@ -38,7 +38,8 @@ func (a *API) rebuildLog(ctx context.Context, p binaryPackage) (response.File, e
 	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
 }
 
-// diffoscope returns the first comparison of two builds of p.
+// diffoscope returns the first stored report on how two builds of p differ, or
+// [ErrNotFound] if there is none.
 func (a *API) diffoscope(ctx context.Context, p binaryPackage) (response.File, error) {
 	if p.DiffoscopeLogID == nil {
 		return response.File{}, ErrNotFound
@@ -52,7 +53,8 @@ type publicKeys struct {
 	Current []string `json:"current"`
 }
 
-// linkKeys serves the link key of the newest policy, if it has one.
+// linkKeys serves the link key of the newest policy, if it has one. The signer signs
+// attestations in rebuilderd's format, which are in-toto links, with that key.
 func (a *API) linkKeys(r *http.Request) (any, error) {
 	rules, err := a.source.Policy(r.Context())
 	if errors.Is(err, coordinator.ErrNotFound) || err == nil && rules.LinkKey.IsZero() {
@@ -65,7 +67,8 @@ func (a *API) linkKeys(r *http.Request) (any, error) {
 	return publicKeys{Current: []string{key}}, err
 }
 
-// attestation returns the in-toto link of p, if p is signed and not withdrawn.
+// attestation returns the in-toto link of p. It returns [ErrNotFound] unless p has a link
+// and the status GOOD.
 func (a *API) attestation(ctx context.Context, p binaryPackage) (response.File, error) {
 	if p.AttestationLogID == nil {
 		return response.File{}, ErrNotFound

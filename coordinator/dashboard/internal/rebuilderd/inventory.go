@@ -20,6 +20,8 @@ const (
 	statusUnknown = "UNKWN"
 )
 
+// statusOf maps the result of a package to rebuilderd's status. Equal builds count as GOOD
+// only while the release is in the state logged or signed.
 func statusOf(p coordinator.Rebuild) string {
 	switch {
 	case p.Result == coordinator.ResultEqual && (p.State == coordinator.Logged || p.State == coordinator.Signed):
@@ -52,8 +54,9 @@ func naiveTime(t attest.Time) *string {
 	return &text
 }
 
-// inventory is a snapshot of all packages and builds as rebuilderd's records. It is rebuilt
-// after each change of the packages.
+// inventory is a snapshot of the newest version of each package, and of the releases that
+// built them, as rebuilderd's records. It is rebuilt at the first request after the
+// packages have changed.
 type inventory struct {
 	changed  time.Time
 	packages []binaryPackage // by name and id
@@ -100,12 +103,16 @@ func (a *API) inventory(ctx context.Context) (*inventory, error) {
 	return a.newest, nil
 }
 
+// newInventory converts packages to rebuilderd's records. The keys of insecure are digests
+// of policies, and those of reproductions are release IDs.
 func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, reproductions map[attest.Digest]standing.Compared, changed time.Time) *inventory {
 	in := &inventory{changed: changed, lists: map[string]response.File{}}
 	builds := map[int32]*rebuild{}
 	for _, p := range packages {
 		distribution := distributionOf(p.Kind)
 		status := statusOf(p)
+		// rebuilderd has separate IDs for artifacts, attestations and diffoscope's reports.
+		// The package's ID serves as all three, and nil means that there is none.
 		var attested, compared *int32
 		if p.HasLink && status == statusGood {
 			attested = new(p.ID)
@@ -139,12 +146,13 @@ func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]boo
 	return in
 }
 
-// assignComparisonIDs gives an artifact ID to the packages that have a comparison, because
-// rebuildctl requests a comparison only for a package with that ID.
+// assignComparisonIDs gives an artifact ID to the packages that have a comparison (a report
+// on how two builds differ), because the client rebuildctl requests a comparison only for a
+// package with that ID.
 //
-// It skips a version that is attested in another suite. repro-threshold requests the
-// attestation of every artifact ID of a version, and gives up on the host if one is
-// missing.
+// It skips a version that has an attestation in any suite. The client repro-threshold
+// requests the attestation of every artifact ID of a version, and gives up on the host if
+// one is missing.
 func assignComparisonIDs(packages []binaryPackage) {
 	type version struct{ name, version, architecture string }
 	attested := map[version]bool{}

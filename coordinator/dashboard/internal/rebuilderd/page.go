@@ -35,8 +35,9 @@ type resultPage[T record] struct {
 // recordFilters are the JSON members by which a list can be filtered.
 var recordFilters = []string{"distribution", "release", "component", "architecture", "name", "version", "source_name", "status"}
 
-// column returns a function that reads the field of T with the JSON name name, as text that
-// sorts in the same order as the field. It returns false if T has no such field.
+// column returns a function that reads the field of T whose JSON tag is exactly name, as
+// text. Numbers are padded with zeros, so that they sort correctly. column returns false if
+// T has no such field; it does not search embedded structs.
 func column[T record](name string) (func(*T) string, bool) {
 	recordType := reflect.TypeFor[T]()
 	for i := range recordType.NumField() {
@@ -129,6 +130,7 @@ func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 		return page, badRequest("The direction must be Ascending or Descending.")
 	}
 	sort := q.Get("sort")
+	// With equal values, the records are sorted by ID alone.
 	value := func(*T) string { return "" }
 	if sort != "" && sort != "id" {
 		var ok bool
@@ -148,6 +150,7 @@ func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 		}
 		i := slices.IndexFunc(all, func(r T) bool { return r.number() == id })
 		switch {
+		// The record is gone, but in a list that is sorted by ID, its place is still known.
 		case i < 0 && (sort == "" || sort == "id"):
 			i, _ = slices.BinarySearchFunc(all, id, func(r T, id int32) int { return cmp.Compare(r.number(), id) })
 		case i < 0:
@@ -170,6 +173,7 @@ func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 	return page, nil
 }
 
+// numberOf returns the query parameter name as a number, or fallback if it is absent.
 func numberOf(q url.Values, name string, fallback int32) (int32, error) {
 	if !q.Has(name) {
 		return fallback, nil
@@ -182,6 +186,8 @@ func numberOf(q url.Values, name string, fallback int32) (int32, error) {
 	return int32(n), nil
 }
 
+// numberIn returns the path parameter name as a number, or [ErrNotFound] if it is not a
+// 32-bit number.
 func numberIn(r *http.Request, name string) (int32, error) {
 	const decimal, bits = 10, 32
 	n, err := strconv.ParseInt(r.PathValue(name), decimal, bits)

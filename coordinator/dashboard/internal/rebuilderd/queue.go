@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Jobs returns a job for each open release that is for a distribution.
+// Jobs returns the open releases as rebuilderd's queue. It includes only the suites whose
+// rules allow Debian or Arch Linux packages.
 func Jobs(rules *policy.Policy, open []coordinator.OpenRelease) []Job {
 	var queue []Job
 	distributions := map[string]string{}
@@ -42,6 +43,7 @@ func (a *API) workers(ctx context.Context) ([]worker, error) {
 	}
 	var workers []worker
 	for i, name := range slices.Sorted(maps.Keys(lastSeen)) {
+		// A rebuilder that was never seen gets the Unix epoch as its last ping.
 		w := worker{numbered: numbered{int32(i + 1)}, Name: name, LastPing: "1970-01-01T00:00:00"}
 		if seen := lastSeen[name]; !seen.IsZero() {
 			w.LastPing = *naiveTime(seen)

@@ -1,6 +1,7 @@
-// Package rebuilderd serves the read-only part of versions 0 and 1 of rebuilderd's API, for
-// programs such as debian-repro-status and rebuildctl. A build in that API corresponds to a
-// release, and its status is the combined result of all rebuilders.
+// Package rebuilderd serves the read-only part of versions 0 and 1 of the API of
+// rebuilderd, Arch Linux's rebuild server, for programs such as debian-repro-status and
+// rebuildctl. A build in version 1 of that API corresponds to a release, and its status is
+// the combined result of all rebuilders. In version 0, each package is a build of its own.
 package rebuilderd
 
 import (
@@ -16,10 +17,14 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// Source reads public data. It shares its first three methods with the dashboard's ListReader.
+// Source provides the public data that the API serves.
 type Source interface {
+	// Rebuilds returns the file of the highest version of each Debian and Arch Linux
+	// package, for each suite and architecture, sorted by name and ID.
 	Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error)
+	// PackagesChanged returns when the result of Rebuilds last changed.
 	PackagesChanged(ctx context.Context) (time.Time, error)
+	// Link returns the attestation of the package with this ID, as an in-toto link.
 	Link(ctx context.Context, id int32) ([]byte, error)
 
 	// Policy returns the newest policy.
@@ -36,7 +41,8 @@ type Source interface {
 	// Log returns a plain-text summary of the release's outcome, which stands in for a
 	// build log.
 	Log(ctx context.Context, release attest.Digest, insecure bool) ([]byte, error)
-	// Comparison returns the text of the release's comparison with the given number.
+	// Comparison returns the text of the release's report with the given number, which
+	// shows how two builds of a file differ.
 	Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error)
 }
 

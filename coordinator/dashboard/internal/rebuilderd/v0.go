@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// V0 begins the paths of version 0.
+	// V0 begins the paths of version 0 of rebuilderd's API.
 	V0 = "/api/v0/"
 	// maxLists limits the size of the responses that an inventory caches, in bytes. It
 	// allows for all of Debian in both encodings, and some filtered lists.
 	maxLists = 128 << 20
 	// maxBody bounds the body of a request, in bytes.
 	maxBody = 1024
-	// maxActive bounds the builds that the dashboard lists.
+	// maxActive bounds the active builds that [API.countPackages] lists.
 	maxActive = 1000
 )
 
@@ -44,19 +44,21 @@ func buildV0(in *inventory, r *http.Request) (binaryPackage, error) {
 
 // packageV0 is a binaryPackage in version 0.
 type packageV0 struct {
-	Name           string              `json:"name"`
-	Version        string              `json:"version"`
-	Status         string              `json:"status"`
-	Distro         string              `json:"distro"`
-	Suite          string              `json:"suite"`
-	Architecture   string              `json:"architecture"`
-	ArtifactURL    string              `json:"artifact_url"`
-	BuildID        int32               `json:"build_id"`
-	BuiltAt        *string             `json:"built_at"`
-	HasDiffoscope  bool                `json:"has_diffoscope"`
-	HasAttestation bool                `json:"has_attestation"`
-	Insecure       bool                `json:"insecure,omitzero"`
-	Reproduction   standing.Comparison `json:"comparison,omitzero"` // of its release; GOOD alone does not say that two builds agree
+	Name           string  `json:"name"`
+	Version        string  `json:"version"`
+	Status         string  `json:"status"`
+	Distro         string  `json:"distro"`
+	Suite          string  `json:"suite"`
+	Architecture   string  `json:"architecture"`
+	ArtifactURL    string  `json:"artifact_url"`
+	BuildID        int32   `json:"build_id"`
+	BuiltAt        *string `json:"built_at"`
+	HasDiffoscope  bool    `json:"has_diffoscope"`
+	HasAttestation bool    `json:"has_attestation"`
+	Insecure       bool    `json:"insecure,omitzero"`
+	// Reproduction says whether two builds of the package's release agree, which the status
+	// GOOD alone does not.
+	Reproduction standing.Comparison `json:"comparison,omitzero"`
 }
 
 // packageList serves the packages that match the query's filters.
@@ -113,7 +115,8 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, er
 	return f, nil
 }
 
-// countPackages counts the packages of each suite.
+// countPackages serves rebuilderd's dashboard: the packages of each suite counted by
+// status, and the queue.
 func (a *API) countPackages(r *http.Request) (any, error) {
 	in, err := a.inventory(r.Context())
 	if err != nil {
@@ -163,6 +166,7 @@ type jobV0 struct {
 	LastPing  *string `json:"last_ping"`
 }
 
+// groupV0 is a source package in version 0, which calls it a pkgbase.
 type groupV0 struct {
 	Name         string     `json:"name"`
 	Version      string     `json:"version"`
@@ -183,7 +187,7 @@ func jobsV0(queue []Job) []jobV0 {
 	return jobs
 }
 
-// QueueV0 lists the releases that are being built, up to the limit in the request's JSON
+// QueueV0 lists the jobs of the queue (see [Jobs]), up to the limit in the request's JSON
 // body.
 func (a *API) QueueV0(w http.ResponseWriter, r *http.Request) (any, error) {
 	var request struct {
