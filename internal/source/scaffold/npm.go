@@ -34,7 +34,7 @@ func draftNPM(t *tree) (*draft, error) {
 	d.name = packages[0].fileStem()
 
 	builds := npmBuilds(t, d, top, packages)
-	if len(builds) > 0 || slices.ContainsFunc(packages, (*npmPackage).packsWithDependencies) {
+	if len(builds) > 0 || slices.ContainsFunc(packages, (*npmPackage).needsDependenciesToPack) {
 		d.installNPMDependencies(t, top, packages)
 	}
 	scripts := t.text("package.json") + t.releaseScripts()
@@ -68,7 +68,7 @@ func (p *npmPackage) packScripts() string {
 	return strings.TrimSpace(p.script("prepack") + "\n" + p.script("prepare") + "\n" + p.script("postpack"))
 }
 
-func (p *npmPackage) packsWithDependencies() bool {
+func (p *npmPackage) needsDependenciesToPack() bool {
 	return p.packScripts() != "" || p.Bundle != nil || p.Bundled != nil
 }
 
@@ -81,17 +81,17 @@ var (
 
 // buildSteps returns the commands in scripts that may produce files. all is true if no
 // command was left out.
-func buildSteps(scripts string) (steps []string, all bool) {
-	all = true
+func buildSteps(scripts string) (steps []string, keptAll bool) {
+	keptAll = true
 	for step := range strings.SplitSeq(strings.ReplaceAll(scripts, "\n", "&&"), "&&") {
 		step = strings.TrimSpace(step)
 		if npmChore.MatchString(step) {
-			all = false
+			keptAll = false
 		} else if step != "" {
 			steps = append(steps, step)
 		}
 	}
-	return steps, all
+	return steps, keptAll
 }
 
 // npmBuilds returns the commands that must run before npm pack.
@@ -128,7 +128,7 @@ func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
 	hooks := p.packScripts() + "\n" + p.script("prepublish") + "\n" + p.script("prepublishOnly")
 	for _, name := range names {
 		switch {
-		case p.published == "" && p.isRunBy(name, hooks): // another directory has other hooks
+		case p.publishDir == "" && p.isRunBy(name, hooks): // another directory has other hooks
 		case required:
 			calls = append(calls, "npm run "+name)
 		default:
@@ -157,9 +157,9 @@ func (p *npmPackage) isRunBy(name, hooks string) bool {
 func (p *npmPackage) publishSteps() []string {
 	var lines []string
 	for _, name := range []string{"prepublish", "prepublishOnly"} {
-		switch steps, all := buildSteps(p.script(name)); {
+		switch steps, keptAll := buildSteps(p.script(name)); {
 		case len(steps) == 0:
-		case all:
+		case keptAll:
 			lines = append(lines, "npm run "+name)
 		case slices.ContainsFunc(steps, func(step string) bool { return !npmRun.MatchString(step) }):
 			lines = append(lines, words.Shell("npm", "exec", "--call", strings.Join(steps, " && ")))
@@ -174,7 +174,7 @@ func (p *npmPackage) publishSteps() []string {
 // committed, and so must be built.
 func (p *npmPackage) lacksFiles(t *tree) bool {
 	has := func(name string) bool { return t.has(path.Join(p.dir, name)) }
-	if p.published != "" || slices.ContainsFunc(p.entryPoints(), func(file string) bool { return !resolves(file, has) }) {
+	if p.publishDir != "" || slices.ContainsFunc(p.entryPoints(), func(file string) bool { return !resolves(file, has) }) {
 		return true
 	}
 	// Without the member "files", an .npmignore replaces .gitignore, so ignored build
@@ -190,13 +190,13 @@ func (p *npmPackage) lacksFiles(t *tree) bool {
 }
 
 func (d *draft) packNPM(p *npmPackage) {
-	if dir := path.Join(p.dir, p.published); dir == "." {
+	if dir := path.Join(p.dir, p.publishDir); dir == "." {
 		d.addCommands("npm pack")
 	} else {
 		d.addCommands(words.Shell("npm", "pack", "./"+dir))
 	}
 	d.outputs = append(d.outputs, p.fileStem()+"-$REPROSIGN_VERSION.tgz")
-	if entries := p.entryPoints(); len(entries) > 0 && entries[0] != "." && p.published == "" {
+	if entries := p.entryPoints(); len(entries) > 0 && entries[0] != "." && p.publishDir == "" {
 		entry := []string{"package/" + entries[0]}
 		if !javaScriptFile.MatchString(entries[0]) { // Node.js adds the ending
 			entry = []string{"--wildcards", entry[0] + "*"}

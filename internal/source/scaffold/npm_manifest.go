@@ -37,8 +37,8 @@ type npmPackage struct {
 	PublishConfig   map[string]any `json:"publishConfig"`
 
 	dir string
-	// published is the directory below dir that is packed in its place, or empty.
-	published string
+	// publishDir is the directory below dir that is packed in its place, or empty.
+	publishDir string
 }
 
 func parseNPM(text string) (*npmPackage, error) {
@@ -56,7 +56,7 @@ func readNPM(t *tree, file string) (*npmPackage, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	p.dir = path.Dir(file)
-	p.published, _ = p.PublishConfig["directory"].(string)
+	p.publishDir, _ = p.PublishConfig["directory"].(string)
 	return p, nil
 }
 
@@ -139,11 +139,11 @@ var (
 // isPublished reports whether p seems to be a published package, as opposed to a
 // package.json that only installs development tools.
 func (p *npmPackage) isPublished(t *tree) bool {
-	if p.isPrivate() && p.published == "" || !npmName.MatchString(p.Name) {
+	if p.isPrivate() && p.publishDir == "" || !npmName.MatchString(p.Name) {
 		return false
 	}
 	// npm init writes "main": "index.js" whether or not that file exists.
-	return p.published != "" || p.Files != nil || t.has(path.Join(p.dir, "index.js")) || t.has(path.Join(p.dir, ".npmignore")) ||
+	return p.publishDir != "" || p.Files != nil || t.has(path.Join(p.dir, "index.js")) || t.has(path.Join(p.dir, ".npmignore")) ||
 		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
 }
 
@@ -155,8 +155,8 @@ func npmPackages(t *tree) (top *npmPackage, published []*npmPackage, err error) 
 	if top, err = readNPM(t, "package.json"); err != nil {
 		return nil, nil, err
 	}
-	if top.published == "" && top.Workspaces == nil {
-		top.published = npmPublishedDirectory(t)
+	if top.publishDir == "" && top.Workspaces == nil {
+		top.publishDir = npmPublishedDirectory(t)
 	}
 	if top.isPublished(t) {
 		published = append(published, top)
