@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
-// Different versions of Go produce different binaries, so the build must use the release
-// job's version.
+// This file finds the version of Go that a project's CI release jobs use, and pins it in
+// the draft of the build file. Different versions of Go produce different binaries, so the
+// build must use the same version.
 
 var (
 	buildsGo    = regexp.MustCompile(`goreleaser|\bgo build\b`)
@@ -32,7 +33,7 @@ var (
 type goChoice struct {
 	version string // as it is written, such as 1.26.4 or stable
 	place   string // FILE:LINE
-	builds  bool   // the job visibly builds with Go
+	builds  bool   // the job mentions go build or goreleaser
 	// isToolchainLine is true if the version comes from a toolchain line, which the build
 	// reads too.
 	isToolchainLine bool
@@ -95,7 +96,9 @@ func (d *draft) usesGo(t *tree) bool {
 }
 
 // followGoVersion sets the draft's toolchain to the version of Go that the release jobs
-// use. It warns if they do not agree on one exact, usable release.
+// use, unless the draft has one or go.mod already selects it. If some jobs visibly build
+// with Go, only these count. It warns if the jobs do not agree on one exact, usable
+// release.
 func (d *draft) followGoVersion(t *tree) {
 	if !d.usesGo(t) || d.toolchain != "" || len(d.goChoices) == 0 {
 		return

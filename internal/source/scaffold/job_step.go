@@ -9,8 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
-// This file lists the parts of CI jobs that a template reproduces, or that are harmless. A
-// missing entry only causes a needless note.
+// This file compares the steps of a project's CI release jobs with the draft of its build
+// file, which a template for the project's build system has generated. The tables list the
+// steps that a template reproduces, or that are harmless. A missing entry only causes a
+// needless note and warning.
 
 // anyInput stands for all inputs of an action.
 const anyInput = "*"
@@ -37,14 +39,15 @@ var knownActions = map[string]struct{ kind, inputs string }{
 var (
 	// harmlessVariable matches the names of credentials, and of settings for the log.
 	harmlessVariable = regexp.MustCompile(`(?i)\A((\w+_)?(TOKEN|PASSWORD|PASSPHRASE|USERNAME|COLOR)|CI|GH_REPO|GIT_DEPTH|DEBIAN_FRONTEND|NPM_CONFIG_PROVENANCE)\z`)
-	// harmlessCommand matches commands that only inspect, test or print. They must not
-	// redirect output or call other commands.
+	// harmlessCommand matches commands that are assumed to change no released file, such as
+	// tests and echo. It does not match one with an output redirection, a pipe or a command
+	// substitution.
 	harmlessCommand = regexp.MustCompile(`\A(set [-+]\w+|echo|ls|pwd|exit|\w+ --version|go version|(sudo )?apt(-get)? update|twine check|` +
 		`(npm|yarn|pnpm)( run)? (test|lint)|(go|cargo) (test|vet|clippy)|go mod (download|verify)|make (check|test|lint)\z|pytest)( [^>|&$(` + "`" + `]*(\$\{?\w[^>|&$(` + "`" + `]*)*)?\z`)
 	commandEnd = regexp.MustCompile(`\n|&&|;`)
 )
 
-// followedCommands matches, by the kind of draft, the commands that the template replaces
+// followedCommands matches, by the kind of draft, the commands that the template reproduces
 // with an equivalent.
 var followedCommands = map[string]*regexp.Regexp{
 	"autotools":  regexp.MustCompile(`\A(autoreconf( -[fiv]+| --(force|install|verbose))*|make( -j\d*)?( dist(check)?)?)\z`),
@@ -84,8 +87,9 @@ func (d *draft) follows(command string) bool {
 	return slices.ContainsFunc(d.command, func(line string) bool { return normalizeCommand(line) == command })
 }
 
-// readScript reports the first command of script that the draft does not reproduce. script
-// may also be a list of scripts. The result is true if any command is not harmless.
+// readScript reports the first command of script that is neither harmless nor reproduced by
+// the draft. script may also be a list of scripts, each of which is read. The result is
+// true if any command is not harmless.
 func (r *jobReader) readScript(script *yamlnode.Node) bool {
 	matters, known := r.scripts[script]
 	if known || script == nil {
@@ -94,6 +98,7 @@ func (r *jobReader) readScript(script *yamlnode.Node) bool {
 	for _, item := range script.List {
 		matters = r.readScript(item) || matters
 	}
+	// The draft may contain a rewritten copy of the whole script.
 	copied := slices.Contains(r.draft.copied, strings.TrimSpace(script.Scalar))
 	for _, command := range commandEnd.Split(strings.ReplaceAll(script.Scalar, "\\\n", " "), -1) {
 		command = strings.Join(strings.Fields(command), " ")
@@ -110,7 +115,7 @@ func (r *jobReader) readScript(script *yamlnode.Node) bool {
 	return matters
 }
 
-// reportScript reports script by command, its first command that the draft does not
+// reportScript reports command, the first command of script that the draft does not
 // reproduce. Later commands are not listed, since they may depend on it.
 func (r *jobReader) reportScript(script *yamlnode.Node, command string) {
 	if commandEnd.MatchString(strings.TrimSpace(script.Scalar)) {
@@ -142,7 +147,8 @@ func (r *jobReader) readDirectory(dir *yamlnode.Node) {
 }
 
 // readVariables reports the variables that may affect the build. It reports names but not
-// values, which may be secret.
+// values, which may be secret. If variables is a single expression instead of a mapping, it
+// reports that expression.
 func (r *jobReader) readVariables(variables *yamlnode.Node) {
 	if !r.firstVisit(variables) {
 		return

@@ -8,8 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-// KeyringScript is the script of reprosign trust export that packs the exported keys into a deb, or
-// with --rpm into an rpm. Its last argument is the directory for that package.
+// KeyringScript is the path of the script that reprosign trust export writes into a
+// project. It builds the keyring package, which brings the signing keys of the project's
+// package repository to users: a deb, or with --rpm an rpm. Its last argument is the
+// directory for that package.
 const KeyringScript = "keyring/build"
 
 // KeyringSpec is the file from which the [KeyringScript] makes the rpm. Only a project with a
@@ -30,12 +32,13 @@ var keyringRPMStep = regexp.MustCompile(`(?m)^[^#\n]*keyring/build"?[ \t]+--rpm\
 // AsksForKeyringRPM reports whether the text of a build file has the step of [KeyringRPMCommand].
 func AsksForKeyringRPM(buildFile string) bool { return keyringRPMStep.MatchString(buildFile) }
 
-// IsKeyringScript reports whether text is an exported [KeyringScript], as opposed to a
-// project's own file of that name.
+// IsKeyringScript reports whether text looks like an exported [KeyringScript], as opposed
+// to a project's own file of that name.
 func IsKeyringScript(text string) bool { return strings.Contains(text, "REPROSIGN_VERSION") }
 
-// addPackages adds the steps that pack the draft's payload, if any, and that build the keyring
-// packages. The steps come last, so that the packages cannot get into an archive of the checkout.
+// addPackages adds the steps that pack the draft's payload (the files that its command
+// installs), if any, and that build the keyring packages. The steps come last, so that the
+// packages cannot get into an archive of the checkout.
 func (d *draft) addPackages(t *tree) error {
 	if d.payload == nil {
 		d.warnOfMissingPackages(t.keyring)
@@ -62,7 +65,8 @@ func (d *draft) addPackages(t *tree) error {
 	return nil
 }
 
-// warnOfMissingPackages warns of each format of k in which the command makes no package.
+// warnOfMissingPackages warns of each format of k in which the command does not seem to
+// make a package.
 func (d *draft) warnOfMissingPackages(k Keyring) {
 	command := strings.Join(d.command, "\n")
 	if k.Deb && !makesDeb.MatchString(command) {
@@ -90,6 +94,7 @@ func (d *draft) replaceRuleForGo(t *tree) error {
 	if err != nil {
 		return err
 	}
+	// Like the built-in rule, pass no linker flags.
 	d.buildGoPrograms(programs, append([]string{nativePlatform}, d.platforms...), nil)
 	d.platforms = nil
 	return nil

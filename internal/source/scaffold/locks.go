@@ -15,8 +15,10 @@ const (
 	npmLock   = "package-lock.json"
 )
 
-// lockCommand returns the shell command that writes a template's lock file and adds it to Git's index, or
-// "" if there is no such command. The command forces the addition, because libraries often ignore their locks.
+// lockCommand returns the shell command that writes the lock file named file and adds it to
+// Git's index, or "" if none is known. Builds have no network, so they need their
+// dependencies in committed lock files. The command forces the addition, because libraries
+// often list their lock files in .gitignore.
 func lockCommand(ctx context.Context, t *tree, file string) string {
 	const add = " && git add --force "
 	switch file {
@@ -35,9 +37,9 @@ func lockCommand(ctx context.Context, t *tree, file string) string {
 	return ""
 }
 
-// supplyNfpmLock adds nfpm's lock files, which are the same for all projects, as support
-// files if the draft uses nfpm. It adds nothing if the tree already has one of them, which
-// may be for another version.
+// supplyNfpmLock supplies the lock files of the packaging tool nfpm if the draft uses it,
+// so that they are written with the build file. They are the same for all projects. It adds
+// nothing if the tree already has one of them, which may be for another version.
 func (d *draft) supplyNfpmLock(t *tree) {
 	if !slices.Contains(d.locks, goreleaser.NfpmLock) {
 		return
@@ -51,8 +53,9 @@ func (d *draft) supplyNfpmLock(t *tree) {
 	d.supportFiles = files
 }
 
-// warnOfMissingLocks warns of each lock file that the build requires and the tree lacks,
-// with the command that writes it.
+// warnOfMissingLocks warns of each lock file of the draft that is neither in the tree nor
+// written with the build file, with the command that writes it. It also warns if the build
+// uses Go and the module cannot be read.
 func (d *draft) warnOfMissingLocks(ctx context.Context, t *tree) {
 	if d.usesGo(t) {
 		// go.sum needs no entry in locks. If it lacks a module, the error names go mod tidy.
@@ -67,8 +70,9 @@ func (d *draft) warnOfMissingLocks(ctx context.Context, t *tree) {
 	}
 }
 
-// AdviseOnMissingLocks adds to an error the commands that write the lock files which the
-// build file names and the commit still lacks.
+// AdviseOnMissingLocks adds to err the commands that write missing lock files. It covers
+// the lock files of the templates, such as Cargo.lock, that the build file names and the
+// commit lacks.
 func AdviseOnMissingLocks(ctx context.Context, s Source, err error) error {
 	t := &tree{Source: s}
 	named := project.LockPaths([]byte(t.text(project.FileName)), s.subdirectory)

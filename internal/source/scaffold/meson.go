@@ -16,6 +16,7 @@ var (
 	mesonFormats  = regexp.MustCompile(`--formats[= ]((?:(?:xztar|gztar|zip),?)+)`)
 )
 
+// mesonTools maps patterns in Meson files to the Debian packages that they require.
 var mesonTools = []tool{
 	{`'cpp'`, "g++"},
 	{`'vala'`, "valac"},
@@ -39,6 +40,9 @@ func mesonProject(t *tree) (name, version string) {
 	return group(mesonName, found[0].arg(0)), version
 }
 
+// describeIgnoredMeson returns a sentence about what the release of a Meson project lacks
+// without a build file, or "" if t is no such project or runs Meson as part of a Python
+// build.
 func describeIgnoredMeson(t *tree) string {
 	if !t.has("meson.build") || buildsWheelWith(t, "meson") {
 		return ""
@@ -46,6 +50,9 @@ func describeIgnoredMeson(t *tree) string {
 	return "meson.build is ignored: no .tar.xz is built with meson dist, and no dist script is run"
 }
 
+// draftMeson is the template for Meson projects. It drafts a build file that releases the
+// source, with meson dist if the project has dist scripts. If the project needs debs or
+// rpms, the build also compiles it. It returns nil for a tree without meson.build.
 func draftMeson(t *tree) (*draft, error) {
 	if !t.has("meson.build") {
 		return nil, nil
@@ -87,6 +94,7 @@ func (d *draft) prepareMeson(text string) {
 	d.installTools(slices.Concat(mesonTools, docBookTools), text)
 	places := map[string][]string{"dependency": asModule, "find_library": asLibrary, "find_program": asProgram}
 	for _, c := range calls(text, "dependency|find_library|find_program") {
+		// Skip optional dependencies, and threads, which Meson provides itself.
 		if name := group(mesonName, c.arg(0)); name != "threads" && !slices.ContainsFunc(c.args, mesonOptional.MatchString) {
 			d.need(places[c.name], name)
 		}
@@ -102,6 +110,7 @@ func (d *draft) installWithMeson(t *tree, text string) {
 	// Debian's directory for libraries has the architecture in its name, and is wrong on rpm systems.
 	d.addCommands(`meson setup "$HOME/build" --buildtype=release --strip --prefix=/usr --libdir=lib --wrap-mode=nodownload`,
 		`meson install -C "$HOME/build" --destdir `+installRoot)
+	// Meson states no description of the project.
 	d.packInstallRoot(t, "", group(mesonLicense, t.code("meson.build")))
 	if !mesonInstall.MatchString(text) {
 		d.warnOfNoInstallRule("install: true to executable() in meson.build")

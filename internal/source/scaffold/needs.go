@@ -25,8 +25,9 @@ var (
 	asProgram = []string{"bin/%", "sbin/%"}
 )
 
-// need records that the build requires any one of names, at one of the path patterns in
-// places.
+// need records in the draft of a build file that the build requires any one of names, at
+// one of the path patterns in places. [draft.lookUpNeeds] later finds the Debian packages
+// that have such files. need ignores names that are not literal, and needs beyond maxNeeds.
 func (d *draft) need(places []string, names ...string) {
 	var n apt.Need
 	for _, name := range names[:min(len(names), maxNeeds)] {
@@ -92,12 +93,14 @@ func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
 // match the regular expression pattern.
 type tool struct{ pattern, packages string }
 
-// docBookTools download DocBook's schemas and style sheets unless these are installed, and a build has no network.
+// docBookTools maps DocBook's programs to their packages, including the schemas and style
+// sheets. The programs would otherwise download these, and a build has no network.
 var docBookTools = []tool{
 	{`\bxsltproc\b`, "xsltproc docbook-xsl docbook-xml"},
 	{`\ba2x\b`, "asciidoc-base docbook-xsl docbook-xml"},
 }
 
+// installTools adds to the draft the packages of each of tools whose pattern matches text.
 func (d *draft) installTools(tools []tool, text string) {
 	for _, t := range tools {
 		if regexp.MustCompile(t.pattern).MatchString(text) {
@@ -110,7 +113,8 @@ func (d *draft) installTools(tools []tool, text string) {
 type call struct {
 	name string
 	args []string // at least one
-	// rest is the text after the opening parenthesis, including some lines after the call.
+	// rest is up to 600 bytes of the text after the opening parenthesis, which may extend
+	// beyond the call.
 	rest string
 }
 
@@ -134,6 +138,8 @@ func calls(text, names string) []call {
 	return found
 }
 
+// splitArguments splits text at the commas outside brackets, up to the parenthesis that
+// closes the call.
 func splitArguments(text string) []string {
 	var args []string
 	var depth, start int

@@ -13,6 +13,8 @@ import (
 
 func (p *npmPackage) identity() (name, version string) { return p.Name, p.Version }
 
+// describeIgnoredNPM returns a sentence about what the release of an npm project lacks
+// without a build file, or "" if t publishes no npm package.
 func describeIgnoredNPM(t *tree) string {
 	if _, published, err := npmPackages(t); err == nil && published == nil {
 		return ""
@@ -20,6 +22,9 @@ func describeIgnoredNPM(t *tree) string {
 	return "package.json is ignored: npm pack is not run, and the source tarball is not an npm package"
 }
 
+// draftNPM is the template for npm projects. It drafts a build file that runs the project's
+// build scripts, and then npm pack for the packages that are released together. It returns
+// nil if t publishes no npm package.
 func draftNPM(t *tree) (*draft, error) {
 	if err := t.checkNoMember("package.json", npmLock); err != nil {
 		return nil, err
@@ -56,6 +61,7 @@ func draftNPM(t *tree) (*draft, error) {
 // npmVersionFromTag matches the signs of a version that is set only for publishing.
 var npmVersionFromTag = regexp.MustCompile(`semantic-release|npm version .*(\$|from-git)`)
 
+// inDir returns a shell command that runs command in the package's directory.
 func (p *npmPackage) inDir(command string) string {
 	if p.dir == "." {
 		return command
@@ -68,6 +74,8 @@ func (p *npmPackage) packScripts() string {
 	return strings.TrimSpace(p.script("prepack") + "\n" + p.script("prepare") + "\n" + p.script("postpack"))
 }
 
+// needsDependenciesToPack reports whether npm pack runs scripts or bundles dependencies for
+// p.
 func (p *npmPackage) needsDependenciesToPack() bool {
 	return p.packScripts() != "" || p.Bundle != nil || p.Bundled != nil
 }
@@ -79,8 +87,8 @@ var (
 	npmRun = regexp.MustCompile(`\Anpm run [\w:.-]+\z`)
 )
 
-// buildSteps returns the commands in scripts that may produce files. all is true if no
-// command was left out.
+// buildSteps returns the commands in scripts that may produce files, which are those that
+// npmChore does not match. keptAll is true if no command was left out.
 func buildSteps(scripts string) (steps []string, keptAll bool) {
 	keptAll = true
 	for step := range strings.SplitSeq(strings.ReplaceAll(scripts, "\n", "&&"), "&&") {
@@ -97,7 +105,8 @@ func buildSteps(scripts string) (steps []string, keptAll bool) {
 // npmBuilds returns the commands that must run before npm pack.
 func npmBuilds(t *tree, d *draft, top *npmPackage, packages []*npmPackage) []string {
 	var lines []string
-	// Only the script of the workspace knows the order of its members.
+	// If the top package only holds the workspace, use its build script, because only that
+	// knows the order of the members.
 	builtTogether := !slices.Contains(packages, top) && top.script("build") != ""
 	if builtTogether {
 		lines = append(lines, "npm run build")
@@ -115,7 +124,8 @@ func npmBuilds(t *tree, d *draft, top *npmPackage, packages []*npmPackage) []str
 }
 
 // buildCalls returns the commands that run the package's build scripts. It skips a script
-// that npm's hooks run anyway, or whose results seem to be committed.
+// that npm's hooks run anyway. Unless CI runs the script, it also skips one whose results
+// seem to be committed.
 func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
 	var names, calls []string
 	if p.dir == "." {
@@ -128,7 +138,7 @@ func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
 	hooks := p.packScripts() + "\n" + p.script("prepublish") + "\n" + p.script("prepublishOnly")
 	for _, name := range names {
 		switch {
-		case p.publishDir == "" && p.isRunBy(name, hooks): // another directory has other hooks
+		case p.publishDir == "" && p.isRunBy(name, hooks): // hooks count only if p's own directory is packed
 		case required:
 			calls = append(calls, "npm run "+name)
 		default:
@@ -147,13 +157,14 @@ func (p *npmPackage) buildScript() string {
 	return ""
 }
 
-// isRunBy reports whether the text hooks runs the script name or does the same.
+// isRunBy reports whether the text hooks seems to run the script name or to do the same.
 func (p *npmPackage) isRunBy(name, hooks string) bool {
 	script := p.script(name)
 	return slices.Contains(strings.Fields(hooks), name) || strings.Contains(hooks, script) || script == "npm run prepare" || script == "npm run prepack"
 }
 
-// publishSteps returns the commands for the scripts that run before npm publish, but not before npm pack.
+// publishSteps returns the commands for the scripts that run before npm publish, but not
+// before npm pack. It leaves out their commands that npmChore matches.
 func (p *npmPackage) publishSteps() []string {
 	var lines []string
 	for _, name := range []string{"prepublish", "prepublishOnly"} {
@@ -189,6 +200,7 @@ func (p *npmPackage) lacksFiles(t *tree) bool {
 	})
 }
 
+// packNPM adds the command that packs p, and adds its tarball to the outputs.
 func (d *draft) packNPM(p *npmPackage) {
 	if dir := path.Join(p.dir, p.publishDir); dir == "." {
 		d.addCommands("npm pack")

@@ -6,6 +6,7 @@ import (
 	"strings"
 )
 
+// otherManager matches a call of a package manager other than npm.
 var otherManager = regexp.MustCompile(`\b(yarn|pnpm) `)
 
 // managerScript is a stand-in for yarn and pnpm. Like them, it runs the package's script of
@@ -15,6 +16,9 @@ case $1 in exec) shift; exec "$@" ;; run) shift ;; esac
 node -e 'process.exit(+!require("./package.json").scripts[process.argv[1]])' -- "$1" || exec "$@"
 exec npm run -- "$@"`
 
+// installNPMDependencies adds to the draft of a build file the commands that install the
+// dependencies of the top package and of packages, and the tools that their scripts call.
+// The build has only npm, so it gets managerScript in place of yarn or pnpm.
 func (d *draft) installNPMDependencies(t *tree, top *npmPackage, packages []*npmPackage) {
 	var dependencies, scripts []string
 	for _, p := range append([]*npmPackage{top}, packages...) {
@@ -24,7 +28,9 @@ func (d *draft) installNPMDependencies(t *tree, top *npmPackage, packages []*npm
 	if len(dependencies) > 0 {
 		d.installFromNPMLock(t)
 	}
-	if strings.Contains(top.script("postinstall")+top.script("prepare"), "patch-package") { // a bundle would silently lack the patches
+	// npm ci runs without install scripts, so apply the patches explicitly. A bundle would
+	// otherwise silently lack them.
+	if strings.Contains(top.script("postinstall")+top.script("prepare"), "patch-package") {
 		d.addCommands("npm exec patch-package")
 	}
 	text := strings.Join(scripts, "\n")
@@ -53,7 +59,7 @@ func lockOfOtherManager(t *tree) string {
 // npmInstallFlags returns the flags with which npm both writes the lock and installs from it.
 func npmInstallFlags(t *tree) string {
 	flags := " --ignore-scripts"
-	// Only npm fails if peer dependencies conflict.
+	// Unlike the other package managers, npm fails if peer dependencies conflict.
 	if lockOfOtherManager(t) != "" || legacyPeers.MatchString(t.releaseScripts()) {
 		flags += " --legacy-peer-deps"
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// npmPackage is a package.json. Members that have several forms are of type any.
+// npmPackage is the part of a package.json from which the build file for an npm project is
+// generated. Members that have several forms are of type any.
 type npmPackage struct {
 	Name            string         `json:"name"`
 	Version         string         `json:"version"`
@@ -36,8 +37,10 @@ type npmPackage struct {
 	Bundled         any            `json:"bundledDependencies"`
 	PublishConfig   map[string]any `json:"publishConfig"`
 
+	// dir is the directory of the package.json, or "." at the project's top.
 	dir string
-	// publishDir is the directory below dir that is packed in its place, or empty.
+	// publishDir is the directory below dir that is packed instead of dir, such as dist, or
+	// empty.
 	publishDir string
 }
 
@@ -100,9 +103,11 @@ var (
 	typesFile      = regexp.MustCompile(`\.d\.[cm]?ts\z`)
 )
 
-// entryPoints returns the files that users load or run, the most important first.
+// entryPoints returns the files that package.json names for users to load or run, beginning
+// with main and bin. It omits patterns with wildcards.
 func (p *npmPackage) entryPoints() []string {
-	// Other exports are often for development, and are not published.
+	// Of the exports, take only JavaScript and type declarations. The others are often for
+	// development, and are not published.
 	exports := slices.DeleteFunc(stringsIn(p.Exports), func(file string) bool { return !javaScriptFile.MatchString(file) })
 	types := slices.DeleteFunc(stringsIn(p.Exports), func(file string) bool { return !typesFile.MatchString(file) })
 	var files []string
@@ -114,14 +119,17 @@ func (p *npmPackage) entryPoints() []string {
 	return files
 }
 
-// resolves reports whether Node.js or TypeScript would find an entry point.
+// resolves reports whether has is true for entry, either as it is or with one of the usual
+// endings that Node.js and TypeScript try.
 func resolves(entry string, has func(string) bool) bool {
 	return slices.ContainsFunc([]string{"", ".js", ".json", ".node", ".d.ts", "/index.js", "/index.d.ts"}, func(ending string) bool {
 		return has(path.Clean(entry + ending))
 	})
 }
 
-// localDependency returns a dependency that only pnpm or Yarn would replace by a version, or "".
+// localDependency returns the first version among the dependencies that begins with
+// workspace: or catalog:, or "". Only pnpm and Yarn replace these by real versions when
+// they publish.
 func (p *npmPackage) localDependency() string {
 	for _, version := range stringsIn(p.Dependencies) {
 		if strings.HasPrefix(version, "workspace:") || strings.HasPrefix(version, "catalog:") {
@@ -147,7 +155,8 @@ func (p *npmPackage) isPublished(t *tree) bool {
 		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
 }
 
-// npmPackages returns the package at the top, and the published packages of its workspace.
+// npmPackages returns the package at the top, and the packages that seem to be published,
+// among it and the members of its workspace.
 func npmPackages(t *tree) (top *npmPackage, published []*npmPackage, err error) {
 	if !t.has("package.json") {
 		return nil, nil, nil

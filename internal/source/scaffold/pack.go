@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-// packScript makes a deb and an rpm from a directory. Each project commits a copy, so a later version
-// of reprosign cannot change the packages of an old tag.
+// packScript makes a deb and an rpm from a directory of installed files. A generated build
+// file calls it if the project has a package repository. Each project commits a copy, so a
+// later version of reprosign cannot change the packages of an old tag.
 //
 //go:embed pack.sh
 var packScript string
@@ -49,8 +50,10 @@ func (d *draft) packInstallRoot(t *tree, description, license string) {
 	}
 }
 
-// addPackStep adds the steps that pack the draft's payload, in the formats that the keyring's
-// repository has. The draft's list of packages must be complete, because it decides about the rpm.
+// addPackStep adds the steps that pack the draft's payload, in the formats of the project's
+// repository, which t.keyring gives. If that has both formats, the rpm is left out for a
+// program that seems to link Debian's libraries. So d.packages must be complete before the
+// call.
 func (d *draft) addPackStep(t *tree) {
 	d.name = packageName(cmp.Or(d.name, t.Name))
 	script := choosePackPath(t)
@@ -117,7 +120,8 @@ func choosePackPath(t *tree) string {
 // toolsNamedDev matches the packages that end in -dev, but add no shared library to a program.
 var toolsNamedDev = regexp.MustCompile(`\A(libc6|linux-libc|libclang|dpkg|xutils|systemd|autotools)-dev\z`)
 
-// libraryPackages returns the draft's packages that have a library to link against, sorted.
+// libraryPackages returns the draft's packages whose names suggest a library to link
+// against, sorted.
 func (d *draft) libraryPackages() []string {
 	var libraries []string
 	for _, name := range d.packages {

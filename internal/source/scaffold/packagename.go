@@ -12,12 +12,14 @@ import (
 // or packScript.
 var makesDeb = regexp.MustCompile(`(?m)^[^#\n]*(\.|-p |--packager[ =]|[/-]pack .* )deb\b`)
 
-// ReviewPackageName returns warnings if the build file seems to make debs, and no index could cover a deb
-// of a source with this name. It needs no built files, because each deb has its source's name in it.
+// ReviewPackageName returns warnings if the project's build file seems to make debs, and
+// name, under which the project is released, would keep them out of a signed apt index. It
+// checks a sample deb of that name, so it needs no built files.
 func (s Source) ReviewPackageName(name string) []string {
 	if !makesDeb.MatchString((&tree{Source: s}).text(project.FileName)) {
 		return nil
 	}
 	sample := packaging.Description{Kind: packaging.Deb, Name: name, Version: "1", Architecture: "all", Source: name, SourceVersion: "1"}
+	// The argument true states that the release is built from a Git tag.
 	return repository.PreviewPackages([]repository.PackageFile{{Description: sample, Ending: ".deb"}}, true).Warnings
 }

@@ -7,12 +7,14 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
-// warnOfDebiansPackage warns if the build's archives have a package with the given name. apt takes
-// the highest version from any repository, so customers could get Debian's package without noticing.
+// warnOfDebiansPackage adds a warning to the draft of a build file if the Debian archives
+// that the build uses have a package with the given name. apt takes the highest version
+// from any repository, so customers could get Debian's package instead of the project's
+// without noticing.
 func (d *draft) warnOfDebiansPackage(ctx context.Context, name string, o Options) {
 	config, err := o.Archives()
 	if err != nil {
-		return // The build uses no archives.
+		return // Without archives, there is nothing to check.
 	}
 	version, err := apt.PackageVersion(ctx, config, name)
 	if err != nil {
