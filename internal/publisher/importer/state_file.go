@@ -150,11 +150,11 @@ func (sf *stateFile) has(s source) bool {
 // changed.
 func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 	for _, b := range builds {
-		of := s
+		recorded := s
 		if b == archive.Independent {
-			of.Rebuild = ""
+			recorded.Rebuild = ""
 		}
-		if err := sf.write(stateKey(of) + " " + string(b)); err != nil {
+		if err := sf.write(stateKey(recorded) + " " + string(b)); err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,7 @@ const (
 )
 
 // The size to assume if a terminal does not report its own.
-const usualWidth, usualHeight = 80, 24
+const defaultWidth, defaultHeight = 80, 24
 
 // Display shows one line for the current activity, followed by the releases that are being
 // followed. It is safe for concurrent use. A nil Display shows nothing.
@@ -50,7 +50,7 @@ func On(w io.Writer) *Display {
 	return &Display{out: f, size: func() (int, int) {
 		width, height, err := term.GetSize(int(f.Fd()))
 		if err != nil || width < 2 || height < 2 {
-			return usualWidth, usualHeight
+			return defaultWidth, defaultHeight
 		}
 		return width, height
 	}}

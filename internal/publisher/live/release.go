@@ -25,27 +25,27 @@ type phase struct {
 }
 
 // advance returns a new phase for the activity what, or p if the activity has not changed.
-func (p phase) advance(what string) phase {
-	if what == p.activity {
+func (p phase) advance(activity string) phase {
+	if activity == p.activity {
 		return p
 	}
-	return phase{what, time.Now()}
+	return phase{activity, time.Now()}
 }
 
 func (p phase) age() time.Duration { return time.Since(p.since).Round(time.Second) }
 
-func (r *release) update(now *query.Release) {
-	if r.last == nil || r.last.Release != now.Release {
+func (r *release) update(latest *query.Release) {
+	if r.last == nil || r.last.Release != latest.Release {
 		*r = release{rebuilders: map[string]phase{}}
 	}
-	r.last = now
-	r.state = r.state.advance(now.State)
-	for _, v := range now.Votes {
-		what := v.View
+	r.last = latest
+	r.state = r.state.advance(latest.State)
+	for _, v := range latest.Votes {
+		activity := v.View
 		if pending(v) {
-			what = cmp.Or(v.Now, "no answer")
+			activity = cmp.Or(v.Now, "no answer")
 		}
-		r.rebuilders[v.Rebuilder] = r.rebuilders[v.Rebuilder].advance(what)
+		r.rebuilders[v.Rebuilder] = r.rebuilders[v.Rebuilder].advance(activity)
 	}
 }
 
