@@ -19,11 +19,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// stateFile is a locked, append-only text file that records the requested builds, one per
-// line. A line has the source's name, its version including the suffix of a binary-only
-// rebuild, and the build: any, all or (for pacman) binary. A line without the build, as
-// earlier versions of the program wrote it, stands for both builds. Lines that begin with #
-// are marks, which earlier versions read as unknown sources.
+// stateFile is a locked, append-only text file in which the import command records the
+// builds that it has requested, one per line, so that later runs skip them. An example is
+// "hello 2.10-3+b1 any".
+//
+// A line has the source's name, its version including the suffix of a binary-only rebuild,
+// and the build: any (the architecture-dependent packages), all (the independent ones) or
+// binary (both together, as for pacman). A line without the build, as earlier versions of
+// the program wrote it, stands for every build. Lines that begin with # are marks, which
+// earlier versions read as unknown sources.
 type stateFile struct {
 	file *durable.Locked
 	// the set of complete lines in the file
@@ -40,7 +44,7 @@ const (
 )
 
 // openStateFile opens or creates the state file at path, locks it, and reads it. fresh is
-// true if the file is empty, or if [stateFile.start] was interrupted.
+// true if the file has no complete line, or if [stateFile.start] was interrupted.
 func openStateFile(path string) (sf *stateFile, fresh bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, false, err
@@ -94,6 +98,7 @@ func (sf *stateFile) start(sources []source) error {
 	return sf.write(markStarted)
 }
 
+// write appends line, unless the file already has it.
 func (sf *stateFile) write(line string) error {
 	if sf.seen[line] {
 		return nil
@@ -151,6 +156,7 @@ func (sf *stateFile) has(s source) bool {
 func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 	for _, b := range builds {
 		recorded := s
+		// A binary-only rebuild does not change these packages; see hasBuild.
 		if b == archive.Independent {
 			recorded.Rebuild = ""
 		}
@@ -161,8 +167,9 @@ func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 	return nil
 }
 
-// addPart records the build b while other builds of s may still follow. It skips a version
-// that no index lists, because [stateFile.has] would then mistake one build for all.
+// addPart records the build b while other builds of s may still follow. It records nothing
+// if the archives' indexes list no build of s, because [stateFile.has] would then mistake
+// one build for all.
 func (sf *stateFile) addPart(s source, b archive.Packages) error {
 	if len(s.builds()) == 0 {
 		return nil
@@ -170,8 +177,8 @@ func (sf *stateFile) addPart(s source, b archive.Packages) error {
 	return sf.add(s, b)
 }
 
-// tryFormat is the format of a release's try, which follows the release id on each line of
-// the file at [stateFile.openPath].
+// tryFormat is the format of a release's [archive.Try], which says what the release builds
+// and how. It follows the release id on each line of the file at [stateFile.openPath].
 const tryFormat = "%q %q %q %q %q"
 
 func parseOpenRelease(line string) (s publisher.Submitted, err error) {

@@ -23,9 +23,9 @@ const (
 	tagUserAttribute = 17
 )
 
-// certificate is a primary key with its subkeys, parsed as strictly as clients parse it.
-// Unlike package openpgp, this package does not skip keys that it cannot read, and does not
-// move a misplaced revocation to its key.
+// certificate is an OpenPGP primary key with its subkeys, parsed to show what clients (apt,
+// rpm and pacman) would see. An unreadable key is an error instead of being skipped, and a
+// revocation counts only among the signatures that directly follow its key.
 type certificate struct {
 	binary []byte
 	keys   []*key // the primary key comes first
@@ -104,8 +104,9 @@ func parsePacket[T packet.Packet](p *packet.OpaquePacket) (T, error) {
 	return typed, err
 }
 
-// isRevokedBy reports whether s is a valid revocation of k, which is a key of c. The revocation of a
-// primary key also counts if k is a subkey, because a thief can bind a stolen key to a new primary key.
+// isRevokedBy reports whether s is a valid revocation of k, which is a key of c. A
+// revocation that k issued for itself as a primary key also counts if k is a subkey in c,
+// because a thief can bind a stolen key to a new primary key.
 func (c certificate) isRevokedBy(k *key, s *packet.Signature) bool {
 	switch s.SigType {
 	case packet.SigTypeKeyRevocation:
@@ -117,7 +118,9 @@ func (c certificate) isRevokedBy(k *key, s *packet.Signature) bool {
 	}
 }
 
-// hasRevocation reports whether clients find a revocation of k in c.
+// hasRevocation reports whether c has a valid copy of revocation where clients look for it,
+// directly after k. Clients do not apply a primary key's type of revocation to a subkey, so
+// that never counts.
 func (c certificate) hasRevocation(k *key, revocation *packet.Signature) bool {
 	if k.IsSubkey && revocation.SigType == packet.SigTypeKeyRevocation {
 		return false

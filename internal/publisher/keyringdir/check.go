@@ -16,13 +16,17 @@ type Installation struct {
 	// Named has the fingerprint of each signing key in any verified policy. This package
 	// calls these the named keys.
 	Named map[string]bool
-	// Revocations are binary signatures. [Dir.Check] verifies them.
+	// Revocations are binary revocation signatures from the coordinator. [Dir.Check]
+	// ignores those that do not verify.
 	Revocations [][]byte
 }
 
-// Accepted describes the keys that have passed [Dir.Check]. All keys are given by their fingerprints.
+// Accepted describes the keys that have passed [Dir.Check]. All keys are given by their
+// fingerprints.
 type Accepted struct {
-	// Own are the primary keys and subkeys that dnf and zypper get from [OwnKeysFile].
+	// Own are the primary keys and subkeys that dnf and zypper get from [OwnKeysFile]. The
+	// vendor has signed rpm packages with them without reprosign, so no policy needs to
+	// name them.
 	Own []string
 	// Subkeys are the additional subkeys that dnf and zypper get. No policy names them, but
 	// they are signed by the same primary key as a named key.
@@ -31,17 +35,21 @@ type Accepted struct {
 	Expires map[string]time.Time
 }
 
-// Check returns an error that names the file and the key if d has a key that no policy has named,
-// or a revoked key without its revocation. The key file for rpm may have no revoked key at all,
-// because rpm can ignore the revocation.
+// Check verifies that the keyring packages built from d would make users trust only the
+// installation's keys. It returns an error that names the file and the key if d has a key
+// that no policy has named, or a revoked key without its revocation. The key file for rpm
+// must not have a revoked key at all, because rpm can ignore the revocation.
 //
-// A named subkey vouches for its primary key. The key file for rpm may also have the keys that
-// [Accepted] lists, because old packages may have their signatures.
+// There are two exceptions. A primary key need not be named if one of its subkeys is. And
+// the key file for rpm may have the keys in [Accepted.Own] and [Accepted.Subkeys], because
+// old packages may have their signatures. Subkeys that no policy names are not checked for
+// revocations.
 func (d *Dir) Check(in Installation) (Accepted, error) {
 	ch := checker{named: in.Named, own: d.own, accepted: Accepted{Expires: map[string]time.Time{}}}
 	for _, binary := range in.Revocations {
 		p, err := packet.Read(bytes.NewReader(binary))
-		if s, ok := p.(*packet.Signature); ok && err == nil { // The server stores them unverified.
+		// The coordinator stores revocations unverified, so skip unreadable ones.
+		if s, ok := p.(*packet.Signature); ok && err == nil {
 			ch.revocations = append(ch.revocations, s)
 		}
 	}
@@ -63,6 +71,8 @@ type checker struct {
 	accepted    Accepted
 }
 
+// checkCertificate checks c, and adds its keys to ch.accepted where they belong there.
+// forRPM is true if c is from the key file for rpm.
 func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 	if err := ch.checkRevocations(c, forRPM); err != nil {
 		return err
@@ -96,14 +106,15 @@ func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 }
 
 // checkRevocations returns an error if c has a revoked key without its revocation or, if
-// forRPM is true, any revoked key. It skips subkeys that no policy names, because the
-// export does not collect their revocations.
+// forRPM is true, any revoked key. It skips subkeys that no policy names, because reprosign
+// trust export, which writes the directory, does not collect their revocations.
 func (ch *checker) checkRevocations(c certificate, forRPM bool) error {
 	for _, k := range c.keys {
 		if k.IsSubkey && !ch.named[k.fingerprint()] {
 			continue
 		}
-		// The server knows no revocation of the vendor's own keys, but such a key may carry one.
+		// The coordinator knows no revocation of the vendor's own keys, but such a key may
+		// carry one.
 		for _, revocation := range slices.Concat(ch.revocations, k.signatures) {
 			switch {
 			case !c.isRevokedBy(k, revocation):
@@ -117,8 +128,10 @@ func (ch *checker) checkRevocations(c certificate, forRPM bool) error {
 	return nil
 }
 
-// verifyNamedKeys verifies the self-signatures of each key in c that a policy names, and returns
-// the certificate of one such key. For a subkey, this proves that the subkey has signed its primary key.
+// verifyNamedKeys verifies the self-signatures of each key in c that a policy names,
+// records its expiry in ch.accepted, and returns the certificate of one such key. For a
+// subkey, this proves that the subkey has signed its primary key. It returns an error if c
+// has no named key.
 func (ch *checker) verifyNamedKeys(c certificate) (*openpgp.Published, error) {
 	var named *openpgp.Published
 	for _, k := range c.keys {
@@ -142,7 +155,8 @@ func (ch *checker) verifyNamedKeys(c certificate) (*openpgp.Published, error) {
 	return named, nil
 }
 
-// boundKeys returns the fingerprints of the keys in c that the primary key of named has signed.
+// boundKeys returns the fingerprints of the primary key of named, and of the subkeys in c
+// that this key has signed.
 func boundKeys(named *openpgp.Published, c certificate) []string {
 	joined := openpgp.Join(named)[0]
 	joined.AddSubkeys(c.binary)

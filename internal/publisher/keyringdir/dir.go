@@ -1,6 +1,8 @@
-// Package keyringdir checks the keys in a project's directory keyring/, from which a tag builds the
-// keyring packages. Customers trust these keys after their next upgrade, and nobody can review a
-// key by reading its armor. The scripts in the directory are left to human review.
+// Package keyringdir checks the OpenPGP keys in a project's directory keyring/. When the
+// project is released, the script keyring/build turns them into keyring packages, which
+// deliver keys to customers as an ordinary upgrade. Customers then trust these keys, and
+// nobody can review a key by reading its armor. The scripts in the directory are left to
+// human review.
 package keyringdir
 
 import (
@@ -18,7 +20,7 @@ import (
 const (
 	// Name is the directory's path in a project.
 	Name = "keyring"
-	// TrustFile is the path of the exported trust file.
+	// TrustFile is the path of the exported trust file, which holds the signed policies.
 	TrustFile = Name + "/trust.json"
 	// OwnKeysFile is the path of the keys with which the vendor has signed rpm packages without reprosign.
 	OwnKeysFile = Name + "/rpm-keys.asc"
@@ -41,18 +43,21 @@ type Dir struct {
 	keys  int           // the number that counts against maxKeys
 }
 
-// file is a file whose keys may reach customers.
+// file is a file whose keys may reach customers. forRPM is true for a key file that dnf and
+// zypper import.
 type file struct {
 	path         string
 	forRPM       bool
 	certificates []certificate
 }
 
-// Read reads the keys in the directory [Name] of project, and in its subdirectories. It skips the
-// trust file and the keys of the build's package archives, which no keyring package contains.
+// Read reads the keys in the directory [Name] of project, and in its subdirectories. It
+// skips the trust file and the keys of the build's package archives, which no keyring
+// package contains.
 //
-// It returns an error if a file has a secret key, or has anything that a client might read as a
-// key although Read cannot.
+// It returns an error if one of the other files has a secret key or a damaged block of
+// keys, if a key file or an apt source has an unexpected format, or if the directory
+// exceeds its limits.
 func Read(project fs.FS) (*Dir, error) {
 	d := new(Dir)
 	entries := 0
@@ -78,8 +83,9 @@ func Read(project fs.FS) (*Dir, error) {
 	return d, nil
 }
 
-// add reads the keys of the file name into d. A file with a name that keyring/build
-// installs must have the expected format. Any other file is only searched for keys.
+// add reads the keys of the file name into d. Key files and apt sources, which it
+// recognizes by their names, must have the expected format. Any other file is only searched
+// for keys.
 func (d *Dir) add(project fs.FS, name string) error {
 	data, err := ReadFile(project, name)
 	if err != nil {

@@ -20,6 +20,7 @@ var (
 	// blockStart matches the first line of a block of public or secret keys, but not a mention of that line in a sentence.
 	blockStart = regexp.MustCompile(`(?m)-----BEGIN PGP [A-Z]+ KEY BLOCK-----[ \t\r]*$`)
 
+	// fieldStart matches the first line of a deb822 field, and captures its name and value.
 	fieldStart = regexp.MustCompile(`^([A-Za-z0-9-]+):(.*)$`)
 )
 
@@ -54,7 +55,8 @@ func searchFile(data []byte) ([]certificate, error) {
 	return found, err
 }
 
-// isBinaryKey reports whether data begins with the packet of a public or secret primary key.
+// isBinaryKey reports whether data is not UTF-8 text, and begins with the packet of a
+// public or secret primary key.
 func isBinaryKey(data []byte) bool {
 	if utf8.Valid(data) { // A UTF-8 letter can begin with the same byte as such a packet.
 		return false
@@ -70,8 +72,10 @@ func isBinaryKey(data []byte) bool {
 	return tag == tagPublicKey || tag == tagSecretKey
 }
 
-// cutBlocks returns the certificates in the armored blocks of text, and the text without these blocks.
+// cutBlocks returns the certificates in the armored blocks of text, and the text without
+// these blocks. It returns an error for a damaged block or a block of secret keys.
 func cutBlocks(text string) (found []certificate, rest string, err error) {
+	// One block more than maxKeys is enough for [Dir.add] to reject the directory.
 	for _, block := range armoredBlock.FindAllStringSubmatch(text, maxKeys+1) {
 		// A client might take an armor line in a header for the start of another block.
 		if strings.Count(block[0], "-----BEGIN") > 1 {
@@ -125,8 +129,8 @@ func parseSources(data []byte) ([]certificate, error) {
 	return all, nil
 }
 
-// stanza maps each field name, in lower case, to the lines of its value, without their
-// indentation.
+// stanza maps each field name, in lower case, to the lines of its value. Continuation lines
+// are trimmed of white space.
 type stanza map[string][]string
 
 // parseStanzas parses a deb822 sources file. It rejects lines that different versions of

@@ -28,8 +28,8 @@ const (
 // The size to assume if a terminal does not report its own.
 const defaultWidth, defaultHeight = 80, 24
 
-// Display shows one line for the current activity, followed by the releases that are being
-// followed. It is safe for concurrent use. A nil Display shows nothing.
+// Display shows one line for the current activity, and below it the releases that were
+// passed to [Display.Follow]. It is safe for concurrent use. A nil Display shows nothing.
 type Display struct {
 	out  io.Writer
 	size func() (width, height int)
@@ -110,8 +110,8 @@ func (d *Display) change(apply func()) {
 	}
 }
 
-// lines returns the lines to draw, cut to the size of the terminal. A line that has
-// scrolled off the screen could not be erased.
+// lines returns the lines to draw. It cuts them to the size of the terminal, because a line
+// that has scrolled off the screen could not be erased.
 func (d *Display) lines() []string {
 	width, height := d.size()
 	var lines []string
@@ -121,6 +121,7 @@ func (d *Display) lines() []string {
 	for _, r := range d.releases {
 		lines = append(lines, r.lines(width)...)
 		if len(lines) >= height {
+			// Replace the rest with a summary, and leave one row of the terminal free.
 			lines = append(lines[:height-2], "… "+words.Count(len(d.releases), "release")+" in all")
 			break
 		}

@@ -24,7 +24,8 @@ type phase struct {
 	since    time.Time
 }
 
-// advance returns a new phase for the activity what, or p if the activity has not changed.
+// advance returns a phase for activity that starts now, or p if the activity has not
+// changed.
 func (p phase) advance(activity string) phase {
 	if activity == p.activity {
 		return p
@@ -34,6 +35,8 @@ func (p phase) advance(activity string) phase {
 
 func (p phase) age() time.Duration { return time.Since(p.since).Round(time.Second) }
 
+// update records the latest status of the release. A new attempt has another release ID,
+// and restarts all durations.
 func (r *release) update(latest *query.Release) {
 	if r.last == nil || r.last.Release != latest.Release {
 		*r = release{rebuilders: map[string]phase{}}
@@ -43,6 +46,7 @@ func (r *release) update(latest *query.Release) {
 	for _, v := range latest.Votes {
 		activity := v.View
 		if pending(v) {
+			// Now is what the rebuilder's heartbeats report, such as "building".
 			activity = cmp.Or(v.Now, "no answer")
 		}
 		r.rebuilders[v.Rebuilder] = r.rebuilders[v.Rebuilder].advance(activity)
@@ -77,7 +81,8 @@ func voter(v query.Vote) string {
 	return v.Operator + " (" + v.Rebuilder + ")"
 }
 
-// wrap breaks a text into indented lines that are shorter than width.
+// wrap breaks text at white space into indented lines that are shorter than width, unless a
+// single word is too long.
 func wrap(text string, width int) (lines []string) {
 	for word := range strings.FieldsSeq(text) {
 		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) < width {

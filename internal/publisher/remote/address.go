@@ -26,9 +26,9 @@ var (
 	notInBranchName = regexp.MustCompile(`[ ~^?*\[\\]|\.\.|@\{`)
 )
 
-// Address is the location of a hosted repository. It is either an rclone path, which may
-// also be a local directory, or a directory in a Git branch, written as
-// git+URL#BRANCH:PATH.
+// Address is the location of a hosted package repository. It is either a bucket, given as
+// an rclone path, which may also be a local directory, or a directory in a Git branch,
+// written as git+URL#BRANCH:PATH.
 type Address struct {
 	text string
 
@@ -60,6 +60,7 @@ func parseBranch(text string) (Address, error) {
 	if url == "" || branch == "" || notInBranchName.MatchString(branch) {
 		return Address{}, failure.Advise(failure.Usagef("%s names no branch", text), "write git+URL#BRANCH or git+URL#BRANCH:PATH")
 	}
+	// Reject empty and hidden elements, which include "." and "..".
 	if strings.Contains("/"+path, "/.") || strings.Contains("/"+path, "//") {
 		return Address{}, failure.Advise(failure.Usagef("%s is not a plain path inside the branch", path), "write a path such as apt")
 	}

@@ -23,7 +23,9 @@ const (
 	noJekyll = ".nojekyll"
 )
 
-// branch is a host that is a directory in a Git branch. The branch need not exist yet.
+// branch is a [host] that keeps a package repository in a directory of a Git branch. The
+// branch need not exist yet. A name is relative to that directory, and a path is relative
+// to the top of the branch.
 type branch struct {
 	address Address
 	clone   clone
@@ -79,7 +81,8 @@ func (b *branch) fetch(ctx context.Context) error {
 	return nil
 }
 
-// nameOf returns the name in the repository of a path in the branch. ok is false for a path outside the repository.
+// nameOf returns the name in the package repository of a path in the branch. ok is false
+// for a path outside the address's directory.
 func (b *branch) nameOf(path string) (name string, ok bool) {
 	if b.address.path == "" {
 		return path, true
@@ -87,10 +90,13 @@ func (b *branch) nameOf(path string) (name string, ok bool) {
 	return strings.CutPrefix(path, b.address.path+"/")
 }
 
-// checkTree returns an error unless the address's path is missing, or is a directory with only regular files.
+// checkTree returns an error unless the address's path is missing, or is a directory with
+// only regular files whose names pass [checkName].
 func (b *branch) checkTree(tree map[string]treeEntry) error {
 	for path, entry := range tree {
 		name, isInside := b.nameOf(path)
+		// An entry is in the way if it takes the place of the address's directory or of one
+		// of its parents.
 		isInTheWay := strings.HasPrefix(b.address.path+"/", path+"/")
 		switch {
 		case !isInside && !isInTheWay:
@@ -137,7 +143,8 @@ func (b *branch) get(ctx context.Context, names []string, dir string) error {
 	}
 	err := b.clone.fetchBlobs(ctx, ids)
 	if gitErrorContains(err, "unadvertised object") && !b.clone.isComplete {
-		// With version 0 of Git's protocol, a server may support filters, but refuse requests for single blobs.
+		// With version 0 of Git's protocol, a server may support filters, but refuse
+		// requests for single blobs. Start again with a clone that fetches all blobs.
 		b.clone = clone{git: b.clone.git, dir: b.clone.dir + "-complete", isComplete: true}
 		b.tree = nil
 		return b.get(ctx, names, dir)
@@ -169,6 +176,7 @@ func (b *branch) apply(ctx context.Context, c change) error {
 		edit.deleted = append(edit.deleted, b.pathOf(name))
 	}
 	if b.wantsNoJekyll() {
+		// Reading the null device yields an empty file.
 		edit.files[noJekyll] = os.DevNull
 	}
 	tree, err := b.draft(ctx, edit)
@@ -181,7 +189,8 @@ func (b *branch) apply(ctx context.Context, c change) error {
 	return b.pushDraft(ctx, edit, tree)
 }
 
-// wantsNoJekyll reports whether the branch lacks .nojekyll, and has no site that needs Jekyll.
+// wantsNoJekyll reports whether the branch lacks .nojekyll, and shows no sign of a site
+// that needs Jekyll: no _config.yml at its top, and no .md file.
 func (b *branch) wantsNoJekyll() bool {
 	for path := range b.tree {
 		if path == noJekyll || path == "_config.yml" || strings.HasSuffix(path, ".md") {
@@ -191,8 +200,8 @@ func (b *branch) wantsNoJekyll() bool {
 	return true
 }
 
-// probe checks for write access by pushing an empty commit. git push --dry-run would not
-// run the server's hooks and rules.
+// probe checks for write access by pushing a commit that changes no file. git push
+// --dry-run would not run the server's hooks and rules.
 func (b *branch) probe(ctx context.Context) error {
 	if err := b.open(ctx); err != nil {
 		return err
@@ -205,7 +214,8 @@ func (b *branch) probe(ctx context.Context) error {
 	return b.pushDraft(ctx, edit, tree)
 }
 
-// draft applies an edit to the tip's tree in the clone, and returns the new tree.
+// draft applies an edit to the tip's tree, stores the result in the clone as the draft of
+// the next commit, and returns the new tree.
 func (b *branch) draft(ctx context.Context, edit change) (map[string]treeEntry, error) {
 	if err := b.clone.writeDraft(ctx, b.tip, edit); err != nil {
 		return nil, fmt.Errorf("preparing a commit for %s: %w", b.address, err)
@@ -214,7 +224,8 @@ func (b *branch) draft(ctx context.Context, edit change) (map[string]treeEntry, 
 }
 
 // pushDraft commits and pushes the draft. edit is the change that produced the draft, and
-// tree is its content. It returns errMoved if another commit has reached the branch first.
+// tree is its content. If the push fails, it fetches the branch, and returns errMoved if
+// the tip is now another commit.
 func (b *branch) pushDraft(ctx context.Context, edit change, tree map[string]treeEntry) error {
 	parent := b.tip
 	commit, err := b.clone.commitDraft(ctx, parent, edit.subject)

@@ -32,11 +32,13 @@ var rcloneSettings = []string{
 	"RCLONE_ASK_PASSWORD=false",
 }
 
-// bucket is a host that rclone reads and writes.
+// bucket is a [host] that rclone reads and writes, such as an S3 bucket or a local
+// directory.
 type bucket struct {
 	address Address
 	rclone  string // the program's path
-	work    string
+	// work is the directory for temporary files.
+	work string
 }
 
 func newBucket(a Address, work string) (host, error) {
@@ -84,6 +86,8 @@ func (b *bucket) get(ctx context.Context, names []string, dir string) error {
 	return nil
 }
 
+// apply uploads the files of c in groups (see [step]), so that a file arrives before the
+// index that refers to it. It deletes files last.
 func (b *bucket) apply(ctx context.Context, c change) error {
 	var steps [stepCount]map[string]string
 	for name, path := range c.files {
@@ -137,6 +141,8 @@ func (b *bucket) delete(ctx context.Context, names []string) error {
 	return nil
 }
 
+// probe checks for write access by uploading the empty file probeName and deleting it
+// again.
 func (b *bucket) probe(ctx context.Context) error {
 	if err := createEmpty(b.work, []string{probeName}); err != nil {
 		return err

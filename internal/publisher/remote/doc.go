@@ -1,6 +1,7 @@
 // Package remote copies a package repository from the host that serves it, and back. The
 // host is a bucket, which is reached through rclone, or a directory in a Git branch, which
-// is reached through git. Both programs are found in PATH, and get the user's environment.
+// is reached through git. Both programs are found in PATH, and get the user's environment
+// with a few changes.
 //
 // [Download] and [DownloadIndexes] return a [Copy]. The caller changes the files in its
 // directory, and calls [Copy.Upload]. Times, sizes and a bucket's checksums cannot be
