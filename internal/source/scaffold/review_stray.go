@@ -53,8 +53,8 @@ func strayBuildFile(t *tree) string {
 		}
 		for _, file := range t.list(dir, "*") {
 			name := path.Base(file)
-			named := buildFileLike.MatchString(name) && path.Ext(name) != "" || dir == ".reprosign" && matchesAny([]string{"*.y*ml"}, name)
-			if named && (strings.EqualFold(file, project.FileName) || buildSetting.MatchString(t.text(file))) {
+			hasSimilarName := buildFileLike.MatchString(name) && path.Ext(name) != "" || dir == ".reprosign" && matchesAny([]string{"*.y*ml"}, name)
+			if hasSimilarName && (strings.EqualFold(file, project.FileName) || buildSetting.MatchString(t.text(file))) {
 				return file
 			}
 		}

@@ -43,11 +43,11 @@ func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 		return points
 	}
 	slices.SortStableFunc(all, func(a, b M) int { return rank(b) - rank(a) })
-	_, released := all[0].identity()
+	_, mainVersion := all[0].identity()
 	var together []M
 	var others []string
 	for _, m := range all {
-		if name, version := m.identity(); version == released {
+		if name, version := m.identity(); version == mainVersion {
 			together = append(together, m)
 		} else {
 			others = append(others, name)

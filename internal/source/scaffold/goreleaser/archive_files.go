@@ -15,8 +15,8 @@ import (
 // returns a member's path in the staging directory.
 func (t *translator) archiveFiles(s scope, files *node, staged func(member string) string) (inPlace []string, moves block) {
 	if files == nil {
-		usual := []string{"LICENSE*", "license*", "README*", "readme*", "CHANGELOG*", "changelog*"}
-		return slices.DeleteFunc(usual, func(pattern string) bool { return !t.matches(pattern) }), nil
+		defaultPatterns := []string{"LICENSE*", "license*", "README*", "readme*", "CHANGELOG*", "changelog*"}
+		return slices.DeleteFunc(defaultPatterns, func(pattern string) bool { return !t.matches(pattern) }), nil
 	}
 	for _, f := range files.Items() {
 		from, _ := s.text(cmp.Or(f.Get("src"), f))

@@ -65,17 +65,17 @@ type node = yamlnode.Node
 type translator struct {
 	Release
 
-	tree         fs.FS
-	config       *node
-	variables    []*variable
-	hasHooks     bool              // hooks may create files that the tree lacks
-	made         map[string]bool   // file names taken by reserveName
-	packaged     map[string]target // the first target of each package, format and architecture
-	expected     []repository.PackageFile
-	preparations []*preparation
-	usesPlace    bool // see [placeFunction]
-	noted        map[string]bool
-	work         int // see [MaxWork]
+	tree          fs.FS
+	config        *node
+	variables     []*variable
+	hasHooks      bool              // hooks may create files that the tree lacks
+	reservedNames map[string]bool   // file names taken by reserveName
+	packaged      map[string]target // the first target of each package, format and architecture
+	expected      []repository.PackageFile
+	preparations  []*preparation
+	usesPlace     bool // see [placeFunction]
+	seenMessages  map[string]bool
+	work          int // see [MaxWork]
 }
 
 // Translate translates the goreleaser configuration in text. It returns nil and no error if
@@ -90,7 +90,7 @@ func Translate(text string, p Project) (*Release, error) {
 	}
 	t := &translator{
 		Release: Release{Name: p.Name}, tree: p.Tree, config: config,
-		made: map[string]bool{}, packaged: map[string]target{}, noted: map[string]bool{},
+		reservedNames: map[string]bool{}, packaged: map[string]target{}, seenMessages: map[string]bool{},
 	}
 	if p.NeedsPackages && config.Get("nfpms") == nil {
 		if err := t.addDefaultPackages(p.Maintainer); err != nil {
@@ -128,7 +128,7 @@ func Translate(text string, p Project) (*Release, error) {
 	switch {
 	case t.work > MaxWork:
 		return nil, errors.New("it has too many targets and settings for one build file")
-	case len(t.made)+len(t.packaged) == 0 || len(plans) == 0:
+	case len(t.reservedNames)+len(t.packaged) == 0 || len(plans) == 0:
 		return nil, fmt.Errorf("none of its files can be built: %s", cmp.Or(strings.Join(t.Warnings, "; "), "it has no valid target"))
 	}
 	return &t.Release, nil
@@ -149,10 +149,10 @@ func (t *translator) spend(bytes int) bool {
 // addOnce appends text to lists unless it was added before, since each target can cause the
 // same message.
 func (t *translator) addOnce(text string, lists ...*[]string) {
-	if !t.spend(len(text)) || t.noted[text] {
+	if !t.spend(len(text)) || t.seenMessages[text] {
 		return
 	}
-	t.noted[text] = true
+	t.seenMessages[text] = true
 	for _, list := range lists {
 		*list = append(*list, text)
 	}
@@ -184,11 +184,11 @@ func (t *translator) warnUnknownSettings(n *node, section, known string) {
 // reserveName reserves name for an output file. If the name is taken or invalid, it records
 // an omission and returns false.
 func (t *translator) reserveName(name string) bool {
-	if t.made[name] || name == "" || name[0] == '.' || strings.Contains(name, "/") {
+	if t.reservedNames[name] || name == "" || name[0] == '.' || strings.Contains(name, "/") {
 		t.omitf("left out: a file named %.100q, because that name is already used or is not a valid file name", t.toShellVariables(name))
 		return false
 	}
-	t.made[name] = true
+	t.reservedNames[name] = true
 	return true
 }
 
