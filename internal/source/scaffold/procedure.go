@@ -32,7 +32,8 @@ func (t *tree) ciFiles() []string {
 	return append(t.list(".github/workflows", "*.y*ml"), gitLabFile, ".circleci/config.yml", ".travis.yml", "appveyor.yml", ".appveyor.yml")
 }
 
-// releaseFiles returns the scripts and instructions for a release.
+// releaseFiles returns the paths of the files whose names suggest scripts or instructions
+// for a release.
 func (t *tree) releaseFiles() []string {
 	var names []string
 	for _, name := range slices.Concat(t.find("*[Rr]eleas*", "*RELEAS*", "*dist*", "*tarball*", "*tgz*"), t.list(".github", "*"), t.list(".ci", "*")) {
@@ -56,12 +57,16 @@ func (t *tree) texts(names []string) string {
 	return all.String()
 }
 
-// releaseScripts returns the text of all files that may describe how a release is made.
+// releaseScripts returns the text of the CI files and of [tree.releaseFiles], which may
+// describe how a release is made.
 func (t *tree) releaseScripts() string { return t.code(t.ciFiles()...) + t.texts(t.releaseFiles()) }
 
-// procedure describes how a project has published its releases so far.
+// procedure describes how a project has published its releases so far, as guessed from its
+// CI files and release scripts. A generated build file follows it where possible, and warns
+// of the rest.
 type procedure struct {
-	// uploads has FILE:LINE of the first upload step in each CI file that has one.
+	// uploads has FILE:LINE of the first upload step in each CI file that has one and does
+	// not already run reprosign.
 	uploads []string
 	// packer is the first script or instruction that makes an archive by itself, or "".
 	packer string
@@ -95,8 +100,8 @@ var (
 	checksumsName   = regexp.MustCompile(`(?m)(?:sha256sum|shasum -a ?256) .*(?:>|\| *tee) *"?(?:\S*/)?((?i:sha256|checksum)[\w.-]{0,40})"?\s*$`)
 )
 
-// checksums returns the value for the build file's setting checksums, or "" if the
-// procedure publishes none.
+// checksums returns the value for the build file's setting checksums, such as SHA256SUMS or
+// *.sha256, or "" if it finds no SHA-256 checksum file in the procedure.
 func (p procedure) checksums() string {
 	if ending := group(checksumsEnding, p.text); ending != "" {
 		return "*" + ending

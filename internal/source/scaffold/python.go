@@ -13,6 +13,9 @@ import (
 
 const pythonKind = "Python"
 
+// draftPython is the template for Python projects. It drafts a build file that selects the
+// built-in rule for Python, which builds an sdist and a wheel without a command. It returns
+// nil if that rule does not apply.
 func draftPython(t *tree) (*draft, error) {
 	if !t.rules.Python {
 		return nil, nil
@@ -42,7 +45,8 @@ func (d *draft) lockPythonTools(t *tree, p *project.Project) {
 	d.locks = []string{project.PythonLock}
 }
 
-// pythonLock returns the smallest lock file that has all tools, or "".
+// pythonLock searches the usual places for lock files that have all tools, and returns the
+// one with the fewest packages, or "".
 func pythonLock(t *tree, tools []string) (best string) {
 	fewest := math.MaxInt
 	for _, file := range slices.Concat(t.find("pylock*.toml", "*requirements*.txt", "*build*.txt"), t.list("requirements", "*.txt"), t.list(".github/requirements", "*.txt")) {
@@ -71,8 +75,8 @@ var (
 	urlDependency = regexp.MustCompile(`@\s*[\w+]+://`)
 )
 
-// refusedByPythonIndex returns the reasons why PyPI would reject files that the built-in
-// rules build.
+// refusedByPythonIndex returns the reasons that the tree shows why PyPI would reject the
+// files of the built-in rules.
 func refusedByPythonIndex(t *tree) []Finding {
 	if !t.rules.Python {
 		return nil
@@ -87,7 +91,7 @@ func refusedByPythonIndex(t *tree) []Finding {
 	var file struct {
 		Project map[string]any `toml:"project"`
 	}
-	_ = project.ParseTOML([]byte(t.text("pyproject.toml")), &file) // the rule has read it
+	_ = project.ParseTOML([]byte(t.text("pyproject.toml")), &file) // the built-in rule has already parsed it
 	if slices.ContainsFunc(stringsIn([]any{file.Project["dependencies"], file.Project["optional-dependencies"]}), urlDependency.MatchString) {
 		found = append(found, Finding{Text: "PyPI refuses a dependency on a URL, which pyproject.toml has", Advice: "depend on a released version"})
 	}
@@ -134,8 +138,9 @@ const adviceNewerPython = "old build tools do this; reprosign build --init says 
 
 var flitCommand = regexp.MustCompile(`\bflit (build|publish)\b.*`)
 
-// describeIgnoredFlit returns a warning if the project runs flit build or flit publish,
-// which pack other files than flit's build back-end. Otherwise it returns "".
+// describeIgnoredFlit returns a warning if the built-in rule for Python applies, and the
+// project runs flit build or flit publish without --no-use-vcs. These commands pack other
+// files than flit's build back-end. Otherwise it returns "".
 func describeIgnoredFlit(t *tree) string {
 	if !t.rules.Python {
 		return ""

@@ -30,7 +30,10 @@ const (
 )
 
 // Review returns the likely problems of a release of s, as far as the tree shows them
-// before a build. checkout is the working directory that the commit is from, or empty.
+// before a build. rules describes what is built. Unless the project's build file chooses
+// that (rules.Chosen), the built-in rules apply, which know only source tarballs, Python
+// and Go, and Review reports what they leave out. checkout is the working directory that
+// the commit is from, or empty.
 func Review(s Source, rules project.Summary, checkout string) []Finding {
 	t := &tree{Source: s, rules: rules}
 	var found []Finding
@@ -72,6 +75,8 @@ func ignoredFindings(t *tree) []Finding {
 	return projectBelow(t)
 }
 
+// ignoredUploadFindings returns a finding if the project's CI seems to upload files that
+// the built-in rules do not make. ignoredFindings covers projects that use goreleaser.
 func ignoredUploadFindings(t *tree) []Finding {
 	if text := readProcedure(t).describeIgnored(); text != "" && !usesGoreleaser(t) {
 		return []Finding{{Text: text, Advice: adviceCommand}}
@@ -79,7 +84,8 @@ func ignoredUploadFindings(t *tree) []Finding {
 	return nil
 }
 
-// projectBelow finds a project in a subdirectory of a tree that has none at its top.
+// projectBelow returns a finding if a directory directly below the top of t seems to hold a
+// project.
 func projectBelow(t *tree) []Finding {
 	for _, dir := range t.list(".", "[^.]*") {
 		for _, name := range []string{"configure.ac", "pyproject.toml", "go.mod", "meson.build", "Cargo.toml", "package.json", "CMakeLists.txt"} {
@@ -118,6 +124,8 @@ var otherSystems = []struct{ pattern, product string }{
 	{"wscript", "output of waf"},
 }
 
+// describeIgnoredOthers returns a sentence about the first of otherSystems that t uses, or
+// else the result of describeIgnoredFlit.
 func describeIgnoredOthers(t *tree) string {
 	for _, s := range otherSystems {
 		if files := t.list(".", s.pattern); files != nil {
@@ -129,9 +137,9 @@ func describeIgnoredOthers(t *tree) string {
 
 var releaseNumber = regexp.MustCompile(`\A(\d+(?:\.\d+)*)`)
 
-// versionFindings returns a finding if the version in meson.build or CMakeLists.txt differs
-// from the tag's. A source tarball is named after the tag, so nothing else would show the
-// difference.
+// versionFindings returns a finding if the version in meson.build, or else CMakeLists.txt,
+// differs from the tag's. It skips projects that also use Autoconf, Python or Go. A source
+// tarball is named after the tag, so nothing else would show the difference.
 func versionFindings(t *tree) []Finding {
 	if t.Version == "" || t.first("configure.ac", "pyproject.toml", "setup.py", "go.mod") != "" {
 		return nil

@@ -19,12 +19,13 @@ var (
 	buildSetting = regexp.MustCompile(`(?m)^(\{?\s*")?(command|outputs|packages|locks|tarball|python|go|image)"?\s*[:=]`)
 )
 
-// strayBuildFiles looks for a misnamed, misplaced or uncommitted build file, for a commit
-// that has none.
+// strayBuildFiles looks for a misnamed, misplaced or uncommitted build file
+// (.reprosign.yaml), for a commit that has none. checkout is the user's working directory,
+// or empty.
 func strayBuildFiles(commit *tree, checkout string) []Finding {
 	file := strayBuildFile(commit)
-	// checkout may be empty. Its symlinks may lead anywhere, so it is read through an
-	// os.Root.
+	// The checkout's symlinks may lead anywhere, so it is read through an os.Root. If it is
+	// empty or cannot be opened, only the commit is searched.
 	if root, err := os.OpenRoot(checkout); err == nil {
 		defer root.Close()
 		working := &tree{Source: Source{Tree: root.FS()}}
@@ -45,6 +46,8 @@ func strayBuildFiles(commit *tree, checkout string) []Finding {
 	}}
 }
 
+// strayBuildFile returns the first file at the top of t, or one directory below it, that
+// seems to be meant as the build file, or "".
 func strayBuildFile(t *tree) string {
 	for _, dir := range append([]string{"."}, t.list(".", "*")...) {
 		// A named pipe must not be opened, nor a large directory be listed for each link to it.

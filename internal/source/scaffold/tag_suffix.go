@@ -15,9 +15,9 @@ var versionFiles = []string{
 
 var versionWord = regexp.MustCompile(`[\w.+~-]+`)
 
-// dropTagSuffix adds the setting tag_suffix, so that the tag 1.0-RELEASE is released as
-// 1.0, if the project's files state the version 1.0. A project that takes its version from
-// the tag keeps the suffix.
+// dropTagSuffix adds the setting tag_suffix to the draft of a build file, so that the tag
+// 1.0-RELEASE is released as 1.0. It does so if versionFiles mention 1.0 but not
+// 1.0-RELEASE. A project that takes its version from the tag keeps the suffix.
 func (d *draft) dropTagSuffix(t *tree) {
 	short, suffix := project.SplitTagSuffix(t.Version)
 	if suffix == "" {

@@ -13,10 +13,10 @@ type sourceFormat struct {
 	ending string
 	// automake is the name of Automake's option and make target for the format.
 	automake string
-	// convert is the command that makes the archive from $top.tar. debianPackage provides
-	// its program.
+	// convert is the shell command that makes the archive from $top.tar, where $top is
+	// NAME-VERSION. debianPackage provides its program.
 	convert, debianPackage string
-	// pattern matches a release procedure that publishes the format.
+	// pattern matches the text of release scripts that publish the format.
 	pattern *regexp.Regexp
 }
 
@@ -27,13 +27,14 @@ var sourceFormats = []sourceFormat{
 	{".tar.xz", "dist-xz", `xz --keep --threads=1 "$top.tar"`, "xz-utils", regexp.MustCompile(`dist-xz|xztar|\.tar\.xz`)},
 	{".tar.zst", "dist-zstd", `zstd -19 --single-thread "$top.tar"`, "zstd", regexp.MustCompile(`dist-zstd|\.tar\.zst`)},
 	{lzipEnding, "dist-lzip", `lzip --keep "$top.tar"`, "lzip", regexp.MustCompile(`dist-lzip|\.tar\.lz\b|\blzip +(lz|-[1-9ck]\b|--best)`)},
-	// Most other zip files have programs for Windows.
+	// Match only source archives, because most other zip files have programs for Windows.
 	{".zip", "dist-zip", `tar -xf "$top.tar" && zip -qry "$top.zip" "$top"`, "zip", regexp.MustCompile(`dist-zip|(git[ _]archive|meson dist)[^|\n]*\bzip`)},
 }
 
-// archiveSource releases the files of git archive, as .tar.gz, .tar.xz and any other format
-// that the project publishes. The command converts the built-in rule's tarball, because
-// that rule includes submodules.
+// archiveSource makes the draft of a build file release the files of git archive, as
+// .tar.gz, .tar.xz and those other sourceFormats that the project seems to publish. The
+// .tar.gz comes from the built-in rule that "tarball: true" selects. The command converts
+// it to the other formats, because unlike git archive that rule includes submodules.
 func (d *draft) archiveSource(t *tree) {
 	const top = "$REPROSIGN_NAME-$REPROSIGN_VERSION"
 	d.addCommands("top="+top, `gzip -dc "$REPROSIGN_OUT/$top.tar.gz" >"$top.tar"`)
@@ -55,12 +56,14 @@ func (d *draft) archiveSource(t *tree) {
 	if t.rules.Python { // otherwise the sdist would take the tarball's name
 		d.more = append(d.more, "python: false")
 	}
+	// A draft without a payload installs no compiled files for a deb or rpm.
 	if d.payload == nil {
 		d.notef("the release has the source as %s, and no compiled files; for the .tar.gz alone, keep only name and tarball", words.And(endings))
 	}
 }
 
-// warnOfOtherFormats names the formats that the project's procedure publishes and the outputs lack.
+// warnOfOtherFormats warns of the sourceFormats that the project's release scripts seem to
+// publish and the outputs lack.
 func (d *draft) warnOfOtherFormats(t *tree) {
 	for _, f := range sourceFormats {
 		built := slices.ContainsFunc(d.outputs, func(output string) bool { return strings.HasSuffix(output, f.ending) })

@@ -12,31 +12,35 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// Limits of what is read of a tree, in bytes. Many links can lead to one large file.
+// Limits on the bytes that are read from one file, and from a whole tree. The size of a
+// tree does not bound the total, because many symlinks can lead to one large file.
 const (
 	MaxFile  = 4 << 20
 	MaxTotal = 64 << 20
 )
 
-// tree gives the templates convenient access to a [Source]. A file that cannot be read
-// appears empty and sets err, so the creator of a tree must check err afterwards.
+// tree gives convenient access to a [Source] for the templates, the functions that draft a
+// build file for one build system. A file that cannot be read appears empty and sets err,
+// so the creator of a tree must check err afterwards.
 type tree struct {
 	Source
 
 	rules     project.Summary // what is built without a new build file
-	procedure procedure       // set only for templates
+	procedure procedure       // how the project has released so far; set only by [Generate]
 	// keyring has the formats of the project's package repository. It is the zero value if there is no repository.
 	keyring Keyring
-	// maintainer is [Options.Maintainer].
+	// maintainer is the name and e-mail address for new packages, or empty.
 	maintainer string
-	// wantsNfpm is true if the user has chosen the template nfpm.
+	// wantsNfpm is true if the user has chosen the template nfpm, which packs Go programs
+	// into debs and rpms.
 	wantsNfpm bool
 
 	bytesRead int
 	err       error
 }
 
-// needsPackages reports whether the templates must compile the program and pack it.
+// needsPackages reports whether the release should have debs or rpms, for which the
+// templates must compile the program.
 func (t *tree) needsPackages() bool { return t.keyring != Keyring{} || t.wantsNfpm }
 
 // has reports whether name is a regular file or a symlink to a regular file.
@@ -53,7 +57,8 @@ func (t *tree) first(names ...string) string {
 	return ""
 }
 
-// text returns a file without byte order mark and carriage returns, or "" if there is none.
+// text returns the content of a file without a leading byte order mark and with CRLF
+// replaced by LF, or "" if there is no such file.
 func (t *tree) text(name string) string {
 	if !t.has(name) {
 		return ""
@@ -124,8 +129,8 @@ func matchesAny(patterns []string, name string) bool {
 
 var commentLine = regexp.MustCompile(`(?m)^[ \t]*(#|dnl\b).*`)
 
-// code returns the concatenated text of the named files, without the lines that are
-// comments in sh, m4, Meson or CMake.
+// code returns the concatenated text of the named files, with the comment lines that begin
+// with # or m4's dnl blanked.
 func (t *tree) code(names ...string) string {
 	var all strings.Builder
 	for _, name := range names {

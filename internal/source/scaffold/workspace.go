@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// maxMembers bounds the patterns of a workspace that are tried.
+// maxMembers limits how many member patterns of a workspace are tried. A workspace is a
+// Cargo or npm project that consists of several packages, its members.
 const maxMembers = 1024
 
 // members returns the paths of the files called manifest in the directories that match a
@@ -29,7 +30,7 @@ type member interface {
 }
 
 // releasedTogether returns the main member of all, followed by the other members with the
-// same version, and warns of the rest. The main member is the best match for the tag's
+// same version, and warns in d of the rest. The main member is the best match for the tag's
 // version and then for the project's name. It reorders all, which must not be empty.
 func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 	rank := func(m M) (points int) {
@@ -59,7 +60,8 @@ func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 	return together
 }
 
-// isPlaceholder reports whether a version is one that is replaced when the project is published.
+// isPlaceholder reports whether version looks like a value that is replaced when the
+// project is published.
 func isPlaceholder(version string) bool {
 	return version == "" || strings.HasPrefix(version, "0.0.0") || strings.HasSuffix(version, "-development")
 }

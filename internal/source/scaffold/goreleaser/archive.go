@@ -20,11 +20,14 @@ const archiveSettings = `id ids builds name_template format formats format_overr
 // archiveFormats are the formats that packCommand infers from the file name.
 var archiveFormats = []string{"tar", "tar.gz", "tgz", "tar.xz", "txz", "tar.zst", "tzst", "zip"}
 
-// packCommand creates an archive. It leaves order, times and owners to the setting
-// normalize, but must drop the host's extended attributes itself, because normalize keeps
-// them.
+// packCommand creates an archive. It leaves the order, times and owners of members to the
+// build file's setting normalize, which makes them reproducible. It must drop the host's
+// extended attributes itself, because normalize keeps them.
 const packCommand = "bsdtar --no-xattrs -caf"
 
+// planArchives translates goreleaser's section archives into shell commands, and adds them
+// to p, the plan for one target platform. Without that section, goreleaser makes one
+// archive with default settings.
 func (t *translator) planArchives(p *plan) {
 	for _, a := range cmp.Or(t.config.Get("archives", "archive"), &node{}).Items() {
 		programs := p.programsFor(a)
@@ -38,6 +41,7 @@ func (t *translator) planArchives(p *plan) {
 		t.warnUnknownSettings(a, "archives", archiveSettings)
 		for _, format := range formatsOf(a, p.os) {
 			switch {
+			// Skip the format if the translation has exceeded its work limit.
 			case !t.spend(0), format == "none":
 			case format == "binary", format == "gz":
 				t.planSingleFiles(p, a, programs, format)
@@ -66,6 +70,8 @@ func (s scope) archiveName(a *node) string {
 	return s.textOr(a.Get("name_template"), "{{.ProjectName}}"+platformSuffix)
 }
 
+// planSingleFiles releases each of programs as a file of its own. format is "binary" or
+// "gz".
 func (t *translator) planSingleFiles(p *plan, a *node, programs []program, format string) {
 	for _, built := range programs {
 		name := p.scopeFor(a, built).archiveName(a)
@@ -83,6 +89,8 @@ func (t *translator) planSingleFiles(p *plan, a *node, programs []program, forma
 	}
 }
 
+// planArchive packs programs and the files of a, an entry of the section archives, into one
+// archive.
 func (t *translator) planArchive(p *plan, a *node, programs []program, format string) {
 	s := p.scopeFor(a, programs[0])
 	name := s.archiveName(a)
@@ -113,6 +121,8 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 		renamed = renamed || built.path != t.scratch(member)
 	}
 	file := t.out(name + "." + format)
+	// If all files keep their paths, pack them from where they are. Otherwise, copy them
+	// into a staging directory first.
 	if !renamed && !slices.ContainsFunc(slices.Concat(inPlace, members), likeOption.MatchString) {
 		var direct block
 		direct.add(packCommand, file)

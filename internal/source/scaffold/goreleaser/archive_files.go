@@ -10,9 +10,10 @@ import (
 	"strings"
 )
 
-// archiveFiles translates an archive's setting files. inPlace are shell patterns for the
-// files that keep their paths, and moves are the commands that copy the other files. staged
-// returns a member's path in the staging directory.
+// archiveFiles translates the setting files of a goreleaser archive, which lists what is
+// packed besides the programs. inPlace are shell patterns for the files that can be packed
+// as they are, and moves are the commands that copy the other files into a staging
+// directory. staged returns a member's path in that directory.
 func (t *translator) archiveFiles(s scope, files *node, staged func(member string) string) (inPlace []string, moves block) {
 	if files == nil {
 		defaultPatterns := []string{"LICENSE*", "license*", "README*", "readme*", "CHANGELOG*", "changelog*"}
@@ -43,7 +44,9 @@ func (t *translator) archiveFiles(s scope, files *node, staged func(member strin
 	return inPlace, moves
 }
 
-// placeFunction finds the common directory during the build, because hooks may make some of the files.
+// placeFunction defines the shell function place, which copies files with their paths below
+// their common directory, as goreleaser does for a glob. That directory is computed during
+// the build, because goreleaser's hooks may make some of the files.
 const placeFunction = `place() ( # copies files into $1, with their paths below their common directory
   to=$1; shift
   top=$(find "$@" ! -type d | sed 's,[^/]*$,,' | sed '$!{N; s,^\(.*/\).*\n\1.*,\n\1,; D}')
@@ -74,7 +77,8 @@ func (t *translator) copyFiles(f *node, from, pattern, to string) block {
 	return b
 }
 
-// fileMode returns the mode that the setting info gives to files, in octal digits, or "".
+// fileMode returns "755" if the mode in the setting info is executable by its owner, and
+// otherwise "644". It returns "" if the mode is absent, zero or invalid.
 func (t *translator) fileMode(info *node) string {
 	t.warnUnknownSettings(info, "archives.files.info", "mode mtime") // All files get the commit's time.
 	if info.Get("mode") == nil {

@@ -10,16 +10,18 @@ import (
 	"strings"
 )
 
-// plan holds the commands for one target.
+// plan holds the shell commands that make goreleaser's files for one target platform.
 type plan struct {
 	target
 
+	// scope has the values that goreleaser's templates can refer to.
 	scope    scope
 	programs []program
 	// stages hold the commands for programs, archives and packages.
 	stages [3][]block
 }
 
+// The indexes of a plan's stages.
 const (
 	compiling = iota
 	archiving
@@ -32,7 +34,8 @@ func (p *plan) add(stage int, b block) { p.stages[stage] = append(p.stages[stage
 // archive without the extension, and path is where the script writes it.
 type program struct{ build, name, path string }
 
-// programsFor returns the programs that belong into an archive or package.
+// programsFor returns the programs that belong into n, an archive or package. It returns
+// nil once the translation exceeds [MaxWork].
 func (p *plan) programsFor(n *node) []program {
 	ids := n.Get("ids", "builds").Texts()
 	if !p.scope.t.spend(len(ids) * len(p.programs)) {
@@ -42,7 +45,7 @@ func (p *plan) programsFor(n *node) []program {
 }
 
 // scopeFor returns the scope for n, an archive or package that contains built. It applies
-// the setting replacements, with which version 1 could rename platforms.
+// the setting replacements, with which version 1 of goreleaser could rename platforms.
 func (p *plan) scopeFor(n *node, built program) scope {
 	f := p.fields()
 	for name, value := range f {
@@ -57,8 +60,8 @@ func (p *plan) scopeFor(n *node, built program) scope {
 const buildSettings = `id main binary dir env flags ldflags tags gcflags asmflags buildmode hooks skip overrides builder command tool gobinary
 	goos goarch goarm goarm64 goamd64 go386 gomips goppc64 goriscv64 ignore targets mod_timestamp no_unique_dist_dir no_main_check`
 
-// builds returns the entries of the section builds that make a program with go build, and
-// warns of unsupported entries.
+// builds returns the entries of the section builds that are not skipped and make a program
+// with go build, and warns of unsupported entries.
 func (t *translator) builds(s scope) []*node {
 	var all []*node
 	for _, b := range cmp.Or(t.config.Get("builds", "build"), &node{}).Items() {
@@ -78,7 +81,9 @@ func (t *translator) builds(s scope) []*node {
 
 // planPrograms returns a plan for each target that has a program, sorted.
 func (t *translator) planPrograms(s scope, builds []*node) []*plan {
-	var variables []string // all targets set the same ones, so that their commands can be merged
+	// variables are the names, such as GOARM, of the variants that some target states. All
+	// targets set the same ones, so that their commands can be merged into one loop.
+	var variables []string
 	for _, b := range builds {
 		for _, target := range t.targetsOf(b) {
 			if name := variants[target.arch].variable; name != "" && target.explicitVariant() != "" {
@@ -102,9 +107,13 @@ func (t *translator) planPrograms(s scope, builds []*node) []*plan {
 	return slices.SortedFunc(maps.Values(plans), func(a, b *plan) int { return cmp.Compare(a.String(), b.String()) })
 }
 
+// planProgram adds to p the commands for one entry of the section builds. platform has the
+// target's environment variables.
 func (t *translator) planProgram(p *plan, build *node, platform []string) {
 	override := p.overrideIn(build)
 	s, env := p.scope.withEnv(build.Get("env"), override.Get("env"))
+	// iOS and most Android targets always need cgo. The build has a C compiler only for
+	// linux/amd64.
 	if s.env["CGO_ENABLED"] == "1" || p.os == "ios" || p.os == "android" && p.arch != "arm64" {
 		if p.os != "linux" || p.arch != "amd64" || !slices.Contains([]string{"", "gcc", "x86_64-linux-gnu-gcc"}, s.env["CC"]) {
 			t.omitf("left out: %s/%s of the build in line %d, which requires cgo and another C compiler", p.os, p.arch, build.Line)
@@ -140,6 +149,8 @@ func (t *translator) addProgram(p *plan, build *node, s scope) program {
 		build: cmp.Or(build.Text("id"), s.fields["ProjectName"]),
 		name:  s.textOr(build.Get("binary"), "{{.ProjectName}}"),
 	}
+	// A second program of the same name gets a numbered directory, so that it does not
+	// overwrite the first.
 	dir := ""
 	if slices.ContainsFunc(p.programs, func(other program) bool { return other.name == built.name }) {
 		dir = strconv.Itoa(len(p.programs) + 1)
@@ -149,6 +160,7 @@ func (t *translator) addProgram(p *plan, build *node, s scope) program {
 	return built
 }
 
+// overrideIn returns the entry of the build's overrides for this target, or nil.
 func (p target) overrideIn(build *node) *node {
 	for _, o := range build.Get("overrides").Items() {
 		if newTarget(o.Text("goos"), o.Text("goarch"), o.Text(variants[p.arch].setting)) == p {

@@ -38,17 +38,18 @@ type Project struct {
 	Maintainer string
 }
 
-// Release is the result of a translation: the settings of a build file that makes the
-// configuration's files.
+// Release is the result of a translation: the settings of a build file (.reprosign.yaml)
+// that makes the configuration's files. Script has the lines of its command. Packages,
+// Locks, Normalize, Checksums and Toolchain are the settings of those names.
 type Release struct {
-	Name      string // of the source; may be changed to match the packages' names
+	Name      string // the name to release under; may be changed to match the packages' names
 	Script    []string
-	Packages  []string // of Debian
+	Packages  []string // Debian packages that the build needs
 	Locks     []string
 	Normalize []string
 	Checksums string
 	Toolchain string
-	// Copied has the steps of the workflow that the script runs.
+	// Copied has the text of the GitHub workflow steps that were copied into Script.
 	Copied []string
 	// Notes describe what the maintainer has to do or check.
 	Notes []string
@@ -65,17 +66,20 @@ type node = yamlnode.Node
 type translator struct {
 	Release
 
-	tree          fs.FS
-	config        *node
+	tree   fs.FS
+	config *node
+	// variables are the shell variables that placeholders stand for.
 	variables     []*variable
 	hasHooks      bool              // hooks may create files that the tree lacks
 	reservedNames map[string]bool   // file names taken by reserveName
 	packaged      map[string]target // the first target of each package, format and architecture
-	expected      []repository.PackageFile
-	preparations  []*preparation
-	usesPlace     bool // see [placeFunction]
-	seenMessages  map[string]bool
-	work          int // see [MaxWork]
+	// expected describes the planned packages, to check whether an index could list them.
+	expected []repository.PackageFile
+	// preparations are the scripts that a workflow runs before goreleaser.
+	preparations []*preparation
+	usesPlace    bool // the script needs the shell function in [placeFunction]
+	seenMessages map[string]bool
+	work         int // bytes counted against [MaxWork]
 }
 
 // Translate translates the goreleaser configuration in text. It returns nil and no error if
@@ -147,7 +151,7 @@ func (t *translator) spend(bytes int) bool {
 }
 
 // addOnce appends text to lists unless it was added before, since each target can cause the
-// same message.
+// same message. It adds nothing once [MaxWork] is exceeded.
 func (t *translator) addOnce(text string, lists ...*[]string) {
 	if !t.spend(len(text)) || t.seenMessages[text] {
 		return
