@@ -122,16 +122,16 @@ func (c *Copy) Fetch(ctx context.Context, names ...string) (err error) {
 		return nil
 	}
 	// A failed transfer must leave the stand-ins in place, because Upload would delete a missing file.
-	arrivals, err := os.MkdirTemp(c.path(stateDirectory), "fetch-")
+	tempDir, err := os.MkdirTemp(c.path(stateDirectory), "fetch-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(arrivals)) }()
-	if err := c.host.get(ctx, names, arrivals); err != nil {
+	defer func() { err = errors.Join(err, os.RemoveAll(tempDir)) }()
+	if err := c.host.get(ctx, names, tempDir); err != nil {
 		return err
 	}
 	for _, name := range names {
-		if err := c.replaceStandIn(name, filepath.Join(arrivals, name)); err != nil {
+		if err := c.replaceStandIn(name, filepath.Join(tempDir, name)); err != nil {
 			return err
 		}
 	}

@@ -78,7 +78,7 @@ func (c *Copy) Upload(ctx context.Context) (Summary, error) {
 		return Summary{}, err
 	}
 	err = c.repeatIfMoved(func() error {
-		if err := c.checkHost(ctx, changed, deleted); err != nil {
+		if err := c.checkNoConflict(ctx, changed, deleted); err != nil {
 			return err
 		}
 		return c.write(ctx, "Update the package repository", changed, deleted)
@@ -130,10 +130,10 @@ func (c *Copy) checkChange(changed localFiles, deleted []string) error {
 	return nil
 }
 
-// checkHost returns ErrChanged if the upload would undo or contradict the upload of another job.
-func (c *Copy) checkHost(ctx context.Context, changed localFiles, deleted []string) error {
+// checkNoConflict returns ErrChanged if the upload would undo or contradict the upload of another job.
+func (c *Copy) checkNoConflict(ctx context.Context, changed localFiles, deleted []string) error {
 	if c.isPartial && c.address.IsBranch() {
-		return c.checkBranch(ctx, deleted)
+		return c.checkNoBranchConflict(ctx, deleted)
 	}
 	indexes := matching(slices.Sorted(maps.Keys(changed)), isIndex)
 	current, err := c.digestsOnHost(ctx, indexes)
@@ -155,8 +155,8 @@ func (c *Copy) checkHost(ctx context.Context, changed localFiles, deleted []stri
 	return nil
 }
 
-// checkBranch returns ErrChanged if another job has changed any index, or a package that the copy keeps.
-func (c *Copy) checkBranch(ctx context.Context, deleted []string) error {
+// checkNoBranchConflict returns ErrChanged if another job has changed any index, or a package that the copy keeps.
+func (c *Copy) checkNoBranchConflict(ctx context.Context, deleted []string) error {
 	current, err := c.host.list(ctx)
 	if err != nil {
 		return err
