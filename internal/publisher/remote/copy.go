@@ -16,16 +16,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// A copy keeps its state in a hidden directory, so that another process can upload it.
+// A copy keeps its state in a hidden directory, so that another process can upload it. The
+// state is the host's address and the [record], which has the digests of the host's files.
 const (
 	stateDirectory = ".reprosign-upload"
 	recordFile     = stateDirectory + "/record"
 	addressFile    = stateDirectory + "/remote"
-	// partialFile replaces the other two files in a copy with stand-ins, which no other process may upload.
+	// partialFile replaces the other two files in a partial copy, which has empty files
+	// (stand-ins) in place of packages. No other process may upload such a copy.
 	partialFile = stateDirectory + "/partial"
 )
 
-// Copy is a local directory with the files of a host. It is not safe for concurrent use.
+// Copy is a local directory with the files of a package repository from a host, which is a
+// bucket or a Git branch. It is not safe for concurrent use.
 type Copy struct {
 	// Dir is the absolute path of the directory.
 	Dir string
@@ -37,8 +40,10 @@ type Copy struct {
 
 	// The other fields are set only by DownloadIndexes.
 	isPartial bool
-	standIns  map[string]bool // The record has unknownDigest for these files and their twins.
-	hostFiles listing         // the host's files at the download, updated by this copy's uploads
+	// The record has unknownDigest for the files in standIns, and for their twins: the
+	// second copies that a bucket keeps of files with a + in their names.
+	standIns  map[string]bool
+	hostFiles listing // the host's files at the download, to detect other jobs' changes
 }
 
 // newCopy returns a Copy without a record. The caller must close it.
@@ -85,8 +90,10 @@ func Open(a Address, dir string) (*Copy, error) {
 // Close deletes the working files, such as the clone of a branch. It does not delete Dir.
 func (c *Copy) Close() error { return os.RemoveAll(c.work) }
 
-// Packages returns the sorted names of the package files that the host has, without their twins. Names
-// are slash-separated paths relative to Dir. The result reflects the download and this copy's uploads.
+// Packages returns the sorted names of the package files in the record, without their
+// twins. Names are slash-separated paths relative to Dir. The result reflects the download
+// and this copy's uploads. For a copy from [Open], it is empty until the record has been
+// loaded.
 func (c *Copy) Packages() []string {
 	twins := c.address.twinsAmong(slices.Collect(maps.Keys(c.record)))
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.record)), func(name string) bool { return !isPackage(name) || twins[name] })
@@ -101,7 +108,8 @@ func (c *Copy) IsStandIn(name string) bool { return c.standIns[name] }
 func (c *Copy) path(name string) string { return filepath.Join(c.Dir, name) }
 
 // lacksMarker reports whether c is the copy of a bucket, and does not have the file
-// [markerName]. A branch has no Cache-Control, and needs no marker.
+// [markerName], which shows that the bucket's files were uploaded with Cache-Control
+// headers. A branch has no such headers, and needs no marker.
 func (c *Copy) lacksMarker() bool { return !c.address.IsBranch() && !osfile.Exists(c.path(markerName)) }
 
 // loadRecord sets c.record for a copy from [Open], unless it is already set. It fails if
@@ -130,7 +138,8 @@ func (c *Copy) loadRecord(ctx context.Context) error {
 	return c.adviseDownload(err)
 }
 
-// saveRecord stores the record and the address in the directory, unless the copy has stand-ins.
+// saveRecord stores the record and the address in the directory, unless the copy is
+// partial.
 func (c *Copy) saveRecord() error {
 	if c.isPartial {
 		return nil

@@ -47,8 +47,9 @@ func createEmpty(dir string, names []string) error {
 	return nil
 }
 
-// filesBelow returns the names of the regular files in the subdirectory sub of dir, and below it. It follows
-// symlinks, because a host stores copies in their place, and it skips hidden directories.
+// filesBelow returns the names, relative to dir, of the regular files in the subdirectory
+// sub of dir and below it. It skips hidden directories. It follows symlinks, because an
+// upload stores the content of their targets. A name that fails [checkName] is an error.
 func filesBelow(dir, sub string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(dir, sub))
 	if err != nil {

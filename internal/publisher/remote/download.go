@@ -13,8 +13,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Download copies all files of the host into dir, which must be missing or empty. It stores the record
-// there, so that another process can [Open] the directory. The caller must close the Copy.
+// Download copies the files of the host at a into dir, which must be missing or empty. It
+// leaves out hidden directories and twins, which are the second copies that a bucket keeps
+// of files with a + in their names. It stores the [record] (the digests of the host's
+// files) in dir, so that another process can [Open] the directory. The caller must close
+// the Copy.
 func Download(ctx context.Context, a Address, dir string) (*Copy, error) {
 	return download(ctx, a, dir, false)
 }
@@ -92,7 +95,9 @@ func (c *Copy) recordDownload() error {
 	if err != nil {
 		return err
 	}
-	// Without the marker, another program has uploaded these files, so the next upload sends them again.
+	// A bucket without the marker file was filled by another program, probably without
+	// Cache-Control headers. unknownDigest makes the next upload send the files again,
+	// except for the admins' web pages.
 	resend := c.lacksMarker()
 	c.record = record{}
 	for name, digest := range digests {
@@ -104,6 +109,8 @@ func (c *Copy) recordDownload() error {
 	return nil
 }
 
+// createStandIns creates and records a stand-in for each of names, and marks the directory
+// as partial.
 func (c *Copy) createStandIns(names []string) error {
 	c.standIns = map[string]bool{}
 	for _, name := range names {
@@ -138,7 +145,8 @@ func (c *Copy) Fetch(ctx context.Context, names ...string) (err error) {
 	return nil
 }
 
-// replaceStandIn moves the file at the path fetched to the place of the stand-in name.
+// replaceStandIn moves the file at the path fetched to the place of the stand-in name, and
+// records its digest.
 func (c *Copy) replaceStandIn(name, fetched string) error {
 	digest, _, err := osfile.Digest(fetched)
 	if errors.Is(err, os.ErrNotExist) {

@@ -33,8 +33,9 @@ var gitSettings = []string{
 	"-c", "fastimport.unpackLimit=0",
 }
 
-// clone is a bare Git repository that lacks most blobs. It has no work tree and no index, so that no
-// symlink is ever followed, and no attribute or ignore rule converts or omits a file.
+// clone is a bare, shallow Git repository that fetches blobs only on demand, where the
+// server allows that. It has no work tree and no index, so that no symlink is ever
+// followed, and no attribute or ignore rule converts or omits a file.
 type clone struct {
 	git string // the program's path
 	dir string
@@ -111,7 +112,8 @@ func (c clone) fetchBlobs(ctx context.Context, ids []string) error {
 		"fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", c.filter(), "--stdin", "origin")
 }
 
-// gitErrorContains reports whether err is a failure of git with a message that contains text.
+// gitErrorContains reports whether err is a failure of git whose tidied messages contain
+// text.
 func gitErrorContains(err error, text string) bool {
 	failed, ok := errors.AsType[*toolError](err)
 	return ok && strings.Contains(failed.messages, text)
@@ -176,7 +178,8 @@ func splitBlobs(batch *bufio.Reader, count int, use func(i int, content io.Reade
 	return nil
 }
 
-// draftRef names the commit that writeDraft has written last.
+// draftRef names the draft: the temporary commit that writeDraft has written last. Only its
+// tree is used, by [clone.commitDraft].
 const draftRef = "refs/draft"
 
 // writeDraft applies edit to the tree of the commit parent, which may be "", and stores the
@@ -240,8 +243,9 @@ var pathEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 // quotePath quotes a path without control characters for git fast-import.
 func quotePath(path string) string { return `"` + pathEscapes.Replace(path) + `"` }
 
-// commitDraft returns the ID of a new commit with the draft's tree. parent may be "". Like git commit, it
-// uses the user's name, and signs if the user's configuration says so.
+// commitDraft returns the ID of a new commit with the draft's tree. parent may be "". Like
+// git commit, it uses the user's name and email address, and signs if the user's
+// configuration says so. Without a configured identity, it commits as reprosign.
 func (c clone) commitDraft(ctx context.Context, parent, subject string) (string, error) {
 	text, err := c.output(ctx, "config", "--type=bool-or-str", "--get-regexp", `^(user\.name|user\.email|commit\.gpgsign)$`)
 	if err != nil && process.ExitStatus(err) != 1 { // 1 means that none is set.

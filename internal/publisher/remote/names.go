@@ -14,7 +14,8 @@ import (
 const (
 	// maxName is the greatest length of a name, in bytes. S3 has the same limit.
 	maxName = 1024
-	// maxListing is the greatest size of a host's list of names, and of a record, in bytes.
+	// maxListing is the greatest size of a host's list of names, and of a copy's [record]
+	// of digests, in bytes.
 	maxListing = 256 << 20
 
 	// markerName is the marker: a file whose presence in a bucket shows that the other
@@ -50,22 +51,28 @@ func inHiddenDirectory(name string) bool {
 	return strings.Contains("/"+directories, "/.")
 }
 
-// isIndex reports whether name is a file that switches clients to a new state of the repository.
+// isIndex reports whether name is a file that switches clients to a new state of the
+// repository: apt's InRelease, rpm's repomd.xml or pacman's NAME.db.
 func isIndex(name string) bool { return indexName.MatchString(name) }
 
-// isSigned reports whether name is an index, or the signature or the evidence of an index.
+// isSigned reports whether name is an index, apt's Release or pacman's NAME.files, or the
+// signature or the evidence of one of these.
 func isSigned(name string) bool { return signedName.MatchString(name) }
 
 // isPage reports whether name is one of the web pages that the admins upload, such as the
-// installation page. A job uploads such a file only if it has changed it.
+// installation page. Unlike other files, a page is not uploaded again just to give it a
+// Cache-Control header.
 func isPage(name string) bool { return name == "index.html" || strings.HasPrefix(name, "install/") }
 
+// isPackage reports whether name is a Debian, rpm or pacman package. packageName alone
+// would also match the signature NAME.pkg.tar.sig.
 func isPackage(name string) bool {
 	return packageName.MatchString(name) && !strings.HasSuffix(name, ".sig") && !isPage(name)
 }
 
-// twinOf returns the second name under which the host stores the file name, if it needs one. S3 reads +
-// in a URL as a space. apt escapes the +, but pacman and wget do not.
+// twinOf returns the twin of the file name: the second name under which a bucket stores it,
+// with spaces in place of plus signs. S3 reads + in a URL as a space. apt escapes the +,
+// but pacman and wget do not. ok is false if the file needs no twin.
 func (a Address) twinOf(name string) (twin string, ok bool) {
 	if a.IsBranch() || isPage(name) || !strings.Contains(name, "+") {
 		return "", false

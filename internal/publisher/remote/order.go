@@ -2,21 +2,28 @@ package remote
 
 import "regexp"
 
-// A step is a group of files that are uploaded to a bucket together.
+// A step is a group of files that are uploaded to a bucket together. A bucket has no atomic
+// update, so clients can see the state after any step.
 type step int
 
-// The steps, in the order of an upload. Each file is uploaded before the files that refer
-// to it, so no client requests a file too early, and no cache stores that it was missing.
+// The steps, in the order of an upload. Packages and lists that are named by their digests
+// come before the indexes that refer to them, so that no client requests them too early,
+// and no cache stores that they were missing.
 const (
 	stepLists step = iota // lists whose names contain their digests
 	stepPackages
 	stepEvidence // also any file that no other step takes
+	// stepTrust has trust.json, notices.json and .inventory.json.
 	stepTrust
-	stepSwitch // apt's InRelease and pacman's database of files
+	stepSwitch // apt's InRelease, which switches apt to the new state, and pacman's NAME.files
+	// stepBesideIndex has the other files in dists/ and repodata/, and the signature,
+	// evidence and archive of pacman's NAME.db.
 	stepBesideIndex
-	// dnf and zypper fail while repomd.xml and its signature do not match, so nothing comes between them.
+	// stepSignature has the signature of repomd.xml. dnf and zypper fail while the two do
+	// not match, so this step directly precedes that of repomd.xml.
 	stepSignature
-	// publish reads Release, repomd.xml or NAME.db. They come last, so the next job notices an incomplete upload.
+	// stepLast has Release, repomd.xml and NAME.db, which reprosign publish reads, and the
+	// file [markerName]. They come last, so that the next run notices an incomplete upload.
 	stepLast
 
 	stepCount

@@ -10,13 +10,15 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// A record maps the name of each file on the host to the digests that its content may have. A file has
-// several digests while it is being replaced.
+// A record is what a [Copy] knows about the host that it uploads to. It maps the name of
+// each file on the host to the digests that its content may have. A file has several
+// digests while it is being replaced.
 //
-// On the disk, a record has the sorted lines of sha256sum.
+// On the disk, a record has sorted lines in the format of sha256sum.
 type record map[string][]attest.Digest
 
-// unknownDigest is a digest that matches no content. A file that has it in the record is always uploaded.
+// unknownDigest is the zero digest, which matches no content. The record never confirms a
+// file that has it, so the file counts as changed.
 var unknownDigest attest.Digest
 
 // add records that the file name may have the content with this digest.

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// repeatAdvice fits both a script that uploads and a command that publishes.
+	// repeatAdvice ends the advice after a failed upload. It names no command, because
+	// several commands upload.
 	repeatAdvice = "then run this command again to repeat the upload"
 
 	// maxMessages is how many bytes of a tool's standard error are kept.
@@ -57,7 +58,7 @@ func (e *toolError) Error() string {
 
 func (e *toolError) Unwrap() error { return e.cause }
 
-// runTool runs a tool. If the tool fails, the error is a *toolError. If ctx ends, the error is its cause.
+// runTool runs a tool. If the tool fails, the error is a *toolError, unless ctx has ended.
 func runTool(ctx context.Context, tool process.Tool) error {
 	stderr := &cappedBuffer{limit: maxMessages}
 	tool.Stderr = stderr
@@ -68,8 +69,8 @@ func runTool(ctx context.Context, tool process.Tool) error {
 	return &toolError{messages: tidyMessages(stderr.lines()), cause: err}
 }
 
-// tidyMessages returns the last distinct messages of a tool's standard error as one line, without passwords
-// and control characters.
+// tidyMessages returns the last distinct messages of a tool's standard error as one line.
+// It removes control characters, and the user and password from URLs.
 func tidyMessages(stderr string) string {
 	var lines []string
 	for line := range strings.Lines(stderr) {

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Summary counts the files that an upload has sent and deleted. A twin counts as a file.
+// Summary counts the files that an upload has sent and deleted. It includes twins, the
+// second copies that a bucket keeps of files with a + in their names.
 type Summary struct{ Uploaded, Deleted int }
 
 // localFile is a file in the copy's directory whose content the host should have.
@@ -37,22 +38,25 @@ func (c *Copy) addFile(files localFiles, name string) error {
 	return nil
 }
 
-// dropUnchanged deletes from files the entries that the record confirms, because the host
-// already has them.
+// dropUnchanged deletes from files the entries that the host already has, according to the
+// copy's [record] of the host's digests.
 func (c *Copy) dropUnchanged(files localFiles) {
 	maps.DeleteFunc(files, func(name string, f localFile) bool { return c.record.confirms(name, f.digest) })
 }
 
-// Upload sends the files that differ from the record, and deletes the host's files that the directory no longer
-// has. A bucket gets each file before the files that lead clients to it. A branch gets one commit. After a
-// failure, Upload can be called again.
+// Upload sends the files that differ from the record, and deletes the recorded files that
+// the directory no longer has. It refuses to delete an index. A bucket gets packages before
+// the indexes that list them. A branch gets one commit. After a failure, Upload can be
+// called again.
 //
-// A stand-in is never read or sent, but deleting it deletes the host's file. A copy from [DownloadIndexes]
-// refuses to send a package, which is the task of [Copy.UploadPackages].
+// A stand-in (the empty file in place of a package that was not downloaded) is never read
+// or sent, but deleting it deletes the host's file. A copy from [DownloadIndexes] refuses
+// to send a new or changed package, which is the task of [Copy.UploadPackages].
 //
-// The error matches [ErrChanged] if another job has changed an index that Upload would replace. For a copy of
-// a branch from DownloadIndexes, this holds for every index, and for every package that the copy still has. If
-// only other files of a branch have changed, Upload repeats its commit on top of them.
+// The error matches [ErrChanged] if another job has replaced an index that Upload would
+// replace. For a copy of a branch from DownloadIndexes, this holds for any change to an
+// index, or to a package that the copy still has. If only other files of a branch have
+// changed, Upload repeats its commit on top of them.
 func (c *Copy) Upload(ctx context.Context) (Summary, error) {
 	names, err := filesBelow(c.Dir, "")
 	if err != nil {
@@ -64,6 +68,8 @@ func (c *Copy) Upload(ctx context.Context) (Summary, error) {
 	if err := c.loadRecord(ctx); err != nil {
 		return Summary{}, err
 	}
+	// Add the marker file, which shows that the bucket's files were uploaded with
+	// Cache-Control headers.
 	if c.lacksMarker() {
 		if err := durable.Replace(c.path(markerName), []byte(markerText), fileMode); err != nil {
 			return Summary{}, err
@@ -130,7 +136,9 @@ func (c *Copy) checkChange(changed localFiles, deleted []string) error {
 	return nil
 }
 
-// checkNoConflict returns ErrChanged if the upload would undo or contradict the upload of another job.
+// checkNoConflict returns ErrChanged if another job has replaced an index in changed with
+// different content or, for a partial copy (one from [DownloadIndexes]), has deleted it. A
+// partial copy of a branch gets the stricter [Copy.checkNoBranchConflict] instead.
 func (c *Copy) checkNoConflict(ctx context.Context, changed localFiles, deleted []string) error {
 	if c.isPartial && c.address.IsBranch() {
 		return c.checkNoBranchConflict(ctx, deleted)
@@ -155,7 +163,8 @@ func (c *Copy) checkNoConflict(ctx context.Context, changed localFiles, deleted 
 	return nil
 }
 
-// checkNoBranchConflict returns ErrChanged if another job has changed any index, or a package that the copy keeps.
+// checkNoBranchConflict returns ErrChanged if another job has changed any index, or a
+// package that the copy keeps.
 func (c *Copy) checkNoBranchConflict(ctx context.Context, deleted []string) error {
 	current, err := c.host.list(ctx)
 	if err != nil {
@@ -211,6 +220,8 @@ func (c *Copy) recordStored(ctx context.Context, files localFiles) error {
 	for name, f := range files {
 		c.record.set(name, f.digest)
 	}
+	// Update the blob IDs, so that checkNoBranchConflict does not take this upload for
+	// another job's.
 	if c.isPartial && c.address.IsBranch() {
 		current, err := c.host.list(ctx)
 		if err != nil {
@@ -229,9 +240,10 @@ func (c *Copy) CheckWritable(ctx context.Context) error {
 	return c.repeatIfMoved(func() error { return c.host.probe(ctx) })
 }
 
-// ReadBack checks that a bucket has the indexes that the copy has downloaded or uploaded, with their signatures
-// and evidence. Otherwise another job has written at the same time, and the error matches [ErrChanged].
-// For a branch it returns nil at once, because a push is atomic.
+// ReadBack checks that a bucket has the indexes that the copy has downloaded or uploaded,
+// with their signatures and evidence. If one is missing or differs, it assumes that another
+// job has written at the same time, and the error matches [ErrChanged]. For a branch it
+// returns nil at once, because a push is atomic.
 func (c *Copy) ReadBack(ctx context.Context) error {
 	if c.address.IsBranch() {
 		return nil

@@ -11,15 +11,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// UploadPackages sends the new packages ahead of their index, and returns how many it has sent. listed maps
-// the names of the packages in the next indexes to their digests.
+// UploadPackages sends the new packages ahead of their index, and returns how many it has
+// sent. listed maps the names of the packages in the next indexes to their digests.
 //
-// A package is new if it is in Dir, is no stand-in, and the host lacks it or had other content when it was
-// fetched. It is sent with its twin and with its signature NAME.sig. Unless each new package has the listed
-// digest, nothing is sent. A branch gets one commit, which is repeated if the branch has moved.
+// A listed package is new if it is in Dir, is not a stand-in (a placeholder for a package
+// that was not downloaded), and the copy's [record] does not confirm that the host has this
+// content. It is sent with its signature NAME.sig, if there is one, and with its twin (see
+// [Address.twinOf]), the second name that a bucket needs for a file with a + in its name.
+// Unless each new package has the listed digest, nothing is sent. A branch gets one commit,
+// which is repeated if the branch has moved.
 //
-// If another job has meanwhile stored other content under one of these names, nothing is sent, and the error
-// matches [ErrChanged].
+// If another job has meanwhile stored other content under one of these names, nothing is
+// sent, and the error matches [ErrChanged].
 func (c *Copy) UploadPackages(ctx context.Context, listed map[string]attest.Digest) (sent int, err error) {
 	if err := c.loadRecord(ctx); err != nil {
 		return 0, err
@@ -41,6 +44,7 @@ func (c *Copy) UploadPackages(ctx context.Context, listed map[string]attest.Dige
 		return 0, err
 	}
 	for name, f := range files {
+		// Count neither twins nor signatures.
 		if name == f.name && isPackage(name) {
 			sent++
 		}
@@ -48,8 +52,9 @@ func (c *Copy) UploadPackages(ctx context.Context, listed map[string]attest.Dige
 	return sent, nil
 }
 
-// addIfNew adds the package name and its signature to files if the package is new. The package must then
-// have the digest listed.
+// addIfNew adds the package name and its twin to files, unless the package is a stand-in or
+// is not in Dir. If the package is new, it must have the digest listed, and its signature
+// is added too.
 func (c *Copy) addIfNew(files localFiles, name string, listed attest.Digest) error {
 	if err := checkName(name); err != nil {
 		return err
@@ -57,7 +62,8 @@ func (c *Copy) addIfNew(files localFiles, name string, listed attest.Digest) err
 	if c.IsStandIn(name) || !osfile.Exists(c.path(name)) {
 		return nil
 	}
-	// An unchanged package is added too, because a job that has died may have left it without its twin.
+	// An unchanged package is added too, because a job that has died may have left it
+	// without its twin. The caller drops the entries that the host has.
 	if err := c.addFile(files, name); err != nil {
 		return err
 	}
