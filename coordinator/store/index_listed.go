@@ -12,10 +12,10 @@ import (
 // maxNotices limits the number of results of [Writer.Notices].
 const maxNotices = 200
 
-// FileDecisions serves [bus.Conn.FileDecisions], with which the signer looks up the files
-// that an index lists. It returns up to [bus.MaxDecisions] published decisions about each
-// of files in the given suites, and omits a decision if a withdrawal covers the file in
-// that release.
+// FileDecisions serves [bus.Conn.FileDecisions], with which a publisher looks up files,
+// such as those that its index lists. It returns up to [bus.MaxDecisions] published
+// decisions about each of files in the given suites, and omits a decision if a withdrawal
+// covers the file in that release.
 //
 // Releases that have not ended come first, and signed ones before unsigned ones. Ties go by
 // the order of suites, and then to the latest decision. So a release that was withdrawn
