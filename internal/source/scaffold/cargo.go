@@ -40,14 +40,14 @@ func draftCargo(t *tree) (*draft, error) {
 	d.install("cargo (>= 1.85) | cargo-web") // Debian 12 has its newer Rust under the second name
 	crates = releasedTogether(t, d, crates)
 	d.name = crates[0].Package.Name
-	var locked string
+	var lockedFlag string
 	if t.has(cargoLock) || slices.ContainsFunc(all, (*crate).hasDependencies) {
-		locked = " --locked"
+		lockedFlag = " --locked"
 	}
-	if locked != "" && !vendoredCrates.MatchString(t.code(".cargo/config.toml", ".cargo/config")) {
+	if lockedFlag != "" && !vendoredCrates.MatchString(t.code(".cargo/config.toml", ".cargo/config")) {
 		d.locks = []string{cargoLock}
 	}
-	d.packageCrates(crates, all, locked)
+	d.packageCrates(crates, all, lockedFlag)
 	for i, c := range crates {
 		var programs []string
 		// Build the programs of the main crate, which comes first, and of the published
@@ -56,7 +56,7 @@ func draftCargo(t *tree) (*draft, error) {
 			programs = c.programs(t)
 		}
 		if programs != nil {
-			d.buildCrate(t, c, programs, locked)
+			d.buildCrate(t, c, programs, lockedFlag)
 		}
 		if others := c.programsExcept(t, programs); len(others) > 0 {
 			d.omitf("left out: these programs of %s: %s; if you ship them, add them to command", c.Package.Name, words.And(others))
