@@ -61,8 +61,8 @@ func (p *Project) AdviseLock(err error, step string, further ...string) error {
 	if whole := step + ": " + command; len(whole) <= maxRemedy {
 		return fmt.Errorf("%w; %s", err, whole)
 	}
-	// The command is too long for a statement, so attach it as separate advice, which only
-	// a local build prints.
+	// The command is too long for a rebuilder's statement, so attach it as separate advice,
+	// which the command line prints.
 	return failure.Advise(fmt.Errorf("%w; %s the command that reprosign build prints", err, step), "to write the lock, run: %s", command)
 }
 
