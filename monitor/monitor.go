@@ -45,11 +45,12 @@ type Config struct {
 type Watched struct {
 	Source Source
 	Trust  evidence.Trust
-	// MaxSerial is the highest policy serial that is expected. Zero means no limit. New
-	// policies are announced regardless of it.
+	// MaxSerial is the highest policy serial that is expected. A policy in the log with a
+	// higher serial raises [UnexpectedPolicy]. Zero means no limit.
 	MaxSerial uint64
-	// Device serves the metrics of the log's signer. If it is nil, the HSM's signature
-	// count is not checked.
+	// Device serves the Prometheus metrics of the log's signer, which include the number of
+	// signatures that its HSM has counted. If it is nil, that count is not compared with
+	// the log.
 	Device Source
 	// FurtherSigners serve the metrics of other signers that use the same HSM.
 	FurtherSigners []Source
@@ -57,17 +58,17 @@ type Watched struct {
 	Repositories []Repository
 }
 
-// Patience sets how long a problem may last before it raises an alarm. A zero field means
-// the default.
+// Patience holds the time limits for alarms, such as how long a problem may last before it
+// raises one. A zero field means the default.
 type Patience struct {
-	Unreachable time.Duration // how long the log may fail to respond
-	Evidence    time.Duration // how long evidence may be missing after a decision or its signatures are seen
+	Unreachable time.Duration // how long the log may be unavailable, fully or in part
+	Evidence    time.Duration // how long evidence may be missing, or a published index may fail to be compared with the log
 	Device      time.Duration // how long the HSM's signature count may be ahead of the log
 	Expiry      time.Duration // how long before a policy or key expires the alarm is raised
-	// Stale is the maximum age of the checkpoint, measured by its witnesses' timestamps, or
-	// else from when it was first seen. Zero means twice the age that the policy allows its
-	// signers if there are witnesses, and no limit if there are none, because an idle log
-	// is not a fault.
+	// Stale is the maximum age of the checkpoint, measured from when enough witnesses had
+	// cosigned it, or without witnesses from when it was first seen. If there are
+	// witnesses, zero means twice the greatest checkpoint age that the policy allows a
+	// signer. If there are none, zero means no limit, because an idle log is not a fault.
 	Stale time.Duration
 }
 
@@ -96,8 +97,8 @@ type Monitor struct {
 	metrics *metrics
 }
 
-// New opens the monitor's directory, which is locked against other processes until
-// Close. It reads no log yet.
+// New returns a monitor. It opens the state directory of each log, and locks it against
+// other processes until [Monitor.Close]. It reads no log yet.
 func New(c Config) (*Monitor, error) {
 	if len(c.Logs) == 0 {
 		return nil, errors.New("no log to monitor")
@@ -135,7 +136,7 @@ func (m *Monitor) newWatch(l Watched) (*watch, error) {
 	return w, w.open(stateDirPath(m.config.Dir, pinned.Log.Origin, sourceDigest))
 }
 
-// Close releases the directory for other processes.
+// Close releases the state directories for other processes.
 func (m *Monitor) Close() error {
 	var errs []error
 	for _, w := range m.watches {

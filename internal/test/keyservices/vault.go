@@ -21,9 +21,10 @@ listener "tcp" {
 disable_mlock = true
 `
 
-// Vault is a running Vault server behind the proxy in vault_standby.py, which makes new
-// keys visible only after a delay. The Vault policy "default" grants nothing, so a token
-// has only the rights that the manual gives it.
+// Vault is a running server of HashiCorp Vault, for tests of signing through a key service.
+// It is behind the proxy in vault_standby.py, which hides a new key from the first reads,
+// as a standby server does. The Vault policy "default" grants nothing, so a token has only
+// the rights that reprosign's manual gives it.
 type Vault struct {
 	Address   string
 	UnsealKey string
@@ -51,6 +52,7 @@ func StartVault(t *testing.T, shell Shell) *Vault {
 	return v
 }
 
+// startStandby starts the proxy on a free port, and sets v.Address to it.
 func (v *Vault) startStandby(t *testing.T) {
 	t.Helper()
 	port := freePort()
@@ -62,7 +64,8 @@ func (v *Vault) startStandby(t *testing.T) {
 	v.shell.serve(t, command, "curl -s "+v.Address+"/v1/sys/seal-status")
 }
 
-// Start starts a server that was stopped. It is then sealed.
+// Start starts the server again after [Vault.Stop]. The server is then sealed: it serves no
+// keys until [Vault.Unseal] is called.
 func (v *Vault) Start(t *testing.T) {
 	t.Helper()
 	v.stop = v.shell.serve(t, v.program+" server -config "+v.dir+"/vault.hcl", fmt.Sprintf("curl -s http://127.0.0.1:%d/v1/sys/seal-status", v.port))
@@ -91,7 +94,8 @@ func (v *Vault) LogIn(t *testing.T, m *harness.Machine) {
 	m.Env = append(m.Env, "VAULT_ADDR="+v.Address, "VAULT_TOKEN="+v.root)
 }
 
-// Prepare creates the engine and the policy as the manual says, and returns a file with the signer's token.
+// Prepare runs the manual's commands that set up Vault for a signer, and returns the path
+// of a file with the signer's token.
 func (v *Vault) Prepare(t *testing.T) (tokenFile string) {
 	t.Helper()
 	v.Admin(t, "cd\n"+harness.Block(t, "operate/key-services.md#vault-or-openbao", "one"))

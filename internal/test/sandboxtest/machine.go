@@ -37,7 +37,7 @@ END
 chmod +x wrapper; mount --bind wrapper /usr/bin/bwrap
 `
 
-// The machines that differ in what a sandbox can do.
+// The simulated machines, which differ in what a sandbox can do on them.
 var (
 	// SmallContainer is root in an unprivileged container of LXC.
 	SmallContainer = Machine{UID: containerRoot, container: true, script: `"$@"`}

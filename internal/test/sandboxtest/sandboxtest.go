@@ -86,7 +86,8 @@ func ReserveUIDs(t testing.TB) uint32 {
 	return 0
 }
 
-// Open opens a sandbox. It skips the test if the user may not isolate builds, unless cfg allows that.
+// Open opens a sandbox. Unless cfg.Insecure is set, it skips the test if the user may not
+// isolate builds.
 func Open(t testing.TB, cfg sandbox.Config) *sandbox.Sandbox {
 	t.Helper()
 	if !cfg.Insecure {
@@ -97,6 +98,7 @@ func Open(t testing.TB, cfg sandbox.Config) *sandbox.Sandbox {
 	return box
 }
 
+// openShared opens the sandbox of [Shared] on its first call. [Run] sets it.
 var openShared func() (*sandbox.Sandbox, error)
 
 // Run runs the tests of a package that uses [Shared], and returns their exit status.

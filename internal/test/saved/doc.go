@@ -1,2 +1,4 @@
-// Package saved tests that the readers of users' files accept every form in which people save a text.
+// Package saved tests how the readers of users' files handle text that an editor or a mail
+// program has changed. They must read harmless variants like the original, and explain why
+// they refuse the others.
 package saved

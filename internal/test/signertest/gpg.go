@@ -85,6 +85,7 @@ func (k *OldKey) ReloadFingerprints(t *testing.T) {
 	k.Fingerprints = nil
 	for line := range strings.Lines(GPG(t, k.Home, "--with-colons", "--list-keys")) {
 		if fields := strings.Split(line, ":"); fields[0] == "fpr" {
+			// The tenth field of an fpr record is the fingerprint.
 			k.Fingerprints = append(k.Fingerprints, fields[9])
 		}
 	}
@@ -103,6 +104,8 @@ func (k OldKey) Export(t *testing.T, arguments ...string) string {
 // Revocation returns a file with the revocation certificate that gpg made with the key.
 func (k OldKey) Revocation(t *testing.T) string {
 	t.Helper()
+	// gpg puts a colon before the armor header, so that nobody imports the revocation by
+	// accident.
 	_, armored, _ := strings.Cut(Content(filepath.Join(k.Home, "openpgp-revocs.d", k.Fingerprints[0]+".rev")), "\n:")
 	file := filepath.Join(t.TempDir(), "revocation.asc")
 	Write(t, file, armored)
@@ -113,6 +116,8 @@ func (k OldKey) Revocation(t *testing.T) string {
 func (k OldKey) RevokeSubkey(t *testing.T, n int) {
 	t.Helper()
 	answers := filepath.Join(t.TempDir(), "answers")
+	// The answers select the subkey, confirm, give reason 1 (compromised) with no
+	// description, confirm and save.
 	Write(t, answers, fmt.Sprintf("key %d\nrevkey\ny\n1\n\ny\nsave\n", n))
 	GPG(t, k.Home, "--command-file", answers, "--edit-key", k.Fingerprints[0])
 }

@@ -78,7 +78,8 @@ func (in *Installation) Key(t *testing.T, id string) crypto.Signer {
 // Path returns the path of a file in the installation.
 func (in *Installation) Path(name string) string { return filepath.Join(in.Dir, name) }
 
-// Sign writes ID.sig, a signature of the file "signed".
+// Sign signs the file "signed" with the key id, dates the signature at, and writes it to
+// the file id+".sig".
 func (in *Installation) Sign(t *testing.T, id string, at time.Time) {
 	t.Helper()
 	k := in.Key(t, id)
@@ -88,7 +89,8 @@ func (in *Installation) Sign(t *testing.T, id string, at time.Time) {
 	Write(t, in.Path(id+".sig"), string(signature))
 }
 
-// Sqv verifies ID.sig with a certificate.
+// Sqv runs Sequoia's sqv to verify the signature that [Installation.Sign] wrote for id,
+// against the file certificate.
 func (in *Installation) Sqv(t *testing.T, id, certificate string) error {
 	t.Helper()
 	out, err := Tool(t, "sqv", in.Dir, "sqv", "--keyring", certificate, in.Path(id+".sig"), in.Path("signed"))

@@ -35,8 +35,11 @@ func NewPair(t *testing.T) *Pair {
 	testkit.Check(t, Migrate(dsn))
 	from := query(t, p.primary, `SHOW data_directory`)
 	to := query(t, p.standby, `SHOW data_directory`)
+	// Append the standby's socket directory to the list of hosts.
 	p.DSN = strings.Replace(dsn, " port=", ","+filepath.Dir(to)+" port=", 1) + " target_session_attrs=read-write"
 
+	// Make the standby a copy of the stopped primary. The copy inherits primary_conninfo,
+	// which has no effect on a primary.
 	query(t, p.primary, fmt.Sprintf(`ALTER SYSTEM SET primary_conninfo = $$%s$$; CHECKPOINT`, dsn))
 	testkit.Check(t, p.primary.Crash())
 	testkit.Check(t, p.standby.Crash())

@@ -17,7 +17,8 @@ type Privilege struct {
 	granted func() bool
 }
 
-// The privileges are detected by probing, because root in a container lacks most of them.
+// The privileges that tests can require. All but Root are detected by probing, because root
+// in a container may lack them.
 var (
 	// Root is the right to act as another user.
 	Root = Privilege{"root", isRoot}
@@ -55,7 +56,7 @@ func succeeds(command ...string) bool {
 // Granted reports whether this process has the privilege.
 func (p Privilege) Granted() bool { return p.granted() }
 
-// Require skips the test unless this process has the privilege. No test is skipped in another way.
+// Require skips the test unless this process has the privilege.
 func Require(t testing.TB, p Privilege) {
 	t.Helper()
 	if p.Granted() {

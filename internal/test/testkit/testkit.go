@@ -1,6 +1,6 @@
-// Package testkit has what tests of any package need: checking errors, waiting, finding files of
-// the source tree, and skipping for a missing privilege. It imports only the standard library,
-// so it adds nothing to the time that linking a test takes.
+// Package testkit has what tests of any package need: checking errors, waiting, finding
+// files of the source tree, and skipping for a missing privilege. It has few dependencies,
+// so that it adds little to the time that linking a test takes.
 package testkit
 
 import (

@@ -11,8 +11,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Full returns a value whose exported fields are all set, at any depth. Lists
-// and maps have one item.
+// Full returns a value whose exported fields are all set, at any depth. Slices and maps
+// have one item. It panics if T contains a kind of value that it cannot fill, such as an
+// interface.
 func Full[T any]() T {
 	var value T
 	fill(reflect.ValueOf(&value).Elem())

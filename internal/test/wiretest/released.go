@@ -14,9 +14,9 @@ import (
 )
 
 // EachReleased runs test as a subtest for each file that matches the glob pattern files,
-// and passes it the file's lines. Each released version has such a file in
-// internal/test/testdata/released. today is the content that the current version would
-// record; it is saved in the test's artifact directory, for the next release.
+// and passes it the file's lines. The files are what released versions of reprosign
+// recorded, in internal/test/testdata/released. today is the content that the current
+// version would record; it is saved in the test's artifact directory, for the next release.
 func EachReleased(t *testing.T, files, today string, test func(t *testing.T, then []string)) {
 	t.Helper()
 	testkit.Check(t, os.WriteFile(filepath.Join(t.ArtifactDir(), filepath.Base(files)), []byte(today), 0o644))
@@ -32,7 +32,8 @@ func EachReleased(t *testing.T, files, today string, test func(t *testing.T, the
 }
 
 // WantAnswers checks that the responses in answers, which must have all members set, still
-// have the members that they had in each released version. New members are allowed, because
+// have the JSON members that the files of [EachReleased] record. Each line of such a file
+// has the name of a Go type and a response of that type. New members are allowed, because
 // readers of responses ignore unknown members.
 func WantAnswers(t *testing.T, files string, answers ...any) {
 	t.Helper()
