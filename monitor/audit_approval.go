@@ -14,7 +14,7 @@ import (
 func (a *auditor) examineApproved(entry int64, fact *translog.Fact) []Alarm {
 	cause := fmt.Sprintf("entry %d", entry)
 	d, _ := fact.ApprovedDecision() // the follower has parsed it
-	found := Alarm{Kind: Approved, Cause: cause, What: notice(d), Next: Approved.Next()}
+	found := Alarm{Kind: Approved, Cause: cause, What: describeApproval(d), Next: Approved.Next()}
 	switch {
 	case fact.Problem != "":
 		found = alarm(Unapproved, cause, "log entry %d: %s", entry, fact.Problem)
@@ -24,10 +24,10 @@ func (a *auditor) examineApproved(entry int64, fact *translog.Fact) []Alarm {
 	return []Alarm{found.withApproval(entry, d)}
 }
 
-// notice describes what was approved, by whom and why. Unlike the text from [alarm], it is
+// describeApproval describes what was approved, by whom and why. Unlike the text from [alarm], it is
 // not truncated, so a long reason cannot hide anything. All its parts are bounded in length
 // and printable.
-func notice(d attest.ApprovedDecision) string {
+func describeApproval(d attest.ApprovedDecision) string {
 	a := d.Approved()
 	content := "SHA-256 " + a.SHA256.String()
 	if tag, err := attest.ParseTag(a.Text); err == nil {
@@ -88,11 +88,11 @@ func repurposed(before []*policy.Version, next *policy.Policy) (fingerprints []s
 				suites, indexes := v.Uses(c.Fingerprint)
 				return suites+indexes > 0
 			}
-			same, opposite := signsOthers, approves
+			hasNewUse, hasOtherUse := signsOthers, approves
 			if c.Use == policy.UseApproved {
-				same, opposite = approves, signsOthers
+				hasNewUse, hasOtherUse = approves, signsOthers
 			}
-			if slices.ContainsFunc(before, opposite) && !same(before[len(before)-1]) {
+			if slices.ContainsFunc(before, hasOtherUse) && !hasNewUse(before[len(before)-1]) {
 				fingerprints = append(fingerprints, c.Fingerprint)
 			}
 		}

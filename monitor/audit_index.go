@@ -76,16 +76,16 @@ func changedUse(before []*policy.Version, suite string, c policy.Certificate) bo
 
 // looserIndex describes each way in which the index rules next, of nextSuite, permit more
 // than the rules x, of suite.
-func looserIndex(suite, nextSuite *policy.Suite, x, next policy.Index) (ways []string) {
+func looserIndex(oldSuite, nextSuite *policy.Suite, old, next policy.Index) (ways []string) {
 	// Who may request a signature does not affect what may be signed.
-	x.Publishers, next.Publishers = nil, nil
-	for _, c := range policydiff.CompareIndex(x, next) {
+	old.Publishers, next.Publishers = nil, nil
+	for _, c := range policydiff.CompareIndex(old, next) {
 		if c.Loosens {
 			ways = append(ways, c.Text)
 		}
 	}
 	shared := func(c policy.Certificate) bool { return c.Shared }
-	if slices.ContainsFunc(nextSuite.IndexCertificates(x.Name), shared) && !slices.ContainsFunc(suite.IndexCertificates(x.Name), shared) {
+	if slices.ContainsFunc(nextSuite.IndexCertificates(old.Name), shared) && !slices.ContainsFunc(oldSuite.IndexCertificates(old.Name), shared) {
 		ways = append(ways, "its certificate becomes shared")
 	}
 	return ways
