@@ -9,11 +9,16 @@ import (
 // Kind is the kind of an [Alarm].
 type Kind string
 
-// The kinds of alarms. Some report a condition, and end when it no longer holds. The others
-// report an event, and never end.
+// The kinds of alarms that a monitor raises about a log. Some report a condition, and stand
+// until it no longer holds. The others report an event. An announcement reports an event
+// that is no fault.
+//
+// The pinned policy is the policy that the monitor was configured to trust. A checkpoint is
+// the log's signed size and root hash, which independent witnesses cosign. The device is
+// the HSM that holds the signing keys.
 const (
-	// Fork: the log's key signed two different histories. The alarm stands until a person
-	// has dealt with it.
+	// Fork: the log's key signed two different histories. The monitor never ends this
+	// alarm.
 	Fork Kind = "fork"
 	// Shrunk: the log serves fewer entries than before. The alarm ends when it serves them
 	// again.
@@ -27,14 +32,14 @@ const (
 	// Unsigned: the checkpoint lacks the log's signature. The alarm ends with a signed
 	// checkpoint.
 	Unsigned Kind = "unsigned-checkpoint"
-	// Unwitnessed: fewer witnesses have cosigned the checkpoint than the trust file
-	// requires. The alarm ends when enough have.
+	// Unwitnessed: fewer witnesses have cosigned the checkpoint than the trust file or the
+	// policy requires. The alarm ends when enough have.
 	Unwitnessed Kind = "unwitnessed-checkpoint"
 	// Stale: the checkpoint is older than [Patience.Stale] allows. The alarm ends with a
-	// new checkpoint.
+	// checkpoint that is recent enough.
 	Stale Kind = "stale-checkpoint"
-	// Unreachable: the log has not responded for [Patience.Unreachable]. The alarm ends
-	// with a response.
+	// Unreachable: the log has been unavailable, fully or in part, for
+	// [Patience.Unreachable]. The alarm ends with a pass in which it is available.
 	Unreachable Kind = "unreachable-log"
 	// MissingBody: an envelope that an entry refers to is not served. Later entries are not
 	// read until it is.
@@ -51,17 +56,17 @@ const (
 	// UnreadablePolicy: the admins signed a policy that this program cannot read. Later
 	// entries are not read until the program is upgraded.
 	UnreadablePolicy Kind = "unreadable-policy"
-	// ForeignEntry: an entry violates the log's rules. Coordinators and signers do not log
-	// such entries.
+	// ForeignEntry: an entry violates the log's rules, and no more specific kind applies.
 	ForeignEntry Kind = "foreign-entry"
 	// LoneSignature: signatures were made without a decision in the log, for an invalid
 	// decision, or by a certificate that was not allowed or not valid.
 	LoneSignature Kind = "signature-without-decision"
-	// SignedAfterStop: signatures were logged after the admins had stopped something that
-	// they depend on. They may have been made just before the stop, so this does not count
-	// as a violation.
+	// SignedAfterStop: signatures were logged after something that they depend on was
+	// withdrawn, revoked, removed from the policy or declared stolen. They may have been
+	// made just before that, so this does not count as a violation.
 	SignedAfterStop Kind = "signed-after-stop"
-	// LoneDecision: a decision does not follow from its votes.
+	// LoneDecision: a decision about a release is invalid, or does not follow from its
+	// votes.
 	LoneDecision Kind = "decision-without-votes"
 	// ForbiddenIndex: the numbers or dates in a decision about an index break the policy's rules.
 	ForbiddenIndex Kind = "index-against-rules"
@@ -73,19 +78,20 @@ const (
 	Unapproved Kind = "decision-without-approval"
 	// Repurposed: a policy lets a certificate sign by approval that had another use before, or the reverse.
 	Repurposed Kind = "certificate-repurposed"
-	// LateDecision: a decision was logged after its policy had ended. Released coordinators
-	// could do that by accident, so it does not count as a violation. Signers do not sign
-	// for such a decision.
+	// LateDecision: a decision was logged after its policy had ended. Earlier versions of
+	// the coordinator could do that by accident, so it does not count as a violation.
+	// Signers do not sign for such a decision.
 	LateDecision Kind = "late-decision"
 	// NameTwice: a file name was decided again, with other content or for another source.
 	NameTwice Kind = "name-decided-twice"
-	// MissingEvidence: the evidence of a logged decision is not served, or lacks
-	// signatures that are in the log. It ends when complete evidence is served.
+	// MissingEvidence: the evidence of a logged decision is not served, lacks signatures
+	// that are in the log, or, for an index or approval, does not verify. The alarm ends
+	// when correct evidence is served.
 	MissingEvidence Kind = "missing-evidence"
 	// Equivocation: a rebuilder's operator voted for two artifact sets in one release.
 	Equivocation Kind = "equivocation"
 	// Complaint: a rebuilder published proof that a decision omits one of its counted
-	// statements, or a complaint whose evidence is not served.
+	// statements, or a complaint that cannot be checked.
 	Complaint Kind = "complaint"
 	// UnjustifiedComplaint: the log has a rebuilder's complaint that the evidence does not
 	// support. Coordinators must not accept such a complaint.
@@ -104,9 +110,10 @@ const (
 	KeyExpires Kind = "key-expires"
 	// LooserIndex: a policy permits more for a repository index than the one before.
 	LooserIndex Kind = "looser-index"
-	// ExemptionEnds: the admins' approval to list files in indexes ends soon. The alarm
-	// ends with the approval, or when each of its files has a newer one or is withdrawn.
-	// It is not raised for single files if every index has keep_exempted.
+	// ExemptionEnds: an exemption, the admins' temporary permission for indexes to list
+	// files without a decision, ends soon. The alarm ends with the exemption, or when each
+	// of its files has another exemption or is withdrawn. It is not raised for an exemption
+	// of single files if every index has the setting keep_exempted.
 	ExemptionEnds Kind = "exemption-ends"
 	// IndexDiffers: the packages of a published index differ from its decision, or may
 	// not be listed.
@@ -114,7 +121,8 @@ const (
 	// IndexUnknown: for too long, a published index has matched no decision or could not be
 	// read completely. The alarm ends with an index that can be compared.
 	IndexUnknown Kind = "index-unknown"
-	// DeviceCount: a device counts more signatures than the log explains.
+	// DeviceCount: a device counts more signatures than the log explains, or its count has
+	// fallen further than a power loss explains.
 	DeviceCount Kind = "hsm-count"
 	// DeviceUnreachable: the device's signature count cannot be read. The alarm ends when
 	// it can.
@@ -133,7 +141,8 @@ const (
 	RestoreUnfinished Kind = "hsm-restore-unfinished"
 )
 
-// Breaks reports whether an alarm of this kind means that the log's rules were violated.
+// Breaks reports whether an alarm of this kind counts as a violation of the log's rules,
+// which makes [Verify] fail.
 func (k Kind) Breaks() bool {
 	switch k {
 	case Fork, Damaged, Unsigned, Unwitnessed, MissingBody, OldPolicy, OtherChain, ForeignEntry, LoneSignature, LoneDecision, Unapproved,
@@ -258,8 +267,8 @@ type Alarm struct {
 // String returns the alarm as one sentence.
 func (a Alarm) String() string { return fmt.Sprintf("%s: %s; %s", a.Kind, a.What, a.Next) }
 
-// alarm returns an alarm with a formatted description. Its At and Log are set when it is
-// raised.
+// alarm returns an alarm with a formatted description, which is cut at [attest.MaxReason]
+// bytes. It leaves At and Log for the caller to set.
 func alarm(kind Kind, cause, format string, args ...any) Alarm {
 	return Alarm{Kind: kind, Cause: cause, What: attest.CleanReason(fmt.Sprintf(format, args...)), Next: kind.Next()}
 }

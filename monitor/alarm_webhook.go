@@ -23,7 +23,7 @@ const (
 // webhookSchema identifies the format of the posted JSON.
 const webhookSchema = "reprosign/alarm/v1"
 
-// webhook posts alarms as JSON, one at a time.
+// webhook posts alarms as JSON, one in each request.
 type webhook struct {
 	url    string
 	client *http.Client

@@ -15,13 +15,14 @@ import (
 
 // auditor checks the entries of one log in order, from the first, and returns alarms about
 // them. Its follower turns each entry into a [translog.Fact], which records what the entry
-// means and whether it is valid.
+// means and whether it is valid. The follower also keeps the state that results from the
+// facts so far, such as the policy in force and the decided file names.
 type auditor struct {
 	log         *Log
 	trust       evidence.Trust
 	follower    *translog.Follower
 	signed      map[string]int64            // number of logged signatures, by certificate
-	signedUnder map[subject]*policy.Version // see [auditor.learnStolen]
+	signedUnder map[subject]*policy.Version // by decision, a later policy with stolen keys that was in force when signatures were logged
 
 	exemptions []exemption
 	complaints []complaint // queued until takeComplaints is called
@@ -98,6 +99,7 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 	}
 	switch {
 	case a.lostRace(fact):
+		// Two signers decided about one index concurrently, which is no fault.
 		return nil
 	case fact.Decision != nil && a.reusesName(fact.Decision):
 		return about(NameTwice, fact.Decision.Release, "log entry %d: decision about %s: %s", index, a.describeRelease(fact.Decision.Release), fact.Problem)

@@ -10,7 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// examineApproved is [auditor.examine] for a decision about an approved file or tag.
+// examineApproved is [auditor.examine] for a decision by approval, which permits signing a
+// file or Git tag that people approved and nobody rebuilt. It returns one alarm: an
+// announcement, unless the decision is invalid or was logged after its policy had ended.
 func (a *auditor) examineApproved(entry int64, fact *translog.Fact) []Alarm {
 	cause := fmt.Sprintf("entry %d", entry)
 	d, _ := fact.ApprovedDecision() // the follower has parsed it
@@ -24,9 +26,9 @@ func (a *auditor) examineApproved(entry int64, fact *translog.Fact) []Alarm {
 	return []Alarm{found.withApproval(entry, d)}
 }
 
-// describeApproval describes what was approved, by whom and why. Unlike the text from [alarm], it is
-// not truncated, so a long reason cannot hide anything. All its parts are bounded in length
-// and printable.
+// describeApproval describes what was approved, by whom and why. Unlike the text from
+// [alarm], it is not truncated, so a long reason cannot hide anything. All its parts are
+// bounded in length and printable.
 func describeApproval(d attest.ApprovedDecision) string {
 	a := d.Approved()
 	content := "SHA-256 " + a.SHA256.String()
@@ -44,9 +46,10 @@ func (a Alarm) withApproval(entry int64, d attest.ApprovedDecision) Alarm {
 	return a
 }
 
-// checkNotWithdrawnBefore returns an error if on is a decision by approval, and its file
-// was withdrawn earlier in the log. The signer must have known of that withdrawal, because
-// it signs only after it has read the log up to its decision.
+// checkNotWithdrawnBefore returns an error if on is a decision by approval, and a
+// withdrawal of its file was logged before the decision and still applies. The signer must
+// have known of that withdrawal, because it signs only after it has read the log up to its
+// decision.
 func (a *auditor) checkNotWithdrawnBefore(on subject) error {
 	d, known := a.follower.ApprovedDecision(on.Approved)
 	w, withdrawn := a.follower.WithdrawnFile(d.Approval.SHA256)
@@ -76,10 +79,13 @@ func (a *auditor) approvedDecision(x translog.ApprovedState) (*decision, error) 
 	}, nil
 }
 
-// repurposed returns the fingerprints of the certificates that next moves from another use
-// to approved files, or back. In both cases, clients that trust the certificates for
-// reproduced files accept files that nobody rebuilt. before holds the earlier policies,
-// oldest first.
+// repurposed returns the fingerprints of the certificates that the policy next moves from
+// signing reproduced files or indexes to signing approved files, or the reverse. In both
+// cases, clients that trust the certificate for reproduced files accept files that nobody
+// rebuilt.
+//
+// before holds the earlier policies, oldest first. A certificate counts as moved if any of
+// them gave it the other use, and the last did not already give it the new use.
 func repurposed(before []*policy.Version, next *policy.Policy) (fingerprints []string) {
 	for i := range next.Suites {
 		for _, c := range next.Suites[i].Certificates {

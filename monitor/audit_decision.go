@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// subject identifies a decision about a release, an index or an approval. Exactly one field
-// is set.
+// subject identifies a decision about a release, a repository index, or a file or tag that
+// people approved. Exactly one field is set.
 type subject struct {
 	Release  attest.Digest `json:"release"`           // the release id
 	Index    attest.Digest `json:"index,omitzero"`    // digest of the decision
@@ -24,11 +24,13 @@ func (s subject) cause() string { return cmp.Or(s.Approved, s.Index, s.Release).
 type decision struct {
 	subject
 
-	name      string // description for messages
+	name string // description for messages
+	// statement is the digest of the decision, entry is its index in the log, and at is
+	// when it was made.
 	statement attest.Digest
 	entry     int64
 	at        attest.Time
-	approval  attest.Digest // zero unless it was decided by approval
+	approval  attest.Digest // digest of the approval; zero for a release or index
 	policy    *policy.Version
 	evidence  string // path of its evidence in the log's source
 	// maySign returns an error unless the decision allows signatures by a certificate.

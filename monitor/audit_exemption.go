@@ -14,7 +14,10 @@ import (
 // exemptionNotice is how long before an exemption expires the alarm is raised.
 const exemptionNotice = 14 * 24 * time.Hour
 
-// exemption is an approval that exempts files, or packages of a suite by name, from the rules of repository indexes.
+// exemption is the admins' temporary permission for repository indexes to list files that
+// have no decision to sign them. It names either single files by SHA-256, or packages of
+// one suite by name. The admins grant it with a logged approval, whose digest identifies
+// it.
 type exemption struct {
 	approval attest.Digest
 	files    []attest.Digest
@@ -30,8 +33,9 @@ func (a *auditor) learnExemption(fact *translog.Fact) {
 	}
 }
 
-// auditExemptions raises an [ExemptionEnds] alarm for each exemption that expires soon and
-// is still needed, and resolves the other such alarms.
+// auditExemptions raises an [ExemptionEnds] alarm for each exemption that expires within
+// exemptionNotice and still applies to a file or package, and resolves the other such
+// alarms. It skips exemptions of single files if all indexes keep such files anyway.
 func (w *watch) auditExemptions() {
 	now, ending := w.time(), []string(nil)
 	for _, x := range w.auditor.exemptions {
@@ -58,12 +62,14 @@ func keepsAllExempted(p *policy.Version) bool {
 	})
 }
 
-// activeFiles returns the abbreviated digests of x's files that are neither withdrawn nor
-// named by a newer exemption. For an exemption by name, it returns activePackages instead.
+// activeFiles returns the abbreviated digests of x's files that are not withdrawn, and for
+// which no other exemption has superseded x. For an exemption by name, it returns
+// activePackages instead.
 func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 	if len(x.packages) > 0 {
 		return x.activePackages(log)
 	}
+	// The withdrawals are those that apply whichever publisher requests an index.
 	withdrawn := log.WithdrawnFiles("")
 	for _, file := range x.files {
 		newest, _ := log.Exemption(file)
@@ -77,8 +83,9 @@ func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 // maxExemptNames is the maximum number of packages that one alarm names.
 const maxExemptNames = 10
 
-// activePackages returns the names of x's packages that no newer exemption names. Names
-// beyond maxExemptNames are replaced by their count.
+// activePackages returns the names of the packages for which x is neither superseded nor
+// void. The end of an exemption is zero if it became void because an admin's key was
+// stolen. Names beyond maxExemptNames are replaced by their count.
 func (x exemption) activePackages(log *translog.Follower) (names []string) {
 	for _, name := range x.packages {
 		newest, _ := log.NameExemption(x.suite, name)

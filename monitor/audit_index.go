@@ -11,9 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// loosenedIndexRules describes each way in which next permits more for indexes than the
-// policies in before did. Each index is compared with the newest earlier policy that has
-// it.
+// loosenedIndexRules describes how the policy next loosens the rules for repository
+// indexes, compared with the policies in before, which are ordered oldest first. Package
+// managers do not show such a change, so the monitor reports it.
+//
+// It compares each index with the newest earlier policy that has it. It also reports a
+// certificate that starts to sign an index after another use, and an index's certificate
+// that is newly shared with a suite's files.
 func loosenedIndexRules(before []*policy.Version, next *policy.Policy) (ways []string) {
 	for i := range next.Suites {
 		s := &next.Suites[i]
@@ -50,9 +54,9 @@ func signsIndex(p *policy.Policy, fingerprint string) bool {
 	})
 }
 
-// changedUse reports whether the newest earlier policy that has the certificate c used it
-// only for another suite or index. Clients see no difference, but the rule and the history
-// of the former index no longer apply.
+// changedUse reports whether the newest policy in before that has the certificate c used it
+// only for another suite or index. If a certificate moves to another index, clients see no
+// difference, but the rules and the history of the former index no longer apply.
 func changedUse(before []*policy.Version, suite string, c policy.Certificate) bool {
 	for _, old := range slices.Backward(before) {
 		named := false
@@ -74,8 +78,8 @@ func changedUse(before []*policy.Version, suite string, c policy.Certificate) bo
 	return false
 }
 
-// looserIndex describes each way in which the index rules next, of nextSuite, permit more
-// than the rules x, of suite.
+// looserIndex describes how the index rules next, of nextSuite, allow more to be signed
+// than the rules old, of oldSuite.
 func looserIndex(oldSuite, nextSuite *policy.Suite, old, next policy.Index) (ways []string) {
 	// Who may request a signature does not affect what may be signed.
 	old.Publishers, next.Publishers = nil, nil
@@ -91,10 +95,10 @@ func looserIndex(oldSuite, nextSuite *policy.Suite, old, next policy.Index) (way
 	return ways
 }
 
-// lostRace reports whether fact is an index decision whose predecessor is no longer the
-// newest decision about that index. That happens if two signers decide concurrently and the
-// other decision is logged first. It is not a fault, but nothing may be signed for the
-// losing decision.
+// lostRace reports whether fact is an index decision that names an outdated predecessor: an
+// older decision about the same index, or none although the log has one. That happens if
+// two signers decide concurrently and the other decision is logged first. It is not a
+// fault, but nothing may be signed for the losing decision.
 func (a *auditor) lostRace(fact *translog.Fact) bool {
 	d, err := fact.IndexDecision()
 	if err != nil || fact.Kind != translog.KindIndexDecision {

@@ -15,11 +15,11 @@ import (
 type signatures struct {
 	Certificate string          `json:"certificate"`
 	Count       int             `json:"count"`
-	Digests     []attest.Digest `json:"digests,omitzero"` // facts do not keep a release's signature digests
+	Digests     []attest.Digest `json:"digests,omitzero"` // SHA-256 of each signature; empty for a release, whose facts keep only the count
 }
 
-// signaturesOf returns the signatures that fact reports, and the decision to which they
-// belong. For other kinds of facts, Count is 0.
+// signaturesOf returns the signatures that fact, the summary of a log entry, reports, and
+// the decision to which they belong. For other kinds of facts, Count is 0.
 func signaturesOf(fact *translog.Fact) (subject, signatures) {
 	switch {
 	case fact.Signatures != nil:
@@ -39,7 +39,9 @@ func signaturesOf(fact *translog.Fact) (subject, signatures) {
 	return subject{}, signatures{}
 }
 
-// examineSignatures is [auditor.examine] for signatures of every kind.
+// examineSignatures is [auditor.examine] for an entry that reports signatures. It returns a
+// [LoneSignature] alarm if they were never allowed, and a [SignedAfterStop] alarm if a
+// withdrawal, revocation or new policy had since forbidden them.
 func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
 	on, made := signaturesOf(fact)
 	kind, err := LoneSignature, a.checkAllowed(fact)
@@ -76,8 +78,10 @@ func (a *auditor) checkAllowed(fact *translog.Fact) error {
 
 var errOtherThanLogged = errors.New("it has another entry or signature than the log")
 
-// checkLoggedSignatures returns an error unless the evidence f contains the signatures in
-// logged, and the certificates of its signatures were valid when they signed.
+// checkLoggedSignatures returns an error unless the evidence f has the signatures in
+// logged, and the certificates of its signatures were valid when they signed. For an item
+// of logged that has no digests, it compares only the number of signatures by that
+// certificate.
 func checkLoggedSignatures(f *evidencefile.File, logged []signatures) error {
 	shown, err := f.Signatures()
 	if err != nil {

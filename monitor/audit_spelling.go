@@ -7,11 +7,14 @@ import (
 )
 
 // spellingFormat is the first policy format that guarantees that signers compare the
-// different spellings of a file name. Under an earlier format, an honest signer may have
-// decided two spellings.
+// spellings of a file name. Spellings are different names in the log that users see as the
+// same file of the same version (docs/spec/git-backend.md, "Names"). Under an earlier
+// format, an honest signer may have decided different contents under two spellings.
 const spellingFormat = 5
 
-// examineSpellings reports a decision that gives a file other content under another spelling of its name.
+// examineSpellings returns a [NameTwice] alarm if the decision d, in the log entry at
+// index, gives a file other content than another spelling of its name has. It returns nil
+// if d is nil or its policy is older than spellingFormat.
 func (a *auditor) examineSpellings(index int64, d *translog.DecisionFact) []Alarm {
 	if d == nil {
 		return nil

@@ -16,9 +16,10 @@ import (
 // were logged.
 var errStolenBefore = errors.New("its signatures were logged after a key was declared stolen")
 
-// checkNotStopped returns an error if the entries read so far forbid signatures by
-// certificate for the decision on. Only the evidence shows who voted, so stolen keys are
-// left to [auditor.checkStolen].
+// checkNotStopped returns an error if the entries read so far have stopped the signing by
+// certificate for the decision on. A decision can be stopped after it was made, for example
+// by a withdrawal, by a revocation, or by a policy that drops the certificate. Only the
+// evidence shows who voted, so stolen keys of rebuilders are left to [auditor.checkStolen].
 func (a *auditor) checkNotStopped(on subject, certificate string) error {
 	log := a.follower
 	inForce := log.InForce()
@@ -38,6 +39,8 @@ func (a *auditor) checkNotStopped(on subject, certificate string) error {
 	if on.Release.IsZero() {
 		return nil // the log does not record what an index lists
 	}
+	// The withdrawals are looked up by digest, so the digest also stands in for the file's
+	// name.
 	var files []attest.Agreed
 	for _, sha256 := range log.DecidedIn(on.Release) {
 		files = append(files, attest.Agreed{Name: sha256.String(), SHA256: sha256})

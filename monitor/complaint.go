@@ -11,8 +11,11 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// complaint is a rebuilder's logged complaint that has not been judged yet.
+// complaint is a rebuilder's logged complaint that has not been judged yet. With a
+// complaint, a rebuilder claims that a decision left out its statement, although the
+// coordinator signed a receipt that the statement was counted.
 type complaint struct {
+	// Entry is the complaint's index in the log, and By is the rebuilder's name.
 	Entry   int64         `json:"entry"`
 	Release attest.Digest `json:"release"`
 	By      string        `json:"by"`
@@ -48,10 +51,9 @@ func (a *auditor) takeComplaints() []complaint {
 	return taken
 }
 
-// judgeComplaint returns a [Complaint] alarm if c is justified, and an
-// [UnjustifiedComplaint] alarm if it is not. A complaint is justified if the decision omits
-// a statement that a coordinator confirmed as counted. An error means that c cannot be
-// judged yet; it wraps [ErrUnreachable] if the log is unreachable.
+// judgeComplaint returns a [Complaint] alarm if c is justified, as [policy.Dispute.Judge]
+// defines it, and an [UnjustifiedComplaint] alarm if it is not. An error means that c
+// cannot be judged yet; it wraps [ErrUnreachable] if the log is unreachable.
 func (a *auditor) judgeComplaint(ctx context.Context, c complaint) (Alarm, error) {
 	kind := Complaint
 	what, err := a.dispute(ctx, c)
@@ -77,6 +79,7 @@ func (c complaint) cause() string { return fmt.Sprintf("entry %d", c.Entry) }
 func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 	r, known := a.follower.Release(c.Release)
 	newest, _ := a.follower.Chain().ByDigest(c.Newest)
+	// The parts are the complaint, the receipt and the statement, in this order.
 	const parts = 3
 	if !known || r.Decision == nil || len(c.Bodies) != parts || len(c.Envelopes) != parts {
 		return "", fmt.Errorf("%w: it has %d parts and refers to no decision in the log", policy.ErrUnjustified, len(c.Bodies))
