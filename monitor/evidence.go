@@ -87,9 +87,9 @@ func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.T
 // should delay an alarm of the kind [MissingEvidence], because the right evidence may still
 // be served.
 func (a *auditor) evidenceAlarm(p pending, err error) Alarm {
-	d, unknown := a.decision(p.subject)
-	if unknown != nil {
-		return alarm(MissingEvidence, p.cause(), "%v", unknown)
+	d, lookupErr := a.decision(p.subject)
+	if lookupErr != nil {
+		return alarm(MissingEvidence, p.cause(), "%v", lookupErr)
 	}
 	state := "decided"
 	if p.Signed {

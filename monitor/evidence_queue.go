@@ -58,19 +58,19 @@ func (w *watch) evaluatePending(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var left, last []pending
+	var waiting, unreachable []pending
 	for i, p := range w.state.Pending {
 		switch {
 		case errors.Is(outcomes[i], errSkipped):
-			left = append(left, p)
+			waiting = append(waiting, p)
 		case errors.Is(outcomes[i], ErrUnreachable):
 			w.recordUnreachable(outcomes[i])
-			last = append(last, p)
+			unreachable = append(unreachable, p)
 		case w.handleOutcome(&p, outcomes[i], now):
-			left = append(left, p)
+			waiting = append(waiting, p)
 		}
 	}
-	w.state.Pending = append(left, last...)
+	w.state.Pending = append(waiting, unreachable...)
 	return w.judgeComplaints(ctx)
 }
 
@@ -119,10 +119,10 @@ var errSkipped = errors.New("not requested")
 // decision was unreachable.
 func (w *watch) judgeComplaints(ctx context.Context) error {
 	now, until := w.time(), w.now().Add(evaluateTime)
-	var left, last []complaint
+	var waiting, unreachable []complaint
 	for _, c := range w.state.Complaints {
-		if len(last) > 0 || c.Next > now || w.now().After(until) {
-			left = append(left, c)
+		if len(unreachable) > 0 || c.Next > now || w.now().After(until) {
+			waiting = append(waiting, c)
 			continue
 		}
 		a, err := w.auditor.judgeComplaint(ctx, c)
@@ -133,15 +133,15 @@ func (w *watch) judgeComplaints(ctx context.Context) error {
 			w.raiseOnce(a)
 		case errors.Is(err, ErrUnreachable):
 			w.recordUnreachable(err)
-			last = append(last, c)
+			unreachable = append(unreachable, c)
 		case now >= c.Since.Add(w.patience.Evidence):
 			w.raiseOnce(w.auditor.unjudgedAlarm(c, err))
 		default:
 			c.Next = now.Add(retryDelay(c.Since, now))
-			left = append(left, c)
+			waiting = append(waiting, c)
 		}
 	}
-	w.state.Complaints = append(left, last...)
+	w.state.Complaints = append(waiting, unreachable...)
 	return nil
 }
 
@@ -191,14 +191,14 @@ func (w *watch) auditExpiries(ctx context.Context) {
 	} else {
 		w.resolveKind(PolicyExpires)
 	}
-	key := func(cause string, until attest.Time, format string, args ...any) {
+	checkKeyExpiry := func(cause string, until attest.Time, format string, args ...any) {
 		if until <= soon {
 			ending = append(ending, cause)
 			w.raiseStanding(alarm(KeyExpires, cause, format, args...))
 		}
 	}
 	for _, r := range p.Rebuilders {
-		key("rebuilder "+r.Key.String(), r.ValidUntil, "the key of rebuilder %s in policy %d expires at %v", r.Key.Name(), p.Serial, r.ValidUntil)
+		checkKeyExpiry("rebuilder "+r.Key.String(), r.ValidUntil, "the key of rebuilder %s in policy %d expires at %v", r.Key.Name(), p.Serial, r.ValidUntil)
 	}
 	for i := range p.Suites {
 		for _, c := range p.Suites[i].Certificates {
@@ -207,7 +207,7 @@ func (w *watch) auditExpiries(ctx context.Context) {
 			case err != nil: // keep any standing alarm about it
 				ending = append(ending, cause)
 			case ends:
-				key(cause, until, "certificate %s of suite %s expires at %v", c.Fingerprint, p.Suites[i].Name, until)
+				checkKeyExpiry(cause, until, "certificate %s of suite %s expires at %v", c.Fingerprint, p.Suites[i].Name, until)
 			}
 		}
 	}

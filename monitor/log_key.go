@@ -23,13 +23,13 @@ const maxScan = 1 << 16
 // searches the entries, starting at index from, for a policy whose log key did sign. The
 // admins' signatures authenticate that policy, even though the tree is not verified yet.
 func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, signed []byte) (translog.Checkpoint, error) {
-	c, unsigned := openUnder(chain, signed)
-	if unsigned == nil {
+	c, signatureErr := openUnder(chain, signed)
+	if signatureErr == nil {
 		return c, nil
 	}
 	claimed, err := translog.ReadForeign(signed)
 	if err != nil {
-		return c, unsigned
+		return c, signatureErr
 	}
 	starts := []int64{from}
 	if from > 0 && !slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == claimed.Origin }) {
@@ -53,7 +53,7 @@ func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from in
 			return c, nil
 		}
 	}
-	return translog.Checkpoint{}, unsigned
+	return translog.Checkpoint{}, signatureErr
 }
 
 func openUnder(chain *policy.Chain, signed []byte) (translog.Checkpoint, error) {

@@ -16,14 +16,14 @@ import (
 // after the log of seen. It compares the origins of the two checkpoints with the chain of
 // policies.
 func (w *watch) isNext(seen, c translog.Checkpoint) bool {
-	after := false
+	reachedSeen := false
 	for _, v := range slices.Backward(w.auditor.follower.Chain().Since(0)) {
-		after = after || v.Log.Origin == seen.Origin
-		if after && v.Log.Origin == c.Origin {
+		reachedSeen = reachedSeen || v.Log.Origin == seen.Origin
+		if reachedSeen && v.Log.Origin == c.Origin {
 			return false
 		}
 	}
-	return after
+	return reachedSeen
 }
 
 // loss describes the entries that the monitor has read from an ended log and that the next
