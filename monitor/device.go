@@ -16,9 +16,10 @@ import (
 // signature count is not compared during a restore.
 const maxRestoreTime = time.Hour
 
-// auditDevice compares the signature counts of the signer's devices with the signatures in
-// the log, and raises alarms. An error means that the monitor's own state could not be
-// read.
+// auditDevice compares the signature counts of the signer's devices (HSMs) with the
+// signatures in the log, and raises alarms. A device that has signed more than the log
+// explains shows that somebody used a key in secret. The counts come from the signer's
+// metrics. An error means that the monitor's own state could not be read.
 func (w *watch) auditDevice(ctx context.Context) error {
 	if w.Device == nil {
 		return nil
@@ -57,8 +58,8 @@ func (w *watch) auditDevice(ctx context.Context) error {
 }
 
 // reportUncounted announces, once, that the device of certificate does not count
-// signatures. If the certificate had a count before, it also raises [DeviceCountLost].
-// Otherwise a signer could hide a signature by claiming that there is no count.
+// signatures. If the certificate had a count before, it also raises [DeviceCountLost], so
+// that a signer cannot hide a signature by claiming that there is no count.
 func (w *watch) reportUncounted(certificate string) {
 	const lost = "signatures that are made with its key outside the signer cannot be detected"
 	if record, known := w.state.Device[certificate]; known {
@@ -102,8 +103,10 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 		}
 		restored, counted := c.restore.made[c.keys[certificate]]
 		loggedThen := c.logged(certificate, signed, c.restore.recorded)
-		// A released monitor ignores restores, so its last reading may have been before or
-		// after this restore.
+		// Looked is zero if an earlier version of the monitor took the last reading. Those
+		// versions ignore restores, so the reading may be from before or after this
+		// restore. In that case, or if the restore recorded no count, start from the
+		// current counts.
 		if !counted || record.Looked.IsZero() {
 			restored, loggedThen = count, logged
 		}
@@ -117,7 +120,7 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 			slog.Int64("before", record.Count), slog.Int64("device", count))
 	}
 	if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {
-		w.recordAlarm(a, false) // not raiseOnce: the same numbers may recur
+		w.recordAlarm(a, false) // an event, but not raiseOnce: the same numbers may recur
 	}
 	w.state.Device[certificate] = record
 	return nil
@@ -172,7 +175,7 @@ type deviceRecord struct {
 	// since requested without receiving them.
 	Explained int64 `json:"explained"`
 	Count     int64 `json:"count"`   // the device's count at the last reading
-	Retries   int64 `json:"retries"` // the signers' total of unseen signatures at the last reading
+	Retries   int64 `json:"retries"` // the signers' total of signatures requested but not received, at the last reading
 	// Ahead is a count that the log has not caught up with yet, and Since is when it was
 	// read. Signatures are made before they are logged, so the log gets time to catch up.
 	Ahead int64       `json:"ahead"`
@@ -188,7 +191,7 @@ type deviceRecord struct {
 	// so the count must not fall below it.
 	Least int64 `json:"least,omitzero"`
 
-	Looked   attest.Time `json:"looked,omitzero"`   // time of the last reading; zero if a released monitor took it
+	Looked   attest.Time `json:"looked,omitzero"`   // time of the last reading; zero if an earlier version of the monitor took it
 	Restored attest.Time `json:"restored,omitzero"` // the last restore that is accounted for
 }
 
@@ -241,6 +244,7 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 // restored device's count, and logged is the log's count at that time. Any excess that was
 // observed on the old device must still be logged.
 func (d *deviceRecord) restore(finished attest.Time, count, logged int64, now attest.Time) {
+	// owed is the excess on the old device that the log did not explain yet.
 	owed := max(0, d.Count-d.Explained-logged)
 	d.Explained = count - logged - owed
 	d.Count, d.Restored = count, finished

@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Metrics of reprosign-signer that a monitor reads.
+// The Prometheus metrics of reprosign-signer that a monitor reads, in order to compare the
+// number of signatures that the device (the HSM) has counted with the number in the log.
 const (
 	// deviceCount is the device's own count of a key's signatures, by certificate.
 	deviceCount = "reprosign_hsm_signatures"
@@ -69,13 +70,14 @@ type restore struct {
 	leaf           string           // leaf hash of the last of those entries
 }
 
-// logged returns the number of signatures that account for uses of certificate's key. A
-// device counts by key, so it adds up signed for all certificates that share the key, plus
-// the key's count in recorded.
+// logged returns how many uses of certificate's key are accounted for. signed holds the
+// logged signatures by certificate, and recorded holds the values of deviceRecorded by key
+// id. A device counts by key, so logged adds up signed for all certificates in c.keys that
+// share the key, plus the key's count in recorded.
 //
-// Recorded signatures count as logged. If the device never made one of them, it then stops
-// accounting for other signatures after a while, like a logged signature that the device
-// lost; see [deviceRecord].
+// A recorded signature that the device never made could hide a secret one. [deviceRecord]
+// discards such slack after a while, as it does for a logged signature that the device's
+// count has lost.
 func (c *counts) logged(certificate string, signed, recorded map[string]int64) int64 {
 	n := recorded[c.keys[certificate]]
 	for other, key := range c.keys {
@@ -95,7 +97,7 @@ func readCounts(ctx context.Context, source Source) (counts, error) {
 	return parseCounts(data)
 }
 
-// parseCounts reads these metrics in the Prometheus text format.
+// parseCounts parses a signer's metrics, which are in the Prometheus text format.
 func parseCounts(data []byte) (counts, error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(data))
@@ -118,6 +120,7 @@ func parseCounts(data []byte) (counts, error) {
 		c.unread = append(c.unread, certificate)
 	}
 	for _, m := range families[deviceRequests].GetMetric() {
+		// The status "none" means that the request got no response.
 		if label(m, "request") == "sign" && label(m, "status") == "none" {
 			c.unseen += r.count(m)
 		}
@@ -143,8 +146,8 @@ type metricsReader struct {
 	err      error
 }
 
-// count returns the value of a counter or gauge. It records an error unless the value is a
-// non-negative integer.
+// count returns the value of a counter or gauge. It records an error unless the value is an
+// integer from 0 to 2^53.
 func (r *metricsReader) count(m *dto.Metric) int64 {
 	v := m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
 	const most = 1 << 53 // float64 cannot represent every larger integer

@@ -7,7 +7,9 @@ import (
 	"slices"
 )
 
-// signerRecord accumulates one signer's count of unseen signatures across its restarts.
+// signerRecord accumulates one signer's count of unseen signatures across its restarts. An
+// unseen signature is one that the device (the HSM) may have made and counted without it
+// reaching the log, for example because the response was lost.
 type signerRecord struct {
 	Started int64 `json:"started"` // start time of its process at the last reading; 0 if not reported
 	Unseen  int64 `json:"unseen"`  // count of the current process
@@ -41,6 +43,8 @@ func (w *watch) readSigners(ctx context.Context) (counts, error) {
 	return all, nil
 }
 
+// update records a new reading. A changed start time or a lower count means that the signer
+// has restarted and counts from zero again.
 func (r *signerRecord) update(c counts) {
 	if c.started != r.Started || c.unseen < r.Unseen {
 		r.Earlier += r.Unseen
@@ -49,7 +53,9 @@ func (r *signerRecord) update(c counts) {
 	r.Unseen = c.unseen
 }
 
-// add merges the counts of another signer into c, except for its unseen signatures.
+// add merges the counts of another signer into c, except for its unseen signatures. The
+// signers read the same device, so the highest of its counts is the newest. Each signer
+// keeps its own recorded signatures, so these are added up.
 func (c *counts) add(other counts) {
 	maps.Copy(c.keys, other.keys)
 	for certificate, n := range other.made {

@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// pendingFor returns the decision whose evidence must be checked because of fact, or false
-// if there is none. A release has evidence once it is decided, an index or an approval only
-// once it is signed.
+// pendingFor returns the decision whose evidence must be checked because of fact, the
+// summary of a log entry. It returns false if there is none, or if the entry is invalid or
+// its signatures are not allowed. A release has evidence once it is decided, an index or an
+// approval only once it is signed.
 func (a *auditor) pendingFor(fact *translog.Fact) (pending, bool) {
 	if fact.Decision != nil {
 		return pending{subject: subject{Release: fact.Decision.Release}}, fact.Problem == ""
@@ -28,8 +29,8 @@ func (a *auditor) pendingFor(fact *translog.Fact) (pending, bool) {
 // checkEvidence fetches and verifies the evidence of p, and compares it with the log. Pass
 // its errors to [auditor.evidenceAlarm], unless they wrap [ErrUnreachable].
 //
-// A decision that the witnesses saw too late, or that the admins withdrew, must still
-// follow from its votes. It is not a violation as long as it stays unsigned.
+// As long as a decision about a release is unsigned, it is no violation that the log's
+// witnesses saw it too late. It must still follow from its votes.
 func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 	d, err := a.decision(p.subject)
 	if err != nil {
@@ -58,13 +59,13 @@ func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 }
 
 // trustFor returns the trust against which the evidence f is verified. Normally it pins
-// own, the decision's policy from the log's chain, so that releases from before the pinned
-// policy verify too.
+// (trusts) own, the decision's policy from the log's chain, so that releases from before
+// the monitor's pinned policy verify too.
 //
-// Signatures that were made for an earlier decision refer to the log of that decision,
-// which had another origin if it has ended since. For such evidence, trustFor pins the
-// oldest policy in the evidence that is in the log's chain, but still uses the witnesses
-// that apply to the release itself.
+// A release can reuse signatures that were made for an earlier decision. These refer to the
+// log of that decision, which had another origin if it has ended since. For such evidence,
+// trustFor pins the first policy in the evidence that is in the log's chain and older than
+// own, but still uses the witnesses that apply to the release itself.
 func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.Trust {
 	t := evidence.Trust{Policy: own.Envelope, Witnesses: a.trust.Witnesses}
 	if f.Release == nil || len(f.Release.Earlier) == 0 {
@@ -75,6 +76,8 @@ func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.T
 	}
 	for _, e := range f.Release.Policies {
 		v, known := a.follower.Chain().ByDigest(e.Digest())
+		// If t names no witnesses, those of the pinned policy apply. So for a release
+		// without witnesses, skip the policies that have some.
 		if known && v.Serial < own.Serial && (!t.Witnesses.IsZero() || v.Witnesses.IsZero()) {
 			t.Policy = v.Envelope
 			break

@@ -17,15 +17,17 @@ import (
 const (
 	// maxRetryDelay is the longest pause between two requests for the same evidence.
 	maxRetryDelay = time.Hour
-	// evaluateTime is how long a round may start new evaluations. The remaining ones wait
-	// for the next round.
+	// evaluateTime is how long one run through the queue of evidence checks, or of
+	// complaints, may start new checks. The remaining ones wait for the next run.
 	evaluateTime = 5 * time.Minute
 	// maxCertificateFile bounds an armored certificate, in bytes.
 	maxCertificateFile = 2 * openpgp.MaxCertificate
 )
 
-// enqueue queues the check of the evidence that fact creates or extends. It merges the
-// check with a pending one for the same decision.
+// enqueue queues a check of the evidence that fact, the summary of a log entry, creates or
+// extends. The check is queued because evidence is served apart from the log, and may
+// appear later than the entry. enqueue merges it with a pending check for the same
+// decision.
 func (w *watch) enqueue(fact *translog.Fact) {
 	p, due := w.auditor.pendingFor(fact)
 	if !due {
@@ -44,7 +46,8 @@ func (w *watch) enqueue(fact *translog.Fact) {
 }
 
 // evaluatePending checks the evidence of the pending decisions that are due, and then
-// judges complaints.
+// judges complaints. It does nothing if part of the log was already unreachable in this
+// pass.
 //
 // It stops early if evidence is unreachable or evaluateTime has passed, so that a log that
 // stalls every request cannot hold back its alarms. Unreachable decisions move to the end
@@ -114,9 +117,10 @@ func (w *watch) evaluateDue(ctx context.Context, now attest.Time) ([]error, erro
 // errSkipped is the outcome of an evaluation that was left for a later pass.
 var errSkipped = errors.New("not requested")
 
-// judgeComplaints judges the complaints that are due, and queues them as evaluatePending
-// does with decisions. It has its own time budget, and runs even if the evidence of a
-// decision was unreachable.
+// judgeComplaints judges the queued complaints that are due. In a complaint, a rebuilder
+// claims that a decision left out its statement. As in evaluatePending, an unreachable one
+// ends the run and moves to the end of the queue. judgeComplaints has its own time budget,
+// and runs even if evaluatePending has just found evidence unreachable.
 func (w *watch) judgeComplaints(ctx context.Context) error {
 	now, until := w.time(), w.now().Add(evaluateTime)
 	var waiting, unreachable []complaint

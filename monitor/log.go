@@ -31,8 +31,9 @@ const (
 	maxEntryBundle = translog.TileWidth * (2 + translog.MaxLeaf)
 )
 
-// Log reads a log and checks everything against its signed checkpoint.
-// It is safe for concurrent use.
+// Log reads the files of a log in the layout of C2SP tlog-tiles: a signed checkpoint, tiles
+// of Merkle tree hashes, and bundles of entries. Use [Log.Tree] to read hashes and leaves
+// that are verified against a checkpoint. Log is safe for concurrent use.
 type Log struct {
 	source Source
 
@@ -70,9 +71,10 @@ func (l *Log) Evidence(ctx context.Context, release attest.Digest) (*evidence.Bu
 	return f.Release, nil
 }
 
-// wholeEvidence returns the evidence at path with all its signatures, unverified. A dashboard leaves
-// out short signatures unless it is asked for them. The first request has no query, because a
-// [Source] need not support queries.
+// wholeEvidence returns the evidence at path with all its signatures, unverified. Unless it
+// is asked for them, the dashboard that serves a log leaves out the short signatures for
+// old versions of rpm, because older verifiers refuse them. The first request has no query,
+// because a [Source] need not support queries.
 func (l *Log) wholeEvidence(ctx context.Context, path string) (*evidencefile.File, error) {
 	f, err := l.evidenceAt(ctx, path)
 	if err != nil || f.Release == nil || !evidencefile.IsReduced(f.Release) {
@@ -94,8 +96,9 @@ func evidencePath(collection string, id attest.Digest) string {
 	return "api/v1/" + collection + "/" + id.String() + "/evidence"
 }
 
-// Chain returns a chain of policies that consists of pinned and as many of its predecessors
-// as the log serves. Their keys are needed to verify the entries from before pinned.
+// Chain returns a chain of policies that consists of pinned, the policy that the caller
+// trusts, and as many of its predecessors as the log serves. Their keys are needed to
+// verify the entries from before pinned.
 func (l *Log) Chain(ctx context.Context, pinned *attest.Envelope) (*policy.Chain, error) {
 	chain, err := policy.Pin(pinned)
 	if err != nil {
@@ -152,7 +155,7 @@ func (t Tree) Width(n int64) int {
 }
 
 // Leaves returns the leaves of the n-th entry bundle, after verifying each against the
-// tree. Errors wrap [ErrDamaged], [ErrMissing] or [ErrUnreachable].
+// tree. Errors wrap [ErrDamaged], or an error of [Source.Get].
 func (t Tree) Leaves(ctx context.Context, n int64) ([][]byte, error) {
 	width := t.Width(n)
 	leaves, err := t.log.bundle(ctx, n, width)
@@ -243,7 +246,8 @@ func (r tileReader) SaveTiles(tiles []tlog.Tile, data [][]byte) {
 	}
 }
 
-// tile returns a tile of hashes, cut to its width. It is not verified.
+// tile returns a tile of hashes, cut to its width, from the cache or the source. The caller
+// must verify it.
 func (l *Log) tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 	l.mu.Lock()
 	data, known := l.tiles[t]

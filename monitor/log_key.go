@@ -33,8 +33,9 @@ func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from in
 	}
 	starts := []int64{from}
 	if from > 0 && !slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == claimed.Origin }) {
-		// If a next log has lost entries, its policy may be at an index that was already
-		// read in the old log.
+		// The origin is new, so the admins may have ended the log and started a next log.
+		// If that log has lost entries, its policy may be at an index that was already read
+		// in the old log, so also search the entries before from.
 		starts = append(starts, max(0, min(from, claimed.Size)-maxScan+translog.TileWidth))
 	}
 	for _, start := range starts {
@@ -56,6 +57,8 @@ func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from in
 	return translog.Checkpoint{}, signatureErr
 }
 
+// openUnder parses the checkpoint signed, and verifies it with the origin and log key in
+// the newest policy of chain.
 func openUnder(chain *policy.Chain, signed []byte) (translog.Checkpoint, error) {
 	log := chain.Newest().Log
 	return translog.OpenForeign(signed, log.Origin, log.Key)
@@ -104,8 +107,8 @@ func retryableOnly(err error) error {
 	return nil
 }
 
-// policyOf returns the unverified policy that the entry with leaf records, or nil if it
-// records none.
+// policyOf returns the unverified policy that the entry with leaf records. It returns nil
+// if the entry records none, or if a body is missing or malformed.
 func (l *Log) policyOf(ctx context.Context, leaf []byte) (*attest.Envelope, error) {
 	digest, err := translog.BodyOf(leaf)
 	if err != nil {

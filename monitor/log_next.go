@@ -12,9 +12,13 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// isNext reports whether the verified checkpoint c belongs to a log that the admins started
-// after the log of seen. It compares the origins of the two checkpoints with the chain of
-// policies.
+// isNext reports whether the verified checkpoint c belongs to a next log of the log of
+// seen. When the admins end a log, as after restoring a backup, they sign a policy that
+// names a next log with a new origin and key. That log may lack the last entries of the
+// ended log.
+//
+// So isNext is true if a known policy has seen's origin, and neither the newest such policy
+// nor an earlier one has c's origin.
 func (w *watch) isNext(seen, c translog.Checkpoint) bool {
 	reachedSeen := false
 	for _, v := range slices.Backward(w.auditor.follower.Chain().Since(0)) {
@@ -52,6 +56,8 @@ func (w *watch) findLoss(ctx context.Context, next translog.Checkpoint) (loss, e
 	l := loss{kinds: map[translog.Kind]int{}, signatures: map[string]int64{}}
 	var leaves [][]byte
 	err := w.store.readFacts(w.state.Entries, func(f translog.Fact) (err error) {
+		// l.kinds is empty until the first lost entry. Until then, l.from is the index of
+		// f.
 		if len(l.kinds) == 0 && l.from < next.Size {
 			if l.from%translog.TileWidth == 0 {
 				if leaves, err = w.log.Tree(next).Leaves(ctx, l.from/translog.TileWidth); err != nil {
@@ -92,6 +98,8 @@ func (w *watch) switchToNextLog(ctx context.Context, signed []byte, seen, next t
 			a.Cause, a.Stands = seen.Origin+" "+a.Cause, false
 		}
 	}
+	// The HSM has counted the signatures of the lost entries, so they must remain
+	// explained.
 	for certificate, record := range w.state.Device {
 		record.Explained += lost.signatures[certificate]
 		w.state.Device[certificate] = record
