@@ -194,8 +194,8 @@ func (r Repository) read(ctx context.Context, rules *policy.Index, content []byt
 //
 // before is the listing of the decision counted. Unless that listing has the packages of
 // the preceding index, recount cannot tell which packages are new and which were removed.
-func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.Listing, counted attest.Digest) error {
-	then, fact, err := w.followerBefore(entry)
+func (w *watch) recount(entry int64, rules *policy.Index, listing, before *coverage.Listing, counted attest.Digest) error {
+	logThen, fact, err := w.followerBefore(entry)
 	if err != nil {
 		return err
 	}
@@ -203,18 +203,18 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	if err != nil {
 		return err
 	}
-	if file := findRevoked(then, rules, now); file != "" {
+	if file := findRevoked(logThen, rules, listing); file != "" {
 		return fmt.Errorf("%w: %s is signed by a key that was revoked before the decision at log entry %d", errDiffers, file, entry)
 	}
-	isBefore := w.listsSamePackages(d.Previous, counted)
+	hasPrevious := w.listsSamePackages(d.Previous, counted)
 	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous, Skipped: d.Previous != counted}
 	if len(rules.Publishers) == 1 { // the log does not record which publisher made the request
 		q.Publisher = rules.Publishers[0]
 	}
-	if !isBefore {
-		q.MayStay = now
+	if !hasPrevious {
+		q.MayStay = listing
 	}
-	result := coverage.Judge(stop.History{Follower: then}, q, now, before)
+	result := coverage.Judge(stop.History{Follower: logThen}, q, listing, before)
 	switch {
 	case result.Counts.Packages != d.Counts.Packages:
 		return fmt.Errorf("%w: it lists %d packages, the decision at log entry %d says %d", errDiffers, result.Counts.Packages, entry, d.Counts.Packages)
@@ -224,7 +224,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 		return fmt.Errorf("%w: the log has no relations of %d covered packages, the decision at log entry %d says %d", errDiffers, result.Counts.Uncompared, entry, d.Counts.Uncompared)
 	case result.Refused > 0:
 		return fmt.Errorf("%w: %d of its packages may not be listed, the first is %v", errDiffers, result.Refused, result.Problems[0])
-	case !isBefore:
+	case !hasPrevious:
 		return nil
 	case !w.listsDepartures(fact.Statement, d, result):
 		return fmt.Errorf("%w: the removed packages differ from those in the decision at log entry %d, so an old version could return", errDiffers, entry)

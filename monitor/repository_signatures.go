@@ -33,7 +33,7 @@ func (v *packageVerifier) verify(ctx context.Context, file string, p *rpmfile.Sc
 	if fingerprint == "" {
 		return nil // Another program has signed the package, so the rule judges it by its own digest.
 	}
-	if !v.hasSignedArtifacts(fingerprint) {
+	if !v.isNamedForArtifacts(fingerprint) {
 		return fmt.Errorf("%w: %s is signed by %s, which no policy has named for artifacts", errDiffers, file, fingerprint)
 	}
 	certificate, err := v.certificate(ctx, fingerprint)
@@ -51,9 +51,9 @@ func (v *packageVerifier) verify(ctx context.Context, file string, p *rpmfile.Sc
 	return nil
 }
 
-// hasSignedArtifacts reports whether any policy has named a certificate for artifacts. A package keeps its
+// isNamedForArtifacts reports whether any policy has named a certificate for artifacts. A package keeps its
 // signature when the key is replaced.
-func (v *packageVerifier) hasSignedArtifacts(fingerprint string) bool {
+func (v *packageVerifier) isNamedForArtifacts(fingerprint string) bool {
 	return slices.ContainsFunc(v.auditor.follower.Policies(), func(p *policy.Version) bool {
 		suites, _ := p.Uses(fingerprint)
 		return suites > 0
