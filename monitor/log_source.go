@@ -24,8 +24,8 @@ import (
 var (
 	// ErrMissing means that the file does not exist.
 	ErrMissing = errors.New("not found")
-	// ErrUnreachable means that the server did not respond, or responded with an error. It
-	// is then unknown whether the file exists.
+	// ErrUnreachable means that the server did not respond or responded with an error, or
+	// that a local file could not be read. It is then unknown whether the file exists.
 	ErrUnreachable = errors.New("not reachable")
 	// ErrTooLarge means that a file exceeds the size limit for its kind.
 	ErrTooLarge = errors.New("too large")
@@ -39,7 +39,8 @@ const (
 	// starting at firstPause.
 	maxAttempts = 4
 	firstPause  = 500 * time.Millisecond
-	// compressedSlack bounds gzip's overhead on incompressible data; see readBody.
+	// compressedSlack bounds gzip's overhead on incompressible data, which is taken to be
+	// one part in compressedSlack, plus compressedSlack bytes.
 	compressedSlack = 1 << 10
 	// maxIdle keeps one idle connection for each concurrent request.
 	maxIdle = parallel

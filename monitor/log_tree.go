@@ -10,10 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// treeBuilder recomputes the tiles of a tree from its leaves, and compares each with the
-// tile that the log serves. It keeps only one tile per level in memory.
+// treeBuilder recomputes the tiles of a Merkle tree from its leaves, and compares each with
+// the tile that the log serves. A tile (C2SP tlog-tiles) is a file with up to
+// [translog.TileWidth] hashes: of leaves at level 0, and of the full tiles below it at
+// higher levels. The builder keeps only one tile per level in memory.
 type treeBuilder struct {
-	log       *Log
+	log *Log
+	// edge gives the size and root of the tree so far.
 	edge      translog.Range
 	levels    [][]byte // for each level, the hashes of the tile that is being filled
 	fullTiles []int64  // for each level, the number of completed tiles
@@ -83,6 +86,7 @@ func (b *treeBuilder) compare(ctx context.Context, level, width int) error {
 		b.tiles++
 		return nil
 	}
+	// Find the first hash that differs. Both tiles have the same length.
 	i := 0
 	for served[i] == want[i] {
 		i++

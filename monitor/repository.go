@@ -20,15 +20,17 @@ import (
 )
 
 const (
-	// repositoryPause is how long the monitor waits before it reads an index again, unless
-	// the log has a newer decision about it.
+	// repositoryPause is how long the monitor waits after a completed comparison before it
+	// reads the index again, unless the log has a newer decision about it.
 	repositoryPause = 15 * time.Minute
 	// repositoryTimeout limits one comparison of a repository.
 	repositoryTimeout = 5 * time.Minute
 )
 
-// Repository is the location of a published repository index. The monitor recounts its
-// packages, and compares them with the decision in the log.
+// Repository is the location of a published repository index. The signer's decision about
+// an index states how many packages it lists, and how many of them are covered: the log has
+// a decision to sign their files. The monitor recounts the published packages, and compares
+// the result with that decision.
 type Repository struct {
 	Suite, Index string
 	Source       Source // the folder of the index file
@@ -49,7 +51,8 @@ type repositoryState struct {
 	listing *coverage.Listing // the packages of that decision's index
 	since   attest.Time       // since when the index could not be compared; zero if it could
 
-	// confirmed has the entries that were compared with their packages since listing was counted.
+	// confirmed has the entries of an rpm index that were compared with their packages
+	// since listing was counted. It lets a later pass continue an unfinished comparison.
 	confirmed map[repoindex.TextID]bool
 }
 
@@ -110,8 +113,9 @@ func (w *watch) auditRepositories(ctx context.Context) {
 }
 
 // compareIndex downloads r's index and compares it with the decision about it. It skips an
-// index that was already counted, and an index that is older than the decision newest,
-// because mirrors lag behind. The error wraps errDiffers if the index contradicts the log.
+// index that was already counted. Because mirrors lag behind, it also skips an index that a
+// later decision, up to newest, has replaced with other packages. The error wraps
+// errDiffers if the index contradicts the log.
 func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.IndexState, known *repositoryState) error {
 	content, err := r.Source.Get(ctx, r.File, attest.MaxIndex)
 	if err != nil {
@@ -134,7 +138,7 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	current := true
 	found := true
 	for found && decided.Decision.File.SHA256 != published {
-		current = current && decided.Repeats // pacman's file lists are decided after their database
+		current = current && decided.Repeats // later decisions may repeat the packages, as for pacman's file lists
 		decided, found = w.auditor.follower.IndexDecision(decided.Decision.Previous)
 	}
 	switch {
@@ -188,12 +192,14 @@ func (r Repository) read(ctx context.Context, rules *policy.Index, content []byt
 	})
 }
 
-// recount evaluates the listing now against the log as it was before the decision at entry,
-// and compares the result with that decision. The signer may have seen slightly less of the
-// log, so more packages may be covered than it counted, but not fewer.
+// recount evaluates listing, the packages of a published index, against the log as it was
+// before the index's decision at entry, and compares the result with that decision. The
+// signer may have seen slightly less of the log, so more packages may be covered than it
+// counted, but not fewer.
 //
-// before is the listing of the decision counted. Unless that listing has the packages of
-// the preceding index, recount cannot tell which packages are new and which were removed.
+// before is the listing that the monitor counted last, and counted is the digest of its
+// decision. Unless before has the packages of the preceding index, recount cannot tell
+// which packages are new and which were removed.
 func (w *watch) recount(entry int64, rules *policy.Index, listing, before *coverage.Listing, counted attest.Digest) error {
 	logThen, fact, err := w.followerBefore(entry)
 	if err != nil {
@@ -212,6 +218,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, listing, before *cover
 		q.Publisher = rules.Publishers[0]
 	}
 	if !hasPrevious {
+		// Treat every package as one that was already listed.
 		q.MayStay = listing
 	}
 	result := coverage.Judge(stop.History{Follower: logThen}, q, listing, before)
@@ -232,9 +239,10 @@ func (w *watch) recount(entry int64, rules *policy.Index, listing, before *cover
 	return nil
 }
 
-// listsDepartures reports whether decision d lists exactly the files that were removed from
-// its index. Older signers list a file that was replaced by a lower version only as barred,
-// and not also as removed.
+// listsDepartures reports whether the decision d, whose digest is statement, agrees with
+// result about the files that left the index. These are the removed files, and the barred
+// files, which another version has replaced. Older signers list a file that was replaced by
+// a lower version only as barred, and not also as removed, so that is accepted.
 func (w *watch) listsDepartures(statement attest.Digest, d attest.IndexDecision, result coverage.Result) bool {
 	if !slices.Equal(result.Barred, d.Barred) {
 		return false

@@ -14,16 +14,22 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
-// packagesTime limits how long one pass downloads a repository's packages, so that the
-// monitor keeps following the log. After a start, it has to download all packages of an
-// index.
+// packagesTime is how long one pass may start downloads of a repository's packages, so that
+// the monitor keeps following the log. After a start, it has to download all packages of an
+// rpm index.
 const packagesTime = time.Minute
 
 // errUnfinished means that the next pass must continue to download packages.
 var errUnfinished = errors.New("not all packages were read yet")
 
-// confirmEntries compares the new entries of an index for dnf and zypper with their packages, as the signer
-// has done, and verifies the signatures of reprosign in them.
+// confirmEntries downloads the packages of the new entries in an rpm index, and checks that
+// each entry describes its package, as the signer must have done. It also verifies the
+// signatures that reprosign put in these packages. An entry is new if known.listing, the
+// index that was counted last, does not have it. For other index formats, confirmEntries
+// does nothing.
+//
+// The error wraps errDiffers if an entry or signature is wrong, and is errUnfinished if
+// packagesTime has run out.
 func (w *watch) confirmEntries(ctx context.Context, r Repository, listing *coverage.Listing, known *repositoryState) error {
 	began := time.Now()
 	verifier := &packageVerifier{watch: w, certificates: map[string]*openpgp.Certificate{}}

@@ -23,15 +23,17 @@ type packageVerifier struct {
 	certificates map[string]*openpgp.Certificate // by fingerprint; nil if the server has no usable copy
 }
 
-// verify returns an error that wraps errDiffers if the signer should have refused the signature in p, which
-// the index lists as file. After any other error, the caller tries again later.
+// verify checks reprosign's signature in the package p, which the index lists as file. The
+// error wraps errDiffers if the signer should have refused the signature. After any other
+// error, the caller tries again later. verify only logs a warning if the server has no
+// usable copy of the certificate, or if that copy was not valid at the signature's date.
 //
-// verify does not look for the signature in the log, because a served package outlasts a restore that has lost
-// its release.
+// verify does not look for the signature in the log, because a package may still be served
+// after a restore from a backup has lost its release.
 func (v *packageVerifier) verify(ctx context.Context, file string, p *rpmfile.Scanned) error {
 	fingerprint := p.Path.Certificate
 	if fingerprint == "" {
-		return nil // Another program has signed the package, so the rule judges it by its own digest.
+		return nil // reprosign did not sign it, so the index's rules judge it by its digest
 	}
 	if !v.isNamedForArtifacts(fingerprint) {
 		return fmt.Errorf("%w: %s is signed by %s, which no policy has named for artifacts", errDiffers, file, fingerprint)
@@ -51,7 +53,8 @@ func (v *packageVerifier) verify(ctx context.Context, file string, p *rpmfile.Sc
 	return nil
 }
 
-// isNamedForArtifacts reports whether any policy has named a certificate for artifacts. A package keeps its
+// isNamedForArtifacts reports whether any policy that was in force so far has named the
+// certificate for signing artifacts. Earlier policies count, because a package keeps its
 // signature when the key is replaced.
 func (v *packageVerifier) isNamedForArtifacts(fingerprint string) bool {
 	return slices.ContainsFunc(v.auditor.follower.Policies(), func(p *policy.Version) bool {

@@ -33,7 +33,9 @@ const (
 // The files in a log's state directory.
 const (
 	stateFile = "state.json"
-	// factsFile holds one [translog.Fact] per line, for each entry in log order.
+	// factsFile holds one line for each log entry, in log order. The line is a
+	// [translog.Fact], the result of verifying the entry, so that a restart need not read
+	// the log again.
 	factsFile = "facts"
 	lockFile  = "lock"
 
@@ -56,10 +58,11 @@ var earlierSchemas = []string{
 type state struct {
 	Schema string        `json:"schema"`
 	Trust  attest.Digest `json:"trust"` // the policy that was pinned when the facts file was started
-	// Older is only in earlier schemas.
+	// Older is unused. It lets a state file with an earlier schema pass strict decoding.
 	Older []*attest.Envelope `json:"older,omitzero"`
-	// Seen is the newest signed checkpoint that is consistent with all earlier ones. First
-	// is when it was first seen, and Answered is when the log last responded.
+	// Seen is the newest signed checkpoint that was accepted, and First is when it was
+	// first seen. Answered is the time of the last pass in which the log was fully
+	// available, or of the first failure if there was no such pass.
 	Seen     []byte      `json:"seen,omitzero"`
 	First    attest.Time `json:"first,omitzero"`
 	Answered attest.Time `json:"answered,omitzero"`
@@ -68,7 +71,7 @@ type state struct {
 	Facts   int64     `json:"facts"`   // committed length of the facts file, in bytes
 	Entries int64     `json:"entries"` // number of committed facts
 	Pending []pending `json:"pending"`
-	// Complaints were read and not judged yet.
+	// Complaints holds the rebuilders' complaints that were read and not judged yet.
 	Complaints []complaint             `json:"complaints,omitzero"`
 	Alarms     []alarmRecord           `json:"alarms"`
 	Device     map[string]deviceRecord `json:"device,omitzero"`  // by certificate
@@ -86,10 +89,11 @@ func (s *state) forgetEntries() {
 	s.Complaints = nil
 }
 
-// pending is a decision whose evidence was not checked yet.
+// pending is a decision whose evidence still has to be checked.
 type pending struct {
 	subject
 
+	// Signed is true if the log has signatures for the decision.
 	Signed     bool         `json:"signed"`
 	Signatures []signatures `json:"signatures,omitzero"` // the signatures that the evidence must contain
 	Since      attest.Time  `json:"since"`               // when the decision, or its latest signatures, were seen in the log
@@ -107,8 +111,8 @@ type alarmRecord struct {
 
 // stateDir is the state directory of one log.
 //
-// It holds two files. The facts file grows by one line for each log entry. The state file
-// is replaced atomically, and records how much of the facts file is valid.
+// The state is in two files. The facts file grows by one line for each log entry. The state
+// file is replaced atomically, and records how much of the facts file is valid.
 type stateDir struct {
 	dir   string
 	lock  *durable.Locked
@@ -281,6 +285,8 @@ func forgetOldest(alarms []alarmRecord) []alarmRecord {
 	if excess <= 0 {
 		return alarms
 	}
+	// The capacity of zero makes append copy, so the caller's slice stays intact if saving
+	// fails.
 	kept := alarms[:0:0]
 	for _, a := range alarms {
 		if excess > 0 && !a.Stands && a.Told {

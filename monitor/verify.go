@@ -27,35 +27,37 @@ const maxFindings = 1000
 type Report struct {
 	Checkpoint translog.Checkpoint
 	Witnesses  []translog.Cosignature // the cosignatures that make up the witness quorum
-	// Unwitnessed is set if there are no cosignatures, or if the log's operator alone could
-	// have made them.
+	// Unwitnessed is set unless the checkpoint was cosigned under a witness quorum that
+	// needs at least two operators other than the log's own.
 	Unwitnessed bool
-	Policy      uint64 // serial of the newest policy
-	Steps       []evidence.Step
-	Findings    []Alarm // grouped by the step that reported them
-	Broken      int     // number of violations of the log's rules, even beyond those in Findings
-	Decisions   int     // number of decisions about releases
-	Evaluated   int     // decisions that were evaluated again
-	Approved    int     // decisions by approval; each is a finding of the kind [Approved]
-	Signatures  int64   // number of signatures that the log records
+	Policy      uint64 // serial of the last policy in force in the log
+	// Steps lists the checks that passed.
+	Steps      []evidence.Step
+	Findings   []Alarm // grouped by the step that reported them
+	Broken     int     // number of violations of the log's rules, even beyond those in Findings
+	Decisions  int     // number of valid decisions about releases
+	Evaluated  int     // how many of these have evidence that verified
+	Approved   int     // valid decisions to sign a file or tag that people approved, except late ones
+	Signatures int64   // number of signatures that valid entries record
 }
 
 // VerifyOptions are the options of [Verify]; zero values mean the defaults.
 type VerifyOptions struct {
-	// Step is called after each check that passed.
+	// Step, if not nil, is called for each step that is added to [Report.Steps].
 	Step func(evidence.Step)
 	// WithoutEvidence skips the evaluation of decisions. It is for mirrors of the log that
 	// do not serve the evidence.
 	WithoutEvidence bool
-	// Now returns the current time; if it is nil, [time.Now] is used. A decision that was
-	// made less than [DefaultEvidence] ago need not have evidence yet.
+	// Now returns the current time; if it is nil, [time.Now] is used. An unsigned decision
+	// about a release that was made less than [DefaultEvidence] ago need not have evidence
+	// yet.
 	Now func() time.Time
 }
 
 // Verify checks a whole log, from its first entry to its checkpoint, as docs/spec/log.md
-// specifies. It stores nothing. Errors wrap [ErrNotVerified], or [ErrUnreachable] if the
-// log could not be read. Even with an error, the report holds the results of the checks so
-// far.
+// specifies. It starts from the pinned policy, the one in trust, and stores nothing. Unless
+// ctx has ended, errors wrap [ErrNotVerified], or [ErrUnreachable] if the log could not be
+// read. Even with an error, the report holds the results of the checks so far.
 func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) (*Report, error) {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -102,7 +104,7 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 }
 
 // verification is the state of one call to [Verify]. Each step of Verify is a method that
-// returns a description of what it checked.
+// returns a description of what it checked, or "" if it does not apply to the log.
 type verification struct {
 	log              *Log
 	trust            evidence.Trust
@@ -119,6 +121,8 @@ type verification struct {
 	raised       []Alarm         // alarms about entries that are not in the report yet
 }
 
+// addFindings counts the violations among alarms, and adds alarms to the report, up to
+// maxFindings.
 func (v *verification) addFindings(alarms ...Alarm) {
 	for _, a := range alarms {
 		if a.Kind.Breaks() {
@@ -170,9 +174,10 @@ func (v *verification) checkpoint(ctx context.Context) (string, error) {
 	return fmt.Sprintf("the key of %s signed a tree of %d entries, root %v", c.Origin, c.Size, c.Root), v.checkWitnessed(ctx, signed)
 }
 
-// checkWitnessed returns an error unless enough trusted witnesses cosigned the checkpoint,
-// and records them in the report. Unless the trust names its own witnesses, it also accepts
-// the witnesses of a later policy that replaced the trusted witnesses.
+// checkWitnessed returns an error if there are trusted witnesses and too few of them
+// cosigned the checkpoint. It records the cosignatures in the report. Unless the trust
+// names its own witnesses, it also accepts the witnesses of a later policy that it finds in
+// the log.
 func (v *verification) checkWitnessed(ctx context.Context, signed []byte) error {
 	if v.cosigners.IsZero() {
 		return nil
@@ -321,8 +326,10 @@ func (v *verification) pendingWith(id func(subject) attest.Digest) []pending {
 	return slices.DeleteFunc(slices.Clone(v.pending), func(p pending) bool { return id(p.subject).IsZero() })
 }
 
-// decisions evaluates every decision about a release again, and judges the complaints. A
-// recent decision that is still unsigned need not have evidence yet.
+// decisions evaluates the valid decisions about releases again from their evidence, and
+// judges the rebuilders' complaints that a decision left out a statement. A recent decision
+// that is still unsigned need not have evidence yet. With WithoutEvidence, it evaluates
+// nothing, and reports the complaints as unchecked.
 func (v *verification) decisions(ctx context.Context) (string, error) {
 	v.reportRaised(LoneDecision, LateDecision, NameTwice)
 	releases := v.pendingWith(func(s subject) attest.Digest { return s.Release })
@@ -379,8 +386,8 @@ func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, er
 	return outcomes, err
 }
 
-// approvals checks the evidence of everything that was signed by approval. It returns ""
-// for a log without such decisions.
+// approvals checks the evidence of the files and tags that were signed because people
+// approved them. It returns "" and checks no evidence if [Report.Approved] is zero.
 func (v *verification) approvals(ctx context.Context) (string, error) {
 	v.reportRaised(Unapproved)
 	if v.report.Approved == 0 {
@@ -436,6 +443,8 @@ func (v *verification) complaints(ctx context.Context) error {
 	return nil
 }
 
+// signatures reports the alarms about signatures, which the step entries has already found,
+// and the announcements of approvals.
 func (v *verification) signatures(context.Context) (string, error) {
 	v.reportRaised(LoneSignature)
 	v.reportRaised(SignedAfterStop)
