@@ -108,12 +108,12 @@ func highestVersions(rows []Row) []Row {
 // by source name.
 func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
 	var open []Row
-	asked := map[[2]string]bool{}
+	searched := map[[2]string]bool{}
 	for _, r := range rows {
-		if r.By != bus.MatchedPackage || r.State == "signed" || asked[[2]string{r.Source, r.Version}] {
+		if r.By != bus.MatchedPackage || r.State == "signed" || searched[[2]string{r.Source, r.Version}] {
 			continue
 		}
-		asked[[2]string{r.Source, r.Version}] = true
+		searched[[2]string{r.Source, r.Version}] = true
 		tries, err := x.MatchName(ctx, r.Source, r.Version, MaxMatches)
 		if err != nil {
 			return nil, err
