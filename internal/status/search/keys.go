@@ -14,15 +14,20 @@ import (
 // to a search.
 const MaxKeys = 32
 
-// ByKeys searches for the items in which any of the given keys took part, for example after
-// a key was stolen.
+// ByKeys searches for the items (releases, approvals, indexes and so on) in which any of
+// the given keys took part. After a key was stolen, admins use it to find what they must
+// review or withdraw.
 type ByKeys struct {
-	// The keys and commits to search for; see [bus.ItemKeys].
+	// The search is for parties' keys, for the fingerprints of certificates and tag keys,
+	// and for the commits of approved tags.
 	Parties               []attest.VerifierKey
 	Fingerprints, Commits []string
 
+	// Policies looks up the policy under which an item was opened or decided.
 	Policies Policies
-	Newest   *policy.Policy // applies to approvals and indexes that are not decided yet
+	// Newest is the current policy. It declares the stolen keys, and applies to approvals
+	// and indexes that are not decided yet.
+	Newest *policy.Policy
 }
 
 // involvement describes how much an item depends on the searched keys.
@@ -73,9 +78,10 @@ func (k ByKeys) involvementIn(ctx context.Context, r *ItemRow) (involvement, err
 	case bus.ItemIndex:
 		return k.inIndex(ctx, r)
 	case bus.ItemFile:
-		return none, nil // No key takes part in a file. The index or exemption that brought it in has the key.
+		return none, nil // no key signs a single file; the index or exemption that admitted it is listed instead
 	case bus.ItemExemption, bus.ItemLift, bus.ItemRollback, bus.ItemWithdrawal:
 	}
+	// The remaining kinds are statements that parties sign directly.
 	return requiredIf(k.hasSigned(r.Statement)), nil
 }
 
@@ -91,6 +97,7 @@ func (k ByKeys) inRelease(ctx context.Context, r *ItemRow) (involvement, error) 
 	if k.hasKeyOf(p.PublisherKey, r.Publisher) || k.hasKeyOf(p.CoordinatorKey, opening.Coordinator) || k.mayHaveTagged(p, r) {
 		return required, nil
 	}
+	// Without a decision, any vote may still turn out to be needed.
 	if r.Decision == nil {
 		voted := false
 		for _, name := range r.Votes {
@@ -152,6 +159,8 @@ func (k ByKeys) inIndex(ctx context.Context, r *ItemRow) (involvement, error) {
 			return required, nil
 		}
 	}
+	// If the signing certificates are known, involvementIn has checked them. Otherwise
+	// those that the policy assigns count.
 	return requiredIf(k.hasKeyOf(p.PublisherKey, r.Publisher) || len(r.Certificates) == 0 && k.isToSign(p, r, policy.UseIndex)), nil
 }
 
@@ -208,7 +217,7 @@ func (k ByKeys) mayHaveTagged(p *policy.Policy, r *ItemRow) bool {
 }
 
 // isToSign reports whether p assigns one of the searched certificates to sign r for the
-// given use.
+// given use. For artifacts, that includes the suite's Secure Boot certificates.
 func (k ByKeys) isToSign(p *policy.Policy, r *ItemRow, use policy.Use) bool {
 	suite, err := p.Suite(r.Suite)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// MaxMatches is the maximum number of matches that a search returns.
+// MaxMatches is the maximum number of matches that [Query.Run] returns, and the limit for
+// each lookup of items.
 const MaxMatches = 200
 
 // Row is a match as the database returns it.
@@ -92,7 +93,8 @@ func padded(prefix, digit string) (d attest.Digest) {
 	return d
 }
 
-// highestVersions keeps the rows with the highest version of their suite.
+// highestVersions keeps the rows with the highest version of their suite, in Debian's
+// version order.
 func highestVersions(rows []Row) []Row {
 	highest := map[string]string{}
 	for _, r := range rows {
@@ -103,9 +105,10 @@ func highestVersions(rows []Row) []Row {
 	return slices.DeleteFunc(rows, func(r Row) bool { return r.Version != highest[r.Suite] })
 }
 
-// withOpenTries prepends to rows the later tries of their unsigned releases that are still
-// under embargo. The package names of such tries are not public yet, so they are looked up
-// by source name.
+// withOpenTries prepends to rows the later tries of their unsigned releases, if those tries
+// are still under embargo. A try is another release that builds the same packages, and
+// during its embargo its files are secret. A search by package name cannot find it then, so
+// it is looked up by source name.
 func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
 	var open []Row
 	searched := map[[2]string]bool{}

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/purl"
 )
 
-// fitsRow reports whether the type, source and architecture of u match r. The zero URL
+// fitsRow reports whether the type, source and architecture of the package URL u match the
+// search result r. The type is compared only if r matched as a package. The zero URL
 // matches every row.
 func fitsRow(u purl.URL, r Row) bool {
 	arch := packaging.Architecture(u.Arch)
@@ -24,13 +25,16 @@ func fitsRow(u purl.URL, r Row) bool {
 	case arch == "" || arch == purl.ArchSource:
 		return true
 	case arch == packaging.Independent:
+		// Part is "any" if a release builds only the architecture-dependent packages of a
+		// Debian source, and "all" if it builds only the independent ones.
 		return r.Part != "any"
 	}
 	return r.Part != packaging.Independent && arch == packaging.Architecture(r.Architecture)
 }
 
-// fitsSuite reports whether the vendor, distro and repository of u match an archive of the
-// named suite. note explains why they do not match, or what could not be checked.
+// fitsSuite reports whether the vendor, distro and repository of u match an archive (a
+// distribution's repository) that the named suite builds from. note, if not empty, explains
+// why they do not match, or what could not be checked. The zero URL matches every suite.
 func fitsSuite(u purl.URL, p *policy.Policy, name string) (fits bool, note string) {
 	suite, err := p.Suite(name)
 	if u.Type == "" || err != nil {
