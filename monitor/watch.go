@@ -263,8 +263,8 @@ func (w *watch) fetchCheckpoint(ctx context.Context) (signed []byte, c translog.
 	}
 	if err != nil && signed != nil {
 		for _, v := range chain.Since(0) {
-			earlier, mistaken := translog.OpenForeign(signed, v.Log.Origin, v.Log.Key)
-			if mistaken == nil && earlier.Size <= w.state.Entries {
+			earlier, openErr := translog.OpenForeign(signed, v.Log.Origin, v.Log.Key)
+			if openErr == nil && earlier.Size <= w.state.Entries {
 				c, err = earlier, nil
 			}
 		}
@@ -462,11 +462,11 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 		c.Since, c.Next = w.time(), w.time()
 		w.state.Complaints = append(w.state.Complaints, c)
 	}
-	if saved := w.store.save(w.state, facts); saved != nil {
-		return false, saved
+	if saveErr := w.store.save(w.state, facts); saveErr != nil {
+		return false, saveErr
 	}
-	if failed := w.evaluatePending(ctx); failed != nil {
-		return false, failed
+	if evaluateErr := w.evaluatePending(ctx); evaluateErr != nil {
+		return false, evaluateErr
 	}
 	// Deliver alarms now rather than at the end of the pass, which a hostile log could
 	// delay.
