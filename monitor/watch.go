@@ -33,7 +33,7 @@ type watch struct {
 
 	store   *stateDir
 	state   *state
-	auditor *auditor // nil until the log has responded once
+	auditor *auditor // nil until stored entries were replayed, or tracePolicies has succeeded
 
 	repositoryStates []repositoryState // parallel to Repositories
 
@@ -44,8 +44,9 @@ type watch struct {
 	webhookFailed bool // a delivery to the webhook failed in this pass
 }
 
-// open opens the state directory dir and replays the stored facts. The state may have been
-// written while another policy of the same chain was pinned.
+// open opens the state directory dir and replays the stored facts, which are the results of
+// verifying the entries. The state may have been written while another policy of the same
+// chain was pinned (configured as trusted).
 func (w *watch) open(dir string) error {
 	chain, err := w.Trust.Chain()
 	if err != nil {
@@ -110,7 +111,8 @@ func (w *watch) pass(ctx context.Context) (Pass, error) {
 	return w.result, ctx.Err()
 }
 
-// follow fetches and verifies the newest checkpoint, and reads the new entries.
+// follow fetches and verifies the newest checkpoint, reads the new entries, and checks the
+// evidence that is due.
 func (w *watch) follow(ctx context.Context) error {
 	if !w.tracePolicies(ctx) {
 		return nil
@@ -168,7 +170,7 @@ func (w *watch) tracePolicies(ctx context.Context) bool {
 func (w *watch) time() attest.Time { return attest.At(w.now()) }
 
 // raiseOnce raises an alarm about an event, unless an alarm with the same kind and cause is
-// already stored. So reading the log again does not repeat alarms.
+// already stored. This keeps the monitor from repeating alarms when it reads the log again.
 func (w *watch) raiseOnce(a Alarm) {
 	if !slices.ContainsFunc(w.state.Alarms, func(old alarmRecord) bool { return old.Kind == a.Kind && old.Cause == a.Cause }) {
 		w.recordAlarm(a, false)
@@ -194,8 +196,8 @@ func (w *watch) raiseOrUpdate(a Alarm) {
 	}
 }
 
-// recordAlarm adds a to the state and to the result of the pass, logs it and counts it. It
-// does not check for duplicates.
+// recordAlarm adds a to the state and to the result of the pass, logs it and counts it.
+// stands is true for a condition, and false for an event. It does not check for duplicates.
 func (w *watch) recordAlarm(a Alarm, stands bool) {
 	a.Log, a.At = w.Source.String(), w.time()
 	w.state.Alarms = append(w.state.Alarms, alarmRecord{Alarm: a, Stands: stands, Happened: !stands})
@@ -365,6 +367,7 @@ func (w *watch) auditCosignatures() {
 			return
 		}
 		w.resolveKind(Unwitnessed)
+		// The checkpoint's age counts from the cosignature that completed the quorum.
 		from = by[len(by)-1].At
 		if limit == 0 {
 			limit = 2 * w.allowedAge()
@@ -450,6 +453,7 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 		}
 	}
 	if a, halted := w.auditor.haltAlarm(err); halted {
+		// The reading has passed any earlier entry whose body was missing.
 		w.resolveKind(MissingBody, a.Cause)
 		w.raiseStanding(a)
 	} else if err != nil {
@@ -473,8 +477,8 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 	return err == nil, w.deliverAlarms(ctx)
 }
 
-// deliverAlarms posts the undelivered alarms to the webhook, and saves the state. After the
-// first failure it posts no more in this pass.
+// deliverAlarms posts the undelivered alarms to the webhook, and saves the state if there
+// were any. After the first failure it posts no more in this pass.
 func (w *watch) deliverAlarms(ctx context.Context) error {
 	before := len(w.state.Alarms)
 	undelivered := slices.ContainsFunc(w.state.Alarms, func(a alarmRecord) bool { return !a.Told })

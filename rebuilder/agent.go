@@ -4,25 +4,29 @@
 //
 // Call [OpenSpool] and [New] first, then [Agent.Run], or [Agent.Once] for a single run.
 //
-// Each release goes through these steps, in this order, even after a crash:
+// A release that the agent builds goes through these steps, in this order, even after a
+// crash:
 //
-//  1. The task is verified against the agent's own policy, and stored in the [Spool].
+//  1. The task is verified against the agent's own policy, and stored in the [Spool], the
+//     agent's state directory.
 //  2. The source is built in a sandbox. When every process of the build has ended, the
 //     outputs are hashed.
-//  3. The result is stored in the spool. Its statement is signed, deposited at the
-//     coordinator, stored in the spool, and then published.
+//  3. The result is stored in the spool. Its statement is signed, deposited (stored in
+//     encrypted form) at the coordinator, stored in the spool, and then published.
 //  4. The coordinator responds with a signed receipt or rejection. Until then the agent
 //     polls for it, and resends the statement if the coordinator does not have it.
 //
 // A vote is final. So is a report that the source does not build or takes too long. A fault
 // of the machine (a full disk, a missing package, a crash) is not: the agent reports the
 // cause and returns the task to the bus. The release is built again later, by this or
-// another agent of the rebuilder, until shortly before its deadline.
+// another agent of the rebuilder. An agent gives up shortly before the release's deadline,
+// or when its failed builds together have taken [Config.Timeout].
 //
-// A release that was withdrawn or has expired is not built, and no failure is reported for
-// it. If its request gets another attempt that needs the same build, a running build
-// continues, and a stored result is signed again for that attempt. Otherwise the build is
-// canceled within seconds.
+// A release is one attempt at a publisher's request. Once the agent knows that a release
+// was withdrawn or has expired, it starts no build and reports no failure for it. If the
+// request gets another attempt that needs the same build, a running build continues, and a
+// stored result may be signed again for that attempt. A running build is canceled when the
+// agent learns that no attempt can use it.
 //
 // A release that is already decided is built when no other task is waiting.
 //
@@ -30,12 +34,14 @@
 // before it is published, is never replaced, and its release is never built again. If
 // several agents share a key, they all publish the statement that was deposited first.
 //
-// The agent also reads the evidence log. If a decision omits a statement that a receipt
-// confirmed as counted, it publishes a complaint, and repeats it until it is in the log.
+// The agent also reads the evidence log. If a decision wrongly omits a statement that a
+// receipt confirmed as counted, it publishes a complaint, and repeats it until it is in the
+// log.
 //
-// When the embargo of a release is over and its builds differ or failed, the agent uploads
-// the end of its build log, its .buildinfo, the outputs that differ and the published files
-// that they differ from, if the coordinators request them.
+// A release's digests are secret until its embargo ends. After that, if its builds differ
+// or failed, the coordinators can request the end of the build log, the .buildinfo, the
+// outputs that differ and the published files that they differ from. The agent uploads them
+// if [Config.Explainer] is set.
 package rebuilder
 
 import (
@@ -100,8 +106,8 @@ type Config struct {
 	// Name is the rebuilder's name in the policy; several agents may share it.
 	Name string
 	Key  attest.SigningKey
-	// Trust is the chain of policies, starting with the pinned policy. The agent adds later
-	// policies to it.
+	// Trust is the chain of policies that contains the pinned policy, which the operator
+	// configured as trusted. The agent adds later policies to it.
 	Trust *policy.Chain
 	Bus   Bus
 	Spool *Spool
@@ -118,15 +124,16 @@ type Config struct {
 	// Drain is how long running builds may continue after the context of [Agent.Run] has
 	// ended. Builds that are still running then are canceled, and built again later.
 	Drain time.Duration
-	// Patience is the longest pause between two requests for policies and missing receipts.
-	// Zero means DefaultPatience.
+	// Patience is the longest pause between two requests for policies and missing receipts,
+	// and the interval at which complaints are repeated. In [Agent.Once], it also limits
+	// waits, such as for a receipt. Zero means DefaultPatience.
 	Patience time.Duration
 	// Retry is how long the agent waits after a fault of its machine before it
 	// tries to build the release again. It doubles each time, up to half an
 	// hour. Zero means DefaultRetry.
 	Retry time.Duration
-	// Keep bounds the outputs, evidence and logs of finished builds in the spool, in bytes.
-	// Zero means DefaultKeep.
+	// Keep is the size, in bytes, to which the agent periodically shrinks the outputs,
+	// evidence and logs of finished builds in the spool. Zero means DefaultKeep.
 	Keep int64
 	// Explainer receives the logs and outputs of builds that differ or failed, so that
 	// everybody can see why. If it is nil, the agent does not upload them.
@@ -134,10 +141,10 @@ type Config struct {
 	// ExplainPause is the interval at which the agent polls for the files that the
 	// coordinators want. Zero means DefaultExplainPause.
 	ExplainPause time.Duration
-	// Version is the program's version. Heartbeats publish it, together with the free space of the
-	// fullest disk that holds the spool or one of Directories. When a build fills one of these disks, the
-	// agent deletes caches and old outputs there.
-	Version     string
+	// Version is the program's version, which heartbeats publish.
+	Version string
+	// Directories are further directories that builds write to. Heartbeats publish the free
+	// space of the fullest disk that holds the spool or one of them.
 	Directories []string
 	Log         *slog.Logger // if nil, nothing is logged
 }
@@ -150,11 +157,15 @@ const DefaultExplainPause = 10 * time.Minute
 
 // Intervals and retry delays of the agent's background loops.
 const (
-	cleanPause    = time.Hour
-	firstPause    = time.Second
+	cleanPause = time.Hour
+	// firstPause and longPause are the initial and the longest delay of a retry.
+	firstPause = time.Second
+	// reservedPause postpones a task while this agent already works on its request.
 	reservedPause = 5 * time.Second
 	longPause     = 30 * time.Second
-	extendPause   = bus.AckWait / 6
+	// extendPause is the interval at which the agent tells the bus that it still works on a
+	// task.
+	extendPause = bus.AckWait / 6
 )
 
 // Agent is one process of a rebuilder.
@@ -168,10 +179,11 @@ type Agent struct {
 	statusPause time.Duration // shorter in tests
 
 	mu   sync.Mutex
-	busy map[attest.Digest]*reservation // by request
+	busy map[attest.Digest]*reservation // the requests that the agent works on, by digest
 
 	busyChanged chan struct{} // signals a change of busy
 
+	// late holds the decided releases that are still to be built.
 	late lateTasks
 
 	freeing     sync.Mutex   // held while the agent frees disk space
@@ -185,7 +197,7 @@ type Agent struct {
 	complaintReady    chan struct{} // signals that there is a complaint to deliver
 	complaintNeedsKey atomic.Bool   // a complaint is unsigned because the key is unavailable
 
-	decisionLogged chan struct{} // signals a logged decision about a release that was built here
+	decisionLogged chan struct{} // signals a logged decision about a release that has a statement in the spool
 	downloads      downloads     // limits the downloads of published files
 }
 
@@ -319,6 +331,7 @@ func (a *Agent) keepSubscribed(ctx context.Context, what string, work func() err
 	}
 }
 
+// cleanLoop cleans the spool and frees disk space every cleanPause, until ctx ends.
 func (a *Agent) cleanLoop(ctx context.Context) error {
 	for {
 		if err := errors.Join(a.Spool.Clean(time.Now()), a.Spool.Shrink(a.Keep)); err != nil {

@@ -13,14 +13,17 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// The agent cancels a build shortly before the release's deadline, so that its report of the timeout arrives
-// in time. The coordinator would not count a later report. The margin is the smaller of these two.
+// A build must end shortly before the release's deadline, so that a report of the timeout
+// arrives in time. The coordinator would not count a later report. The margin is the
+// smaller of these two.
 const (
 	deadlineShare  = 20 // one twentieth of the time from the opening to the deadline
 	deadlineMargin = time.Minute
 )
 
-// buildDeadline returns the time at which the agent cancels a build of a release.
+// buildDeadline returns the time by which a build must end to be reported for the release
+// that o opened. A release is one attempt at a request, and the build may run longer for a
+// later attempt; see [Agent.cutoffTime].
 func buildDeadline(o attest.Opening) time.Time {
 	end := o.Deadline.Time()
 	return end.Add(-min(end.Sub(o.Opened.Time())/deadlineShare, deadlineMargin))
@@ -39,7 +42,8 @@ func deadlineCause(o attest.Opening, ran time.Duration) error {
 	return errTooLate
 }
 
-// runBackend prepares the spool, a sandbox and the build log, and runs the job's back-end in the sandbox.
+// runBackend prepares the release's directory in the spool (the agent's state directory), a
+// sandbox and the build log, and runs the job's back-end in the sandbox.
 func (a *Agent) runBackend(ctx context.Context, j *job) backend.Report {
 	// This must come first, because the agent records any later fault in the directory that Start creates.
 	if err := a.Spool.Start(j.id, j.task); err != nil {

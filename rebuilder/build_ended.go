@@ -23,7 +23,9 @@ const (
 	statusTimeout = 3 * time.Second
 )
 
-// The reasons why a task ends without a statement.
+// The reasons why a task ends without a statement. A release is one attempt at a
+// publisher's request. If it expires, the coordinator may open the next attempt, which can
+// use the build of an earlier one.
 var (
 	errEnded    = errors.New("the release was withdrawn or has expired")
 	errNoTime   = errors.New("the release's deadline came before the build had had its time")
@@ -70,6 +72,8 @@ func isDecided(s *bus.ReleaseStatus) bool {
 	return s != nil && slices.Contains([]string{"agreed", "logged", "signed", "stolen", "conflict"}, s.State)
 }
 
+// ended asks the coordinator whether release was withdrawn or has expired. It returns false
+// if the request fails.
 func (a *Agent) ended(ctx context.Context, release attest.Digest) bool {
 	return hasEnded(a.status(ctx, release))
 }
@@ -85,6 +89,7 @@ func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, er
 		reply, _ := a.requestStatus(ctx, bus.StatusRequest{Release: s.Newest, Task: true})
 		s, task = reply.Release, reply.Task
 	}
+	// Final means that the request gets no further attempt.
 	if hasEnded(s) && (s.Final || s.State == "withdrawn") {
 		return nil, errEnded
 	}
@@ -111,7 +116,7 @@ type buildTracker struct {
 
 	built         *job        // the attempt for which the build was started
 	current       *job        // the newest known attempt
-	builtHasEnded bool        // the attempt built was withdrawn or has expired
+	builtHasEnded bool        // the release for which the build was started was withdrawn or has expired
 	cutoffTimer   *time.Timer // cancels the build
 }
 
@@ -128,6 +133,7 @@ func (a *Agent) cutoffTime(j *job) time.Time {
 func (c *buildTracker) poll(ctx context.Context) error {
 	status := c.status(ctx, c.current.id)
 	if isDecided(status) && status.Final {
+		// No further attempt will come, so the build gets no time beyond this one.
 		c.cutoffTimer.Reset(time.Until(buildDeadline(c.current.opening)))
 	}
 	if !hasEnded(status) {
@@ -154,9 +160,10 @@ func (c *buildTracker) poll(ctx context.Context) error {
 	return nil
 }
 
-// buildUnlessEnded builds j, and cancels the build once no attempt at its request can use
-// it. outlived is true if j's release ended during the build. The error is errEnded or
-// errNoTime if no statement should be made about the build.
+// buildUnlessEnded builds j, and cancels the build when it learns that no attempt at j's
+// request can use it, or at the cutoff time. The error is errEnded or errNoTime if no
+// statement should be made about the build. Otherwise outlived reports whether j's release
+// is known to have ended during the build.
 func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report, outlived bool, _ error) {
 	begun := time.Now()
 	if !begun.Before(a.cutoffTime(j)) {
@@ -193,7 +200,7 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 func isBlameless(cause error) bool { return errors.Is(cause, errEnded) || errors.Is(cause, errNoTime) }
 
 // drop ends the work on a release that gets no statement. A stored result is kept for the
-// next attempt. The caller must have reserved the request.
+// next attempt. The caller must have reserved the request with [Agent.reserveRequest].
 func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) error {
 	a.metrics.tasks.WithLabelValues("dropped").Inc()
 	a.Log.InfoContext(ctx, "task dropped", slog.Any("release", release), slog.Any("reason", why))
@@ -203,9 +210,9 @@ func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) erro
 	return a.Spool.giveUp(release)
 }
 
-// dropReport drops an undelivered fault report if its release has ended in the meantime,
-// for example while the agent was stopped. It returns true if the report should no longer
-// be sent.
+// dropReport drops an undelivered report of a machine fault if its release has ended in the
+// meantime, for example while the agent was stopped. It reports whether the caller should
+// skip sending the release's statement.
 func (a *Agent) dropReport(ctx context.Context, release attest.Digest) bool {
 	// A receipt exists if the statement is being replayed after a restore. It was accepted
 	// before, so send it again.

@@ -28,7 +28,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Log holds the files that the log of an [evidencetest.World] serves.
+// Log holds the files that the log of an [evidencetest.World], a test fixture with a policy
+// and the keys of its parties, serves.
 type Log struct {
 	*evidencetest.World
 
@@ -107,8 +108,8 @@ func (l *Log) Record(tb testing.TB, kind attest.RecordKind, envelopes ...*attest
 	return l.World.Log.Record(tb, kind, l.Coordinator, envelopes...)
 }
 
-// Release opens, decides and signs an attempt at the world's request, and serves its
-// evidence.
+// Release opens, decides and signs the release with the given attempt number for the
+// World's request, and serves its evidence.
 func (l *Log) Release(tb testing.TB, attempt int) *evidencetest.Release {
 	tb.Helper()
 	r := l.Decide(tb, attempt)
