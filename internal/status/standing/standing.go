@@ -57,10 +57,10 @@ type Try struct {
 // there is none.
 func Counted(tries []Try) []Try {
 	var counted []Try
-	for _, other := range []string{"all", "any"} {
+	for _, otherPart := range []string{"all", "any"} {
 		var best *Try
 		for i, t := range tries {
-			if t.Recipe.Parameters["build"] != other && (best == nil || t.replaces(*best)) {
+			if t.Recipe.Parameters["build"] != otherPart && (best == nil || t.replaces(*best)) {
 				best = &tries[i]
 			}
 		}

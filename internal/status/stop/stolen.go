@@ -77,12 +77,12 @@ func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key att
 // decision.
 func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.Decision) error {
 	var cause error // names the first stolen key
-	without := c
-	without.Votes = nil
+	withoutStolen := c
+	withoutStolen.Votes = nil
 	for _, vote := range c.Votes {
 		err := d.checkVoteNotStolen(newest, vote)
 		if err == nil {
-			without.Votes = append(without.Votes, vote)
+			withoutStolen.Votes = append(withoutStolen.Votes, vote)
 		} else if cause == nil {
 			cause = err
 		}
@@ -92,7 +92,7 @@ func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.D
 	}
 	// An operator who voted for two sets does not count, but would count again if one of the two votes
 	// were removed. So an operator must agree both with and without the stolen keys.
-	agreeWithout := policy.Evaluate(without, decided.Decided).Agree
+	agreeWithout := policy.Evaluate(withoutStolen, decided.Decided).Agree
 	agree := 0
 	for _, operator := range policy.Evaluate(c, decided.Decided).Agree {
 		if slices.Contains(agreeWithout, operator) {

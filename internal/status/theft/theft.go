@@ -68,7 +68,7 @@ func (d Decision) NeededKey(newest *policy.Policy) *Cause {
 		if err != nil {
 			continue
 		}
-		if stolen, is := newest.StolenAt(key, d.Entry); is {
+		if stolen, isStolen := newest.StolenAt(key, d.Entry); isStolen {
 			return &Cause{stolen, author.role}
 		}
 	}
@@ -84,7 +84,7 @@ func (d Decision) neededVote(newest *policy.Policy) *Cause {
 		if !slices.Contains(d.Agreeing, r.Key.Name()) {
 			continue
 		}
-		if stolen, is := newest.StolenAt(r.Key, d.Entry); is {
+		if stolen, isStolen := newest.StolenAt(r.Key, d.Entry); isStolen {
 			cause = &Cause{stolen, roleRebuilder}
 		} else {
 			others[r.Operator] = true
