@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Comparison describes whether two builds of a decided release or file agree. It is empty
-// while the decision is not public.
+// Comparison describes whether two builds of a decided release or file agree. One of them
+// may be the publisher's own build, whose digests are called its claim. A Comparison is
+// empty while the decision is not public.
 type Comparison string
 
 // The comparisons.
@@ -16,7 +17,7 @@ const (
 	Reproduced     Comparison = "reproduced"      // two operators agree, or one operator and the publisher's claim
 	PartlyCompared Comparison = "partly-compared" // one operator built the release, and the claim names only some files
 	BuiltOnce      Comparison = "built-once"      // one operator built it, and there is no claim
-	NotReproduced  Comparison = "not-reproduced"  // another build, or a later claim, differs
+	NotReproduced  Comparison = "not-reproduced"  // a later claim contradicts it, or it is not fully confirmed and another build differs
 )
 
 // Compared is the comparison of a release.
@@ -42,10 +43,10 @@ type Count struct {
 	// Day is the day on which their releases were opened, or zero if that is before the
 	// requested period.
 	Day    time.Time
-	Result string // see [Result]
-	// Rated is how the rate counts them: a [Comparison] other than [PartlyCompared], or
-	// Result if that is failed or waiting. In counts of published versions it is a
-	// [Rating].
+	Result string // the text of a [Result]; empty in counts of published versions
+	// Rated is the category under which the reproducibility rate counts these packages: a
+	// [Comparison] other than [PartlyCompared], or the value of Result if that is "failed"
+	// or "waiting". In counts of published versions it is a [Rating].
 	Rated    string
 	Signed   bool
 	Refused  bool // a later version ended unsigned; set only in counts of published versions

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Insecure reports whether a stored policy is marked as insecure. It reads only this member, so
-// that lists and notices still work when a newer coordinator has stored a policy of a later format.
+// Insecure reports whether a stored policy is marked as insecure, which permits weaker
+// rules. It reads only this member, so that it also works on a policy of a later format
+// that a newer coordinator has stored.
 func Insecure(policy *attest.Envelope) (bool, error) {
 	var p struct {
 		Insecure bool `json:"insecure"`

@@ -2,7 +2,8 @@ package standing
 
 import "github.com/reprosign/reprosign/attest"
 
-// Index is a signed version of a repository index.
+// Index is a signed version of a repository index, identified by the decision to sign it.
+// The packages that it lists determine which versions count as published.
 type Index struct {
 	Suite, Name string
 	Decision    attest.Digest

@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Rating classifies the rebuild result of a package's published version.
+// Rating classifies the rebuild result of a package's published version, the version that
+// users get. The dashboard computes its reproducibility rate from the ratings.
 type Rating string
 
 // The ratings that count in the rate.
@@ -20,8 +21,8 @@ const (
 // The ratings that are left out of the rate.
 const (
 	RatedBuiltOnce  Rating = "built-once"
-	RatedNotRebuilt Rating = "not-rebuilt" // an index lists the version, and no release of it has ended
-	RatedWithdrawn  Rating = "withdrawn"   // an index still lists the version
+	RatedNotRebuilt Rating = "not-rebuilt" // an index lists the version, and it has no result yet
+	RatedWithdrawn  Rating = "withdrawn"   // its releases are withdrawn, but an index still lists the version
 )
 
 // RatedDecided is the provisional rating of decided releases, until the store has compared
@@ -44,7 +45,8 @@ type Published struct {
 	Releases []attest.Digest
 	Insecure bool // the policy of one of Releases is marked as insecure
 
-	// Refused is the release of the highest later version that ended unsigned, or zero.
+	// Refused is the worst release of the highest later version that ended without a
+	// decision, or zero. RefusedBecause is its rating.
 	Refused        attest.Digest
 	RefusedBecause Rating
 }
@@ -54,7 +56,8 @@ type Published struct {
 type Package struct {
 	Versions []string // the versions of its releases, in ascending order
 	Order    func(a, b string) int
-	// Tries returns the tries of one of the Versions, in the order of their openings.
+	// Tries returns the tries of one of the Versions, in the order of their openings. A
+	// [Try] is one request to build the version.
 	Tries func(version string) ([]Try, error)
 
 	Offered  []string // the versions that the last signed indexes list
@@ -65,10 +68,10 @@ type Package struct {
 }
 
 // Published returns the published version. If an index lists the package, that is the
-// highest listed version. Otherwise it is the highest version that users get in another
-// way, such as a signed tarball.
+// highest listed version. Otherwise it is the highest version that users presumably get in
+// another way, such as a signed tarball.
 //
-// A release that is still building never changes the result.
+// While the version in p.Before is built again, it keeps its earlier result.
 func (p Package) Published() (Published, error) {
 	var offered string
 	if len(p.Offered) > 0 {
@@ -88,6 +91,7 @@ func (p Package) Published() (Published, error) {
 		counted := Counted(tries)
 		mayBePublished := offered == "" || p.Order(version, offered) == 0
 		switch {
+		// All releases of this version are withdrawn.
 		case len(counted) == 0:
 			if offered != "" && mayBePublished {
 				return Published{Version: version, Rating: RatedWithdrawn}.withRefused(refused), nil
@@ -113,7 +117,8 @@ func (p Package) Published() (Published, error) {
 	return Published{}.withRefused(refused), nil
 }
 
-// isPublishedUnlisted reports whether users get the version of an ended try, although no index lists the package.
+// isPublishedUnlisted guesses whether users get the version of the ended try t, although no
+// index lists the package.
 func (p Package) isPublishedUnlisted(t Try) bool {
 	makesPackages := t.Recipe.Backend == "debian" || t.Recipe.Backend == "archlinux"
 	switch {
@@ -124,7 +129,8 @@ func (p Package) isPublishedUnlisted(t Try) bool {
 	case t.Result == Equal:
 		return true
 	}
-	// Without a repository or a claim, the suite may only measure a distribution's sources.
+	// Without a repository or a claim (the digests of the publisher's own build), the suite
+	// presumably rebuilds packages that a distribution has already published.
 	return makesPackages && !p.waitsForSignature(t)
 }
 

@@ -1,7 +1,8 @@
 // Package standing computes the status of a package: which of its versions is the newest,
 // which releases of that version count, and their result. It also determines which version
-// is published. Every rate, chart and badge of the dashboard shows the result of the
-// published version (docs/reference/http.md). This package does not influence any decision.
+// is published, that is, which version users get. The dashboard's rates, charts and badges
+// show these results (docs/reference/http.md). This package does not influence any
+// decision.
 package standing
 
 import (
@@ -22,13 +23,14 @@ const (
 	Equal   Result = iota // enough operators built the same files, and the log has the decision
 	Waiting               // it is open, or another attempt follows
 	Failed                // it ended, and no build differed
-	Differs               // it ended, and builds differ from one another or from the claim
+	Differs               // it ended, and builds differ from one another or from the publisher's own build
 )
 
 // String returns the result as one word in lower case.
 func (r Result) String() string { return [...]string{"equal", "waiting", "failed", "differs"}[r] }
 
-// Try is a release that is not withdrawn, seen as one try to build a version.
+// Try is one request to build a version, represented by its latest release. A version can
+// have several tries, for example with different recipes. Withdrawn requests are not tries.
 type Try struct {
 	Release  attest.Digest
 	Version  string
@@ -39,11 +41,12 @@ type Try struct {
 	Result   Result
 	Signed   bool
 
+	// Claimed is set if the request has a claim: the digests of the publisher's own build.
 	Claimed bool
 	// MeasuresPublished is set if the claim describes packages that are already published.
 	MeasuresPublished bool
-	// RebuildsAgree is set if Result is [Differs] although all rebuilders built the same
-	// files.
+	// RebuildsAgree is set if the release ended without a decision, and all successful
+	// rebuilds gave the same files.
 	RebuildsAgree bool
 }
 
@@ -57,6 +60,7 @@ type Try struct {
 // there is none.
 func Counted(tries []Try) []Try {
 	var counted []Try
+	// The tries of a part are those that do not build only the other part.
 	for _, otherPart := range []string{"all", "any"} {
 		var best *Try
 		for i, t := range tries {
@@ -72,6 +76,7 @@ func Counted(tries []Try) []Try {
 	return counted
 }
 
+// replaces reports whether t counts instead of earlier, a try that was opened before it.
 func (t Try) replaces(earlier Try) bool {
 	if order := packaging.CompareVersions(t.rebuildVersion(), earlier.rebuildVersion()); order != 0 {
 		return order > 0
@@ -99,6 +104,8 @@ func Order(backend string) func(a, b string) int {
 	case "archlinux":
 		return packaging.ComparePacmanVersions
 	}
+	// Rewrite the version for Debian's order, in which ~ sorts a pre-release before its
+	// release: v1.0.0-rc.1 becomes 1.0.0~rc.1.
 	plain := func(version string) string {
 		version = strings.TrimPrefix(version, "v")
 		if !strings.ContainsFunc(version, unicode.IsLetter) { // fast path: the pattern takes ten times as long as the comparison

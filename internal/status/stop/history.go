@@ -11,17 +11,18 @@ import (
 )
 
 // History is the view of the log against which the signer checks the packages of an index.
-// apt checks only the signature of the index, so a stopped release must not cover a
-// package.
+// A release is stopped if it may no longer be used despite its decision, for example
+// because it depends on a stolen key. apt checks only the signature of the index, so the
+// index must not list a package on the strength of a stopped release.
 type History struct{ *translog.Follower }
 
 var _ coverage.Stops = History{}
 
-// Stopped returns an error if every release that decided the named file in suite is
-// stopped.
+// Stopped returns an error if releases in suite have decided the named file, and all of
+// them are stopped. It does not check for withdrawals.
 //
 // The log does not record who voted for a release. So an unsigned file is stopped if it
-// might depend on a stolen key, until the signer has evaluated its votes again. A signed
+// might depend on a stolen key, or if the rules for Git tags no longer admit it. A signed
 // file is stopped here only if it certainly depends on a stolen key. [History.StolenVote]
 // checks the remaining files by their votes.
 func (h History) Stopped(suite, name string) (err error) {
@@ -39,8 +40,8 @@ func (h History) Stopped(suite, name string) (err error) {
 	return err
 }
 
-// checkRelease returns an error if r no longer covers its file with the given name. signed
-// is whether the log has signatures over the file's bytes.
+// checkRelease returns an error if r is stopped for its file with the given name. signed is
+// whether the log has signatures over the file's bytes.
 func (h History) checkRelease(r translog.Release, name string, signed bool) error {
 	newest := h.InForce()
 	if err := checkNotSurelyStolen(newest, r); err != nil {

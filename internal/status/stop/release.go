@@ -8,9 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// CheckRelease returns an error if the release id has been stopped since it was opened. It
-// applies [CheckNotWithdrawn] and [CheckTag], and refuses file names that a newer tag rule
-// has reserved.
+// CheckRelease returns an error if the release id must no longer be signed because of
+// something that has happened since it was opened. It applies [CheckNotWithdrawn] and
+// [CheckTag], to which it passes revoked, and refuses file names that a newer policy
+// reserves for the holders of other tag keys.
 func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
 	if err := CheckNotWithdrawn(log, id, files); err != nil {
 		return err
@@ -30,6 +31,7 @@ func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agree
 // CheckNotWithdrawn returns an error if a release in the log, or one of its files, is withdrawn.
 func CheckNotWithdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) error {
 	const advice = "build other files, or have the admins lift the withdrawal"
+	// For an unknown release r is zero, and only the files are checked.
 	r, _ := log.Release(id)
 	if r.Withdrawn {
 		return fmt.Errorf("release %s was withdrawn according to the log", id.Short())
@@ -38,6 +40,7 @@ func CheckNotWithdrawn(log *translog.Follower, id attest.Digest, files []attest.
 		if w, withdrawn := log.WithdrawnFile(a.SHA256); withdrawn {
 			return fmt.Errorf("the file %s was withdrawn by %s %s at log entry %d; %s", outputname.Short(a.Name), w.Role, w.By, w.Index, advice)
 		}
+		// The withdrawal of another release can extend to a file with the same content.
 		if w, covered := log.Covered(a.SHA512, r.Publisher); covered {
 			return fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; %s", outputname.Short(a.Name), w.Role, w.By, w.Release.Short(), w.Index, advice)
 		}
@@ -49,8 +52,9 @@ func CheckNotWithdrawn(log *translog.Follower, id attest.Digest, files []attest.
 }
 
 // CheckNoLostWithdrawal returns an error if the file with the digest sha256 was withdrawn
-// in a part of the log that a restore has lost. what names the file in the error. publisher
-// is empty if the signature was not requested by a publisher.
+// in a part of the log that was lost in a restore from backup. A publisher's withdrawal
+// applies only to that publisher. publisher is empty if the signature was not requested by
+// one. what names the file in the error.
 func CheckNoLostWithdrawal(log *translog.Follower, what string, sha256 attest.Digest, publisher string) error {
 	w, withdrawn := log.LostWithdrawal(sha256, publisher)
 	if !withdrawn {

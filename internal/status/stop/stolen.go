@@ -1,11 +1,11 @@
-// Package stop checks whether something on which a logged decision depends has been stopped
-// since.
+// Package stop checks whether a logged decision has been stopped, which means that it must
+// no longer lead to a signature.
 //
 // A decision stays valid when its policy ends. Otherwise each renewal of the policy would
-// strand the releases that wait for the HSM. A decision is stopped when an admin or its
-// publisher withdraws it, or when the admins declare a key stolen or remove a tag key. The
-// signer runs these checks before it signs, and monitors run them when a signature is
-// logged.
+// strand the releases that wait for the HSM. A decision can be stopped when an admin or its
+// publisher withdraws it, when the admins declare a key stolen, or when they tighten the
+// rules for Git tags. The signer runs these checks before it signs, and monitors repeat
+// some of them when a signature is logged.
 package stop
 
 import (
@@ -72,9 +72,8 @@ func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key att
 		d.Entry, role, key.Name(), newest.Serial, s.Since)
 }
 
-// Quorum returns an error if, without the rebuilders whose keys are stolen, too few
-// operators agree on the decided artifact set. c must hold the verified votes of the
-// decision.
+// Quorum returns an error if votes were cast with keys that newest declares stolen, and too
+// few operators agree without them. c must hold the verified votes of the decision.
 func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.Decision) error {
 	var cause error // names the first stolen key
 	withoutStolen := c
@@ -121,8 +120,9 @@ func DecisionOfApproval(log *translog.Follower, s translog.ApprovedState) Decisi
 	return Decision{Policy: under, Entry: s.Index, Signer: s.Decision.Signer}
 }
 
-// CheckApproval returns an error if an approved file or tag is withdrawn, or if too few of
-// its approvers remain once those with stolen keys are excluded.
+// CheckApproval checks the decision s about a file or tag that people approved instead of
+// rebuilding it. It returns an error if the file or tag is withdrawn, or if too few
+// approvers remain once those with stolen keys are excluded.
 func CheckApproval(log *translog.Follower, s translog.ApprovedState) error {
 	if w, withdrawn := log.WithdrawnApproval(s.Approval); withdrawn {
 		return fmt.Errorf("%s was withdrawn by %s %s at log entry %d", s.Approval.Subject(), w.Role, w.By, w.Index)

@@ -10,8 +10,11 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// checkNotReserved refuses a file name that a tag rule has reserved for other keys since a release was opened.
+// checkNotReserved refuses a file name that the newest policy reserves for other keys, if r
+// was opened under an older policy. A tag rule names the keys that must sign a source's Git
+// tags, and also reserves the file names that resemble the source's name.
 func checkNotReserved(newest *policy.Version, r translog.Release, file string) error {
+	// A derived value, such as an rpm header, is not a file and has no name of its own.
 	if newest.Digest == r.Policy.Digest || attest.IsDerived(file) {
 		return nil
 	}
@@ -25,8 +28,9 @@ func checkNotReserved(newest *policy.Version, r translog.Release, file string) e
 	return nil
 }
 
-// CheckTag returns an error if the release id is not in the log, if the tag rules in force
-// do not admit it, or if its Git tag was signed under an approval that is stopped.
+// CheckTag returns an error if the release id is not in the log, if the policy in force
+// lacks its suite or has tightened the tag rule of its source, or if [checkApprovedTag]
+// refuses its Git tag.
 //
 // revoked reports whether the certificate with a fingerprint is revoked, and may be nil.
 // The caller passes it because a signer can know of a revocation that the log still lacks.
@@ -102,9 +106,13 @@ func isRenewal(key, earlier policy.TagKey) bool {
 	return now.Includes(then)
 }
 
-// checkApprovedTag refuses a release of a tag that was approved, unless one of its approvals is signed
-// and not stopped. The log finds a tag by name and commit, because a publisher can submit it as any source.
-// Approvals in other suites count only if their certificate is one of the tag keys.
+// checkApprovedTag refuses r if an approval of its Git tag is stopped, unless another
+// approval of that tag is signed and not stopped. An approval is stopped if [CheckApproval]
+// fails or its certificate is revoked.
+//
+// Approvals are found by tag name and commit, because a publisher can submit a tag as any
+// source. Those in other suites count only if their certificate is among keys, the source's
+// tag keys.
 func checkApprovedTag(log *translog.Follower, r translog.Release, keys []policy.TagKey, revoked func(string) bool) error {
 	var stopped error
 	for _, s := range log.DecisionsOnCommit(r.Tag, r.Commit) {

@@ -56,6 +56,7 @@ func ReadAgreement(r translog.Release, decision []byte, votes [][]byte) (Agreeme
 			// A report of a failed build is not a vote.
 		case vote.Set != d.Set:
 			dissenting[rebuilder.Operator] = true
+		// A vote counts only if the rebuilder's key had not expired by the decision.
 		case d.Decided < rebuilder.ValidUntil:
 			agreeing = append(agreeing, rebuilder)
 		}
@@ -86,6 +87,8 @@ func (h History) StolenVote(suites []string, name string, sha256 attest.Digest, 
 			unread = append(unread, r)
 			continue
 		}
+		// If the agreement is unknown here, no rebuilder of the suite has a stolen key, and
+		// the zero Agreement makes NeededKey check only the other parties.
 		cause := theft.Decision{
 			Policy: &r.Policy.Policy, Entry: r.Decision.Index, Publisher: r.Publisher, Signer: r.Decision.Signer,
 			Threshold: agreement.Threshold, Agreeing: agreement.Rebuilders,

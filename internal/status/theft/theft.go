@@ -30,6 +30,7 @@ type Decision struct {
 type Cause struct {
 	policy.Stolen
 
+	// Role is the role of the key's holder, such as "rebuilder" or "signer".
 	Role string
 }
 
@@ -66,6 +67,7 @@ func (d Decision) NeededKey(newest *policy.Policy) *Cause {
 	} {
 		key, err := author.keys(author.name)
 		if err != nil {
+			// The party is unknown, or the caller has not named it.
 			continue
 		}
 		if stolen, isStolen := newest.StolenAt(key, d.Entry); isStolen {
@@ -96,8 +98,8 @@ func (d Decision) neededVote(newest *policy.Policy) *Cause {
 	return cause
 }
 
-// Affects reports whether a decision under policy p can depend on a key that newest
-// declares stolen.
+// Affects reports whether newest declares stolen any key of p's log, rebuilders,
+// publishers, coordinators or signers. If not, no decision under p needs to be examined.
 func Affects(newest, p *policy.Policy) bool {
 	keys := []attest.VerifierKey{p.Log.Key}
 	for _, r := range p.Rebuilders {

@@ -9,12 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// Packages are the packages of an index whose quorum needed a stolen key, by their paths. No index may
-// list them, whatever its rule, and even if they are exempt.
+// Packages maps the paths of an index's packages whose quorum needed a stolen key to that
+// key. No index may list them, even if its rule or an exemption allows packages without a
+// decision.
 type Packages map[string]Cause
 
-// RefuseIn adds the stolen packages to the refusals of v, and adjusts its counts. A package
-// that v already refuses is not counted twice.
+// RefuseIn adds the stolen packages to the refusals of v, the verdict on an index, and
+// adjusts its counts. It names at most [coverage.MaxProblems] refused packages, and beyond
+// that Refused is a lower bound.
 func (stolen Packages) RefuseIn(v *verdict.Verdict) {
 	for _, path := range slices.Sorted(maps.Keys(stolen)) {
 		problem := verdict.NewProblem(path, stolen[path].Refusal())
@@ -33,6 +35,8 @@ func (stolen Packages) RefuseIn(v *verdict.Verdict) {
 		v.Refused++
 		v.Problems = append(v.Problems, problem)
 	}
+	// Account for the packages that did not fit into v.Problems, and keep the counts within
+	// v.Packages.
 	v.Refused = min(max(v.Refused, len(stolen)), v.Packages)
 	v.Covered = min(v.Covered, v.Packages-v.Refused)
 }

@@ -9,14 +9,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// Kind classifies the problems that programs handle specially.
+// Kind classifies a [Problem] with a package in a repository index, so that programs can
+// react to it.
 type Kind int
 
 // The kinds of a [Problem].
 const (
 	Other          Kind = iota // no program reacts to the problem
 	Undecided                  // no decision names the package
-	OtherRelations             // the entry has other relations than the package
+	OtherRelations             // the index entry has other dependencies or conflicts than the package
 	Withdrawn                  // the package's release is withdrawn
 	Older                      // the index may not go back to the package's version
 	Fallback                   // machines would install the package in place of a higher version for another architecture
@@ -67,7 +68,7 @@ func (p Problem) String() string {
 	return line
 }
 
-// Problems is a list with at most one problem for each package.
+// Problems lists problems with the packages of one index.
 type Problems []Problem
 
 // Index returns the position of the problem about the package at path, or -1 if there is none. path must be

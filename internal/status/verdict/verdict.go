@@ -12,17 +12,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// Verdict counts the packages of an index, and explains the first refused and uncovered packages. The index
-// may be signed if Refused is 0.
+// Verdict counts the packages of an index, and explains the first refused and uncovered
+// packages. A package is covered if the log has a decision to sign its file. The index may
+// be signed if Refused is 0.
 type Verdict struct {
 	Rule attest.IndexRule
-	// Packages, Covered, Exempt, Kept and Uncompared are as in [attest.Counts].
+	// Packages counts all packages. Covered, Exempt and Kept count those that may be listed
+	// because of a decision, an admins' exemption, or the last signed index. Uncompared
+	// counts the covered packages whose dependencies could not be compared with the index.
+	// See [attest.Counts].
 	Packages, Covered, Exempt, Kept, Uncompared int
 	// Refused is the number of packages that must not be listed.
 	Refused int
 
 	// Problems lists the first [coverage.MaxProblems] refused packages. Uncovered lists, up
-	// to the same limit, the packages that the rule allows without a decision.
+	// to the same limit, the packages that the rule allows although they are neither
+	// covered nor exempt.
 	Problems, Uncovered Problems
 	// UncomparedFiles has the paths of the first packages that Uncompared counts.
 	UncomparedFiles []string

@@ -27,7 +27,8 @@ type Bus struct {
 	ConnPatience time.Duration
 }
 
-// Enrol generates the nkey with which a party connects, and returns its public key.
+// Enrol generates the NATS key pair with which a party connects, stores its seed (the
+// private key), and returns its public key.
 func (b *Bus) Enrol(t testing.TB, role bus.Role, name string) string {
 	t.Helper()
 	seed, public, err := bus.GenerateNKey()

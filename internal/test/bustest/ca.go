@@ -37,7 +37,7 @@ func NewCA(t testing.TB) *CA {
 }
 
 // Issue creates a certificate for host, and returns the paths of the certificate and its
-// key. Without usages, the certificate is not restricted to any.
+// key. If usages is empty, the certificate is valid for any purpose.
 func (ca *CA) Issue(t testing.TB, host string, usages ...x509.ExtKeyUsage) (certificate, key string) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(nil)
