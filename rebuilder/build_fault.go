@@ -78,8 +78,8 @@ func (a *Agent) hasNewFinding(j *job, report backend.Report) bool {
 	if err != nil {
 		return false
 	}
-	said, err := attest.ParseRebuild(v.Envelope.Payload)
-	return err == nil && said.Environment[attest.EnvironmentFound] != report.Environment[attest.EnvironmentFound]
+	stored, err := attest.ParseRebuild(v.Envelope.Payload)
+	return err == nil && stored.Environment[attest.EnvironmentFound] != report.Environment[attest.EnvironmentFound]
 }
 
 // signFaultReport signs and stores a statement about a fault. next is the time of the next

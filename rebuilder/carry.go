@@ -248,10 +248,10 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 	}
 	status := reply.Release // nil if the coordinator does not know the release
 	var next *job
-	var ended error
+	var noFurtherAttempt error
 	if hasEnded(status) {
-		next, ended = a.nextAttempt(ctx, status)
-		if next == nil && ended == nil {
+		next, noFurtherAttempt = a.nextAttempt(ctx, status)
+		if next == nil && noFurtherAttempt == nil {
 			return nil
 		}
 	}
@@ -268,9 +268,9 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 			return nil
 		}
 		return a.signStoredResult(ctx, next.id)
-	case ended == nil && !k.hasStatement:
+	case noFurtherAttempt == nil && !k.hasStatement:
 		return a.signStoredResult(ctx, k.release)
-	case ended != nil, status == nil, status.Final:
+	case noFurtherAttempt != nil, status == nil, status.Final:
 		return a.Spool.dropResult(k)
 	}
 	return nil
@@ -287,11 +287,11 @@ func (a *Agent) signStoredResult(ctx context.Context, release attest.Digest) err
 	if err != nil {
 		return err
 	}
-	_, said, err := a.Spool.LastWord(release)
+	_, hasFinal, err := a.Spool.LastWord(release)
 	if err != nil {
 		return err
 	}
-	if said { // the statement was stored, but a disk error hid that from the caller
+	if hasFinal { // the statement was stored, but a disk error hid that from the caller
 		a.Spool.markHasStatement(j)
 		return a.publishFinalStatement(ctx, release)
 	}

@@ -33,17 +33,17 @@ const (
 // log shows a decision about one of them. It polls for a release within a second of its
 // statement, and then at growing intervals, because a publisher may be waiting.
 func (a *Agent) explainLoop(ctx context.Context) error {
-	var all, last time.Time // times of the last poll for all releases, and for recent ones
+	var lastAll, lastRecent time.Time // times of the last poll for all releases, and for recent ones
 	for {
 		now := time.Now()
-		recent := a.Spool.recent(last, now)
-		last = now
-		if a.allAreDue(now.Sub(all)) {
+		recent := a.Spool.recent(lastRecent, now)
+		lastRecent = now
+		if a.allAreDue(now.Sub(lastAll)) {
 			if err := a.explainAll(ctx); err != nil && ctx.Err() == nil {
 				a.metrics.failures.WithLabelValues("explain").Inc()
 				a.Log.InfoContext(ctx, "uploading build logs failed, retrying", slog.Any("reason", err))
 			}
-			all = time.Now()
+			lastAll = time.Now()
 		} else if err := a.explainReleases(ctx, recent); err != nil {
 			a.Log.DebugContext(ctx, "uploading the logs of recent builds failed, retrying", slog.Any("reason", err))
 		}
@@ -71,7 +71,7 @@ func (a *Agent) allAreDue(since time.Duration) bool {
 // last and now. The interval between polls is about a third of the statement's age. The
 // spool records the times of statements only after the first call.
 func (s *Spool) recent(last, now time.Time) []attest.Digest {
-	turn := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
+	interval := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.statementTimes == nil {
@@ -79,7 +79,7 @@ func (s *Spool) recent(last, now time.Time) []attest.Digest {
 	}
 	var due []attest.Digest
 	for release, at := range s.statementTimes {
-		if at.After(last) || turn(last.Sub(at)) != turn(now.Sub(at)) {
+		if at.After(last) || interval(last.Sub(at)) != interval(now.Sub(at)) {
 			due = append(due, release)
 		}
 		if now.Sub(at) > recentFor {
@@ -199,8 +199,8 @@ func (s *Spool) Explainable() ([]attest.Digest, error) {
 				return err
 			}
 			if kept {
-				said, err := s.has(release, voteFile)
-				if said {
+				hasStatement, err := s.has(release, voteFile)
+				if hasStatement {
 					releases = append(releases, release)
 				}
 				return err
@@ -219,14 +219,14 @@ func (s *Spool) open(f bus.BuildFile) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	said, err := attest.ParseRebuild(vote.Envelope.Payload)
+	statement, err := attest.ParseRebuild(vote.Envelope.Payload)
 	if err != nil {
 		return nil, err
 	}
 	var path string
 	switch f.Kind {
 	case bus.FileLog:
-		if said.Log != f.File.SHA256 {
+		if statement.Log != f.File.SHA256 {
 			return nil, fs.ErrNotExist
 		}
 		path = s.path(f.Release, logFile)
