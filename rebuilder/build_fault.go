@@ -25,13 +25,16 @@ const (
 	maxReports = 3
 )
 
-// scheduleRetry records that a fault of this machine prevented a build, and returns how long to wait before
-// the next try. The pause grows with each fault, and is zero if the agent gives up. If v is not empty, the
-// caller must publish it. The agent reports the first fault, a change of the cause or finding, and that it
-// gives up.
+// scheduleRetry records that a fault of this machine prevented a build, and returns how
+// long to wait before the agent tries the build again. The pause doubles with each fault,
+// up to longestRetry. It is zero if the agent gives up, as it does when the next try would
+// start too close to the release's deadline.
 //
-// A malicious source can fake a fault in order to be built for ever. So the agent also gives up once all tries
-// together have taken as long as one build may take.
+// A malicious source can fake a fault in order to be built forever. So the agent also gives
+// up once all tries together have taken as long as one build may take.
+//
+// If v is not empty, it is a signed fault report to publish. The agent reports the first
+// fault, that it gives up, and, within maxReports, a change of the cause or finding.
 func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (v bus.EncodedVote, again time.Duration) {
 	log := a.Log.With(slog.Any("release", j.id))
 	t, err := a.Spool.tries(j.id)
@@ -72,7 +75,8 @@ func describeCause(cause attest.Cause) string {
 }
 
 // hasNewFinding reports whether the finding in report, such as a file name or an HTTP
-// status, differs from the finding in the stored statement.
+// status, differs from the finding in the stored statement. It returns false if that
+// statement cannot be read.
 func (a *Agent) hasNewFinding(j *job, report backend.Report) bool {
 	v, err := a.Spool.Vote(j.id)
 	if err != nil {

@@ -44,10 +44,10 @@ func (l *buildLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// appendFailure appends to the log what the agent found wrong with the source or the
-// outputs. The build may have printed nothing about it, as when it leaves a damaged file.
-// Faults of the machine stay out of the public log, because their errors can name paths and
-// addresses.
+// appendFailure appends the agent's own reason to the log, if the build failed because the
+// agent found something wrong with the source or the outputs. The build may have printed
+// nothing about it, as when it leaves a damaged file. Faults of the machine stay out of the
+// public log, because their errors can name paths and addresses.
 func (l *buildLog) appendFailure(report backend.Report) error {
 	if report.Outcome != attest.BuildFailed || report.Environment[attest.EnvironmentFound] == "" {
 		return nil
@@ -66,6 +66,8 @@ func (l *buildLog) finish() (digest attest.Digest, cut bool, err error) {
 	if err != nil || l.wrote <= l.capacity {
 		return attest.SHA256(text), false, err
 	}
+	// The oldest byte is at the write position. Rotate it to the front, and drop the first
+	// line, which may be incomplete.
 	at := l.wrote % l.capacity
 	text = append(text[at:len(text):len(text)], text[:at]...)
 	if _, whole, found := bytes.Cut(text, []byte("\n")); found {

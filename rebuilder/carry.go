@@ -16,9 +16,13 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// produce returns the result for j, and stores it in the spool. It builds only if the spool
-// has neither a result for j nor a reusable result of an earlier attempt. The error is
-// errEnded, errNoTime, errOutlived or a [faultError].
+// produce returns the result for j, and stores it in the spool (the agent's state
+// directory). A result is the unsigned outcome of a build. Each release is one attempt at a
+// publisher's request, and the result of an expired attempt can often be signed for the
+// next one.
+//
+// So produce builds only if the spool has neither a result for j nor a reusable result of
+// an earlier attempt. The error is errEnded, errNoTime, errOutlived or a [faultError].
 func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
 	res, err := a.Spool.result(j.id)
 	if err == nil {
@@ -106,9 +110,10 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 	return nil
 }
 
-// checkLackedVotes returns an error unless the attempt release expired with too few votes.
-// If it had enough votes, they may have differed, and the same votes would make the next
-// attempt expire too. The embargo hides whether they differed.
+// checkLackedVotes returns an error unless the coordinator reports that fewer operators
+// voted on release, an earlier attempt, than its threshold. If enough voted, their votes
+// may have differed, and the same votes would make the next attempt expire too. The agent
+// cannot tell, because digests are secret while attempts remain.
 func (a *Agent) checkLackedVotes(ctx context.Context, release attest.Digest) error {
 	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
@@ -116,6 +121,7 @@ func (a *Agent) checkLackedVotes(ctx context.Context, release attest.Digest) err
 	}
 	voted := map[string]bool{}
 	for _, v := range reply.Release.Votes {
+		// These views mean that the operator has cast a vote.
 		if slices.Contains([]string{"reported", "agrees", "differs", "equivocated"}, v.View) {
 			voted[v.Operator] = true
 		}
@@ -171,6 +177,8 @@ func (t buildTerms) checkStillValidFor(j *job) error {
 	if len(tagKeys) > 0 && len(t.archives) != len(j.archives) {
 		return errors.New("the suite has other archives now")
 	}
+	// The archives matter only if the recipe lists packages for a build environment, or if
+	// the source has tag keys, which must have signed its Git tag.
 	hasList := slices.ContainsFunc(j.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 	if !hasList && len(tagKeys) == 0 {
 		return nil
@@ -197,9 +205,9 @@ func containsAll(all, some []string) bool {
 }
 
 // pendingResultsLoop turns stored results into statements until ctx ends. It handles
-// results that could not be deposited, and results whose request has a new attempt. It
-// needs neither a slot nor the new task, which may be waiting behind a long build or go to
-// another machine.
+// results whose statement could not be deposited (stored at the coordinator before it is
+// published), and results whose request has a new attempt. It needs neither a build slot
+// nor the new task, which may be waiting behind a long build or go to another machine.
 func (a *Agent) pendingResultsLoop(ctx context.Context) error {
 	pauses := retry.Pauses{First: a.statusPause, Longest: 4 * a.statusPause}
 	for {
@@ -215,8 +223,9 @@ func (a *Agent) pendingResultsLoop(ctx context.Context) error {
 	}
 }
 
-// advanceResults calls advanceResult for each stored result that has no statement yet, or
-// whose attempt may have expired.
+// advanceResults calls advanceResult for the stored results that have no statement yet, or
+// whose attempt may have expired because of its deadline or a newer policy. It stops if ctx
+// ends or the coordinator is unavailable.
 func (a *Agent) advanceResults(ctx context.Context) error {
 	var errs []error
 	for _, k := range a.Spool.keptResults() {
@@ -246,7 +255,7 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 	if bus.KindOf(err) == bus.KindUnavailable {
 		return err
 	}
-	status := reply.Release // nil if the coordinator does not know the release
+	status := reply.Release // nil if the request failed, as when the coordinator does not know the release
 	var next *job
 	var noFurtherAttempt error
 	if hasEnded(status) {

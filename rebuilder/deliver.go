@@ -25,7 +25,10 @@ const (
 	offerPause = 500 * time.Millisecond
 )
 
-// deliverOutputs uploads the outputs that publishers wait for, until ctx ends.
+// deliverOutputs uploads the build outputs that publishers wait for, until ctx ends. It
+// polls the coordinators for the releases concerned, and offers the outputs of those about
+// which the spool (the agent's state directory) has a statement. The coordinators' reply to
+// an offer names the next file to upload.
 func (a *Agent) deliverOutputs(ctx context.Context) error {
 	var running sync.Map // set of the releases being delivered
 	var uploads errgroup.Group
@@ -56,6 +59,8 @@ func (a *Agent) deliverOutputs(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// deliverRelease offers the outputs of release if the spool has a statement about it. It
+// logs errors.
 func (a *Agent) deliverRelease(ctx context.Context, release attest.Digest) {
 	voted, err := a.Spool.has(release, voteFile)
 	if voted { // Offer even if the outputs are gone, so that the publisher does not wait for them.
@@ -68,9 +73,9 @@ func (a *Agent) deliverRelease(ctx context.Context, release attest.Digest) {
 	}
 }
 
-// uploadBeforeExit offers the outputs of all releases in the spool to the coordinators,
-// because the agent will not be running when a publisher requests them. The statements must
-// have their receipts.
+// uploadBeforeExit offers all outputs that are still in the spool to the coordinators,
+// because the agent will not be running when a publisher requests them. The coordinator
+// must already have confirmed their statements with receipts.
 func (a *Agent) uploadBeforeExit(ctx context.Context) error {
 	return a.Spool.each(func(release attest.Digest) error {
 		built, err := a.Spool.has(release, outputsDir)
@@ -98,6 +103,8 @@ func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 	uploaded := false
 	for range 2 * attest.MaxArtifacts { // bounded, so that a coordinator cannot keep the agent in this loop
 		next, err := client.OfferArtifacts(ctx, o)
+		// An old coordinator rejects the offer as invalid. With an old NATS configuration,
+		// the NATS server denies it before a coordinator can answer.
 		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindDenied && !bus.Answered(err) {
 			return fmt.Errorf("%w: %w", errNoDelivery, err)
 		}
@@ -124,8 +131,8 @@ func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 	return errors.New("the coordinators keep asking for files that were uploaded")
 }
 
-// uploadArtifact uploads the output that first names. It returns fs.ErrNotExist if the
-// spool does not have the complete file.
+// uploadArtifact uploads an output, starting with the piece first, which the coordinators
+// requested. It returns fs.ErrNotExist if the spool does not have the complete file.
 func (a *Agent) uploadArtifact(ctx context.Context, client bus.ExplainClient, first bus.ArtifactPiece) error {
 	file, err := a.Spool.open(first.BuildFile())
 	if err != nil {

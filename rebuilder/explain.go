@@ -20,18 +20,21 @@ import (
 )
 
 const (
-	// leastExplainPause is the minimum interval between queries about all releases. Without
-	// it, a busy agent would send such a query after every decision.
+	// leastExplainPause is the minimum interval between queries about all releases, unless
+	// [Config.ExplainPause] is shorter. Without it, a busy agent would send such a query
+	// after every decision.
 	leastExplainPause = 30 * time.Second
 	// recentFor is how long after its statement a release is polled more often. The log
-	// does not show a conflict, but a conflict usually arises with the last statement.
+	// does not show that a release's builds conflict, but a conflict usually arises with
+	// the last statement.
 	recentFor = 30 * time.Minute
 )
 
 // explainLoop uploads the files that the coordinators request to explain differing or
-// failed builds, until ctx ends. It polls for all releases every ExplainPause, and when the
-// log shows a decision about one of them. It polls for a release within a second of its
-// statement, and then at growing intervals, because a publisher may be waiting.
+// failed builds, such as build logs, until ctx ends. It polls for all releases every
+// ExplainPause, and sooner when the log shows a decision about one of them. It polls for a
+// release about a second after its statement, and then at growing intervals, because a
+// publisher may be waiting.
 func (a *Agent) explainLoop(ctx context.Context) error {
 	var lastAll, lastRecent time.Time // times of the last poll for all releases, and for recent ones
 	for {
@@ -68,9 +71,11 @@ func (a *Agent) allAreDue(since time.Duration) bool {
 }
 
 // recent returns the releases with a recent statement for which a poll fell due between
-// last and now. The interval between polls is about a third of the statement's age. The
-// spool records the times of statements only after the first call.
+// last and now. The interval between polls is about 40% of the statement's age. The spool
+// records the times of statements only after the first call.
 func (s *Spool) recent(last, now time.Time) []attest.Digest {
+	// interval numbers the intervals between polls, which grow exponentially. A poll is due
+	// when the number changes.
 	interval := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,8 +98,9 @@ func (a *Agent) explainClient() bus.ExplainClient {
 	return bus.ExplainClient{Conn: a.Explainer, Rebuilder: a.Name}
 }
 
-// explainAll calls explainReleases for all releases whose files are still in the spool.
-// Only the coordinators know which embargoes are over and which builds differ.
+// explainAll calls explainReleases for the releases that [Spool.Explainable] returns. Only
+// the coordinators know which builds differ, and for which releases the embargo, the time
+// during which digests are secret, is over.
 func (a *Agent) explainAll(ctx context.Context) error {
 	releases, err := a.Spool.Explainable()
 	if err != nil {
@@ -148,7 +154,8 @@ func (a *Agent) tryUpload(ctx context.Context, f bus.BuildFile) error {
 }
 
 // upload uploads f. It is not an error if this agent does not have the file, because
-// another agent of the rebuilder may have it.
+// another agent of the rebuilder may have it. After a [missingFileError], it also tells the
+// coordinators the reason.
 func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 	upload := a.uploadKept
 	switch f.Kind {

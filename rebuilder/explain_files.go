@@ -25,13 +25,14 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// publishedTimeout limits finding and downloading a published file. Other uploads wait in
-// the meantime.
+// publishedTimeout limits finding and downloading a published file: the file that a
+// distribution's archive serves under the name of a rebuilt output. The coordinators
+// request it in order to show how the two differ. Other such uploads wait in the meantime.
 const publishedTimeout = 8 * time.Minute
 
-// maxDownloads is how often an agent downloads the same published file within an hour.
-// Coordinators that repeat a request, by mistake or on purpose, must not get this machine
-// blocked by an archive.
+// maxDownloads is how often an agent downloads the same published file before the counts
+// are reset, which happens at most once an hour. Coordinators that repeat a request, by
+// mistake or on purpose, must not get this machine blocked by an archive.
 const maxDownloads = 3
 
 // downloads counts the downloads of published files. It is not safe for concurrent use.
@@ -58,8 +59,9 @@ type missingFileError struct {
 
 func (e *missingFileError) Error() string { return errors.Join(errors.New(e.reason), e.err).Error() }
 
-// uploadPublished downloads a published file from the archives of the release's suite, and uploads
-// it. The coordinators give only its name and digest, so they cannot direct the agent anywhere else.
+// uploadPublished downloads a published file from the archives of the release's suite, and
+// uploads it. The coordinators give its name, size and digest, but no URL, so they cannot
+// direct the agent anywhere else.
 func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 	urls, err := a.publishedURLs(f)
 	if err != nil {
@@ -99,8 +101,8 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 }
 
 // publishedURLs returns the URLs at which the published version of the output f may be
-// found. It returns fs.ErrNotExist if this agent built no such file, the release's claim is
-// not public, or the file is too large.
+// found. It returns fs.ErrNotExist if this agent built no such file, the file is too large,
+// or the release's claim (the digests of the publisher's own build) is not public.
 func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	vote, err := a.Spool.Vote(f.Release)
 	if err != nil {
@@ -137,8 +139,9 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	return urls, nil
 }
 
-// debDate returns the date of the first member of a .deb, which is the date of the package's
-// changelog. It returns zero for other files.
+// debDate returns the date of the first member of the ar archive name. In a .deb, that is
+// normally the date of the package's changelog. It returns zero if name is not a readable
+// ar archive with such a date.
 func debDate(name string) time.Time {
 	const magic, from, to = "!<arch>\n", 24, 36 // the field in the member's header
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW, 0)
@@ -157,8 +160,8 @@ func debDate(name string) time.Time {
 	return time.Unix(seconds, 0)
 }
 
-// uploadBuildInfo uploads the .buildinfo of a build. Unlike a log or an output, it is not
-// named by digest in any statement.
+// uploadBuildInfo uploads the .buildinfo of a build. Unlike for a log or an output, it
+// ignores the digest in f, and sends the digest of the file that it has.
 func (a *Agent) uploadBuildInfo(ctx context.Context, f bus.BuildFile) error {
 	text, err := a.Spool.buildInfo(f.Release)
 	if err != nil {
@@ -171,8 +174,9 @@ func (a *Agent) uploadBuildInfo(ctx context.Context, f bus.BuildFile) error {
 	return a.explainClient().UploadBuildFile(ctx, f, bytes.NewReader(text))
 }
 
-// buildInfo returns the .buildinfo that a build left, or the .BUILDINFO in its first pacman package;
-// nil if there is neither. The error is fs.ErrNotExist if this agent built nothing.
+// buildInfo returns the .BUILDINFO in the first pacman package that the build made, or
+// without such a package, the .buildinfo that the build left. It returns no data if there
+// is none. The error is fs.ErrNotExist if this agent built nothing, or the files are gone.
 func (s *Spool) buildInfo(release attest.Digest) ([]byte, error) {
 	vote, err := s.Vote(release)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 )
 
 // halt records that an agent has stopped building and signing, because the admins signed a
-// policy that this program cannot read. That policy is stored in the spool, so the halt
-// survives a restart.
+// policy that this program cannot read. That policy is stored in the spool, the agent's
+// state directory, so the halt survives a restart.
 type halt struct {
 	once sync.Once
 	done chan struct{} // closed once why is set

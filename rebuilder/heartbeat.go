@@ -21,7 +21,8 @@ import (
 const (
 	// lastHeartbeatTime is how long a stopping agent tries to send its final heartbeat.
 	lastHeartbeatTime = time.Second
-	// nameFile is where the spool stores the agent's name, and nameLength how long that is.
+	// nameFile is the file in the spool (the agent's state directory) that stores the
+	// agent's name. nameLength is the length of that name.
 	nameFile   = "agent"
 	nameLength = 8
 )
@@ -85,8 +86,8 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 	}
 }
 
-// awaitChange waits for one second, and then until the set of active releases changes or
-// pause has elapsed.
+// awaitChange waits for one second, and then until [Agent.workChanged] has been called or
+// pause has elapsed. It returns early if ctx ends.
 func (a *Agent) awaitChange(ctx context.Context, pause time.Duration) {
 	if retry.Sleep(ctx, time.Second) != nil {
 		return
@@ -99,12 +100,13 @@ func (a *Agent) awaitChange(ctx context.Context, pause time.Duration) {
 }
 
 // freeBytes returns the free space on the fullest disk. It is rounded down, so that it does
-// not reveal the size of an output under embargo.
+// not reveal the size of an output that is still secret.
 func (a *Agent) freeBytes() int64 {
 	const unit = 16 << 20
 	return health.FreeBytes(append([]string{a.Spool.dir}, a.Directories...)...) / unit * unit
 }
 
+// activeReleases returns the releases that the agent is working on.
 func (a *Agent) activeReleases() []attest.Digest {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -115,6 +117,7 @@ func (a *Agent) activeReleases() []attest.Digest {
 	return releases
 }
 
+// workChanged makes the agent send its next heartbeat early.
 func (a *Agent) workChanged() {
 	select {
 	case a.busyChanged <- struct{}{}:

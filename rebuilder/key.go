@@ -17,8 +17,9 @@ import (
 // keyCheckTime limits the request for newer policies in [Agent.CheckKey].
 const keyCheckTime = 5 * time.Second
 
-// CheckKey returns an error if the newest policy has another key for the agent's rebuilder. The
-// agent then leaves all tasks on the bus.
+// CheckKey returns an error if the newest policy has another key for the agent's rebuilder.
+// The agent leaves the tasks under such a policy on the bus, for an agent with the right
+// key. It is not an error if the policy does not have the rebuilder.
 func (a *Agent) CheckKey(ctx context.Context) error {
 	if a.checkKeyIn(a.Trust.Newest()) == nil {
 		return nil

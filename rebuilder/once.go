@@ -17,8 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// embargoWait is how long a run waits for the embargoes of its releases to end. The
-// coordinators request build logs only after that, and the spool may be gone after the run.
+// embargoWait is how long a run waits for its releases to be logged, which ends their
+// embargo, the time during which digests are secret. The coordinators request build logs
+// only after that, and the spool (the agent's state directory) may be gone after the run.
 const embargoWait = 3 * time.Second
 
 // OnceOptions are the options of [Agent.Once].
@@ -35,8 +36,8 @@ type OnceOptions struct {
 // Summary counts the tasks of one run.
 type Summary struct {
 	Answered int // the coordinator has the final statement, of this or an earlier run
-	Skipped  int // no statement would count, so none was made
-	Failed   int // the machine had a fault, or the statement was rejected
+	Skipped  int // the task is invalid or no statement would count, so none was made
+	Failed   int // a machine fault or an unusable deposit prevented the statement, or it was rejected
 	Held     int // another agent of the rebuilder holds the task
 }
 
@@ -47,18 +48,18 @@ type run struct {
 	mu         sync.Mutex
 	reportLine func(string)
 	summary    Summary
-	built      []attest.Digest // releases for which this run has a build log
+	built      []attest.Digest // releases for which this run got a result or had a build fault
 }
 
-// Once builds the waiting tasks, obtains the receipts, uploads the files that the
-// coordinators request, and returns. Call it instead of [Agent.Run]. The bus connection
-// must retry requests while the coordinator is unavailable, for as long as
-// [Config.Patience], which also limits the wait for a receipt.
+// Once builds the waiting tasks, obtains the coordinator's signed receipts for their
+// statements, uploads the files that the coordinators request, and returns. Call it instead
+// of [Agent.Run]. The bus connection must retry requests while the coordinator is
+// unavailable, for as long as [Config.Patience], which also limits the wait for a receipt.
 //
-// The spool may be new each time. A final statement is deposited at the coordinator before
-// it is published, and the first deposit wins; a task is acknowledged only after the
-// receipt. So no two runs publish different final statements about a release, and a killed
-// run loses nothing.
+// The spool may be new each time. A final statement is deposited (stored in encrypted form)
+// at the coordinator before it is published, and the first deposit wins. So no two runs
+// publish different final statements about a release. A task stays on the bus until the run
+// has finished with it, so the next run gets the tasks of a killed run.
 //
 // Open releases come before decided ones. Each task is tried once. After a fault of the
 // machine it is left to the next run, and counted in the summary. An error means that the
@@ -202,8 +203,9 @@ func (r *run) checkDecisions(ctx context.Context, log *logReader) error {
 		if err != nil {
 			return err
 		}
-		// Stop once the entries have reached the checkpoint, because a busy log would
-		// always have more.
+		// Start over if a log with another origin has replaced this one. Otherwise stop
+		// once the entries have reached the checkpoint (log.next is then empty), because a
+		// busy log would always have more.
 		more = log.position.Origin != origin || len(reply.Entries) > 0 && log.next.Size > 0
 	}
 	return r.deliverComplaints(ctx)
