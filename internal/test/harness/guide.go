@@ -111,7 +111,7 @@ func (g *Guide) LogTails() string {
 }
 
 var (
-	block      = regexp.MustCompile("(?ms)^```sh (\\w+)\n(?:# On [^\n]*\n)?(.*?)^```$")
+	codeBlock  = regexp.MustCompile("(?ms)^```sh (\\w+)\n(?:# On [^\n]*\n)?(.*?)^```$")
 	foreground = regexp.MustCompile(`(?m)^(reprosign run|nats-server) .*\n\z`)
 	exported   = regexp.MustCompile(`(?m)^export (\w+)=`)
 )
@@ -153,7 +153,7 @@ func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text s
 			m.closeTerminal()
 		}
 	}()
-	for _, b := range block.FindAllStringSubmatch(readPage(t, page), -1) {
+	for _, b := range codeBlock.FindAllStringSubmatch(readPage(t, page), -1) {
 		name, text := b[1], b[2]
 		machines := g.Each(name)
 		if len(machines) == 0 && !slices.Contains(g.Others, name) {
@@ -171,7 +171,7 @@ func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text s
 // the commands itself. It fails the test if there is none.
 func Block(t *testing.T, page, machine string) string {
 	t.Helper()
-	for _, b := range block.FindAllStringSubmatch(readPage(t, page), -1) {
+	for _, b := range codeBlock.FindAllStringSubmatch(readPage(t, page), -1) {
 		if b[1] == machine {
 			return b[2]
 		}

@@ -65,16 +65,16 @@ func NewHosts(t *testing.T, names ...string) *Guide {
 	g := NewGuide(t, names...)
 	BuildNATS(t, filepath.Join(g.Dir, "bin"))
 	Succeed(t, "", nil, "sh", "-euc", installPackage, g.Dir, testkit.Path("deploy"))
-	var known strings.Builder
-	known.WriteString("127.0.0.1 localhost\n")
+	var hostsFile strings.Builder
+	hostsFile.WriteString("127.0.0.1 localhost\n")
 	for _, name := range names {
-		fmt.Fprintf(&known, "%s %s.example.org %[2]s\n", g.Machines[name].Address, name)
+		fmt.Fprintf(&hostsFile, "%s %s.example.org %[2]s\n", g.Machines[name].Address, name)
 	}
 	cgroups := strings.TrimSpace(Succeed(t, "", nil, "findmnt", "--first-only", "--noheadings", "--types=cgroup2", "--output=TARGET"))
 	for _, name := range names {
 		m := g.Machines[name]
 		m.host = &host{root: filepath.Join(g.Dir, name), cgroup: filepath.Join(cgroups, m.Namespace)}
-		Succeed(t, "", nil, "sh", "-euc", installSystem, m.host.root, known.String())
+		Succeed(t, "", nil, "sh", "-euc", installSystem, m.host.root, hostsFile.String())
 		t.Cleanup(func() {
 			m.Interrupt(t)
 			m.kill(t)

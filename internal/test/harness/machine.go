@@ -167,7 +167,7 @@ func StartHSM(t *testing.T, m *Machine, address string) string {
 	t.Helper()
 	m.Start(t, "reprosign-softhsm --listen "+address+":443")
 	m.Ready(t)
-	said, err := os.ReadFile(m.Logs[len(m.Logs)-1])
+	output, err := os.ReadFile(m.Logs[len(m.Logs)-1])
 	testkit.Check(t, err)
-	return string(regexp.MustCompile(`sha256:\w+`).Find(said))
+	return string(regexp.MustCompile(`sha256:\w+`).Find(output))
 }

@@ -71,7 +71,7 @@ func (h *Installation) StartSigner(t *testing.T) {
 	t.Helper()
 	conn := h.Connect(t, bus.Identity{Role: bus.RoleSigner, Name: h.Signer.Name()})
 	trust := h.Trust(t)
-	memory, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: ledger.OverBus(conn), Log: Logger(t)})
+	logCopy, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: ledger.OverBus(conn), Log: Logger(t)})
 	testkit.Check(t, err)
 	if h.promiseDir == "" {
 		h.promiseDir = t.TempDir()
@@ -79,7 +79,7 @@ func (h *Installation) StartSigner(t *testing.T) {
 	book, err := promise.Open(promise.Config{Directory: h.promiseDir, Log: Logger(t)})
 	testkit.Check(t, err)
 	s, err := signer.New(signer.Config{
-		Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
+		Trust: trust, Ledger: logCopy, Promises: book, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
 		Now:          func() time.Time { return time.Now().Add(time.Duration(h.SignerAhead.Load())) },
 		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.Device}}, h.extraCertificates...),
 
@@ -87,12 +87,12 @@ func (h *Installation) StartSigner(t *testing.T) {
 	})
 	testkit.Check(t, err)
 	h.RunningSigner = s
-	follow := testkit.Background(t, memory.Run)
-	serve := testkit.Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, s) })
+	stopFollowing := testkit.Background(t, logCopy.Run)
+	stopServing := testkit.Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, s) })
 	h.StopSigner = func() {
-		serve()
-		follow()
-		_ = memory.Close()
+		stopServing()
+		stopFollowing()
+		_ = logCopy.Close()
 		_ = book.Close()
 	}
 }
