@@ -93,8 +93,8 @@ func main() {
 	}
 }
 
-// writeLayers writes etc/ and lib/ in dir. They make every program load libfaketime through
-// ld.so.preload, even a program that starts with an empty environment.
+// writeLayers writes etc/ and lib/ in dir. They make dynamically linked programs load
+// libfaketime through ld.so.preload, even those that start with an empty environment.
 func writeLayers(dir string) error {
 	if err := errors.Join(os.MkdirAll(filepath.Join(dir, "etc"), 0o755), os.MkdirAll(filepath.Join(dir, "lib"), 0o755)); err != nil {
 		return err

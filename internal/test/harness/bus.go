@@ -11,7 +11,8 @@ import (
 )
 
 // StartNATS starts the bus at the address listen for the parties of p. It keeps any streams
-// that already exist in h.Dir.
+// that already exist in h.Dir. On failure it marks the test as failed but does not stop it,
+// because a coordinator's goroutine may be the caller.
 func (h *Installation) StartNATS(t *testing.T, listen string, p *policy.Policy) {
 	t.Helper()
 	nats, err := natsbox.Start(context.Background(), bustest.ServerConfig(t, p), natsbox.Options{Dir: h.Dir, Listen: listen})

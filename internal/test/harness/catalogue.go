@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// packagesOfSource is the number of packages in each generated release. It is more than
-// most real sources build, so that a large repository needs fewer releases.
+// packagesOfSource is the maximum number of packages in a generated release. It is more
+// than most real sources build, so that a large repository needs fewer releases.
 const packagesOfSource = 20
 
 // PackageRelease is a version of a source, with the paths of its packages.
@@ -45,6 +45,8 @@ func WriteCatalogue(t *testing.T, dir, version string, packages int) []PackageRe
 	})
 }
 
+// writeReleases calls write for each of the given number of packages, and groups them into
+// releases. isData is set for the second package of each pair.
 func writeReleases(version string, packages int, write func(r *PackageRelease, name string, isData bool)) []PackageRelease {
 	var releases []PackageRelease
 	for i := range packages {
@@ -68,6 +70,8 @@ func (r *PackageRelease) writeDeb(t *testing.T, dir, name, architecture, relatio
 		name, r.Source, r.Version, architecture, relations)
 	deb := bytes.NewBufferString("!<arch>\n")
 	addMember := func(name string, data []byte) {
+		// An ar header has the name, time, owner, group, mode and size. The data is padded
+		// to an even length.
 		fmt.Fprintf(deb, "%-16s%-12d%-6d%-6d%-8d%-10d`\n%s%s", name, 0, 0, 0, 100644, len(data), data, strings.Repeat("\n", len(data)%2))
 	}
 	addMember("debian-binary", []byte("2.0\n"))
@@ -96,6 +100,8 @@ func packFile(t *testing.T, name, content string, directories ...string) []byte 
 // WriteRPMCatalogue is [WriteCatalogue] for rpm packages.
 func WriteRPMCatalogue(t *testing.T, dir, version string, packages int) []PackageRelease {
 	t.Helper()
+	// These are rpm's tags REQUIRENAME, REQUIREVERSION and REQUIREFLAGS, and its flag
+	// RPMSENSE_EQUAL.
 	const requiredNames, requiredVersions, requiredFlags, isEqual = 1049, 1050, 1048, 8
 	return writeReleases(version, packages, func(r *PackageRelease, name string, isData bool) {
 		p := rpmtest.Package{Name: name + "-data", Version: version, Source: r.Source}
@@ -135,8 +141,9 @@ func (h *Installation) RebuildPackages(t *testing.T, r PackageRelease) attest.Di
 }
 
 // RebuildArtifacts submits a release, casts the votes of all rebuilders for the artifacts
-// in states, and returns the release id. The recipe requests the derived values that occur
-// among the artifacts.
+// in states, and returns the release id. states holds each artifact's hash state. If
+// artifacts are derived values, which rebuilders compute from a file (such as an rpm
+// header), the recipe requests them.
 func (h *Installation) RebuildArtifacts(t *testing.T, source, version string, states map[attest.Artifact]attest.State) attest.Digest {
 	t.Helper()
 	built := Built{Artifacts: slices.SortedFunc(maps.Keys(states), func(a, b attest.Artifact) int { return strings.Compare(a.Name, b.Name) })}

@@ -64,6 +64,7 @@ func NewGuide(t *testing.T, names ...string) *Guide {
 	t.Helper()
 	g := NewConnectedGuide(t, names...)
 	prefix := "reprosign-" + rand.Text()[:8] + "-"
+	// In line, @ stands for the prefix that makes this guide's namespace names unique.
 	command := func(line string) {
 		t.Helper()
 		words := strings.Fields(strings.ReplaceAll(line, "@", prefix))
@@ -111,7 +112,9 @@ func (g *Guide) LogTails() string {
 }
 
 var (
-	codeBlock  = regexp.MustCompile("(?ms)^```sh (\\w+)\n(?:# On [^\n]*\n)?(.*?)^```$")
+	// codeBlock captures the machine name and the commands of a code block.
+	codeBlock = regexp.MustCompile("(?ms)^```sh (\\w+)\n(?:# On [^\n]*\n)?(.*?)^```$")
+	// foreground matches a block's last command if it runs until it is interrupted.
 	foreground = regexp.MustCompile(`(?m)^(reprosign run|nats-server) .*\n\z`)
 	exported   = regexp.MustCompile(`(?m)^export (\w+)=`)
 )
@@ -139,13 +142,15 @@ func readPage(t *testing.T, page string) string {
 	return next.Split(heading[2], 2)[0]
 }
 
-// Follow runs the blocks of a page, or of its section "page.md#anchor", in order, and calls before
-// ahead of each block. It returns the number of commands and their output.
+// Follow runs the blocks of a page, or of its section "page.md#anchor", in order, and calls
+// before ahead of each block. It returns the number of lines run, not counting continuation
+// lines, and their output.
 //
-// All blocks for one machine run in one shell, so a cd affects the following blocks as it does
-// for a reader. The next call of Follow continues in the same directory, and exported variables
-// are added to the machine's Env. A block's last command starts in the background if it is
-// reprosign run or nats-server, for which a reader uses a further terminal.
+// The blocks for one machine share a shell, unless the test changes the machine's Env or
+// Mounts, so a cd affects the following blocks as it does for a reader. The next call of
+// Follow continues in the same directory, and exported variables are added to the machine's
+// Env. A block's last command starts in the background if it is reprosign run or
+// nats-server, for which a reader uses a further terminal.
 func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text string)) (commands int, printed string) {
 	t.Helper()
 	defer func() {
@@ -202,6 +207,7 @@ func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *M
 		m.Interrupt(t)
 		text = rest
 	} else if longRunning == "" {
+		// An ordinary block may need the servers that were started before it.
 		for _, other := range g.Machines {
 			other.Ready(t)
 		}

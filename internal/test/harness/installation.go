@@ -3,8 +3,8 @@
 // An [Installation] runs the coordinator and the signer inside the test's process, where a
 // test can inject faults and the race detector covers them. A [Unit] is a real program that
 // is restarted when it exits. A [Guide] runs the commands of a page of the manual on
-// machines that are namespaces. [Settle] waits until an installation has nothing left to
-// publish.
+// simulated machines, which are Linux namespaces. [Settle] waits until the log and the
+// dashboard have caught up with an installation's database.
 package harness
 
 import (
@@ -28,18 +28,20 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// Installation runs all parties in one process, with a real database and a real bus. Each
-// party has its own connection with the permissions of its role.
+// Installation runs coordinators, a signer and witnesses in one process, with a real
+// database and a real bus. The test itself acts as the publisher and the rebuilders. Each
+// party on the bus has its own connection with the permissions of its role.
 type Installation struct {
 	*evidencetest.World
 	bustest.Bus
 
-	DSN           string
-	Dir           string // directory of the bus's streams
+	DSN string
+	Dir string // directory of the bus's streams
+	// Pinned is the first policy, which all parties trust from the start.
 	Pinned        *attest.Envelope
 	Device        *Device
 	RunningSigner *signer.Signer // the signer that was started last
-	promiseDir    string         // keeps the signer's promises across its restarts
+	promiseDir    string         // keeps the signer's records of what it has signed across its restarts
 
 	Writer *store.Writer
 	Reader *store.Reader
@@ -47,9 +49,10 @@ type Installation struct {
 	WitnessServers []*Witness
 
 	PublisherConn *bus.Conn
-	Agents        map[string]*bus.Conn
-	Admitted      chan uint64   // receives a policy's serial once the bus is restarted for it
-	busSerial     atomic.Uint64 // the serial of the policy for which the bus was last restarted
+	// Agents holds the rebuilders' connections, by name.
+	Agents    map[string]*bus.Conn
+	Admitted  chan uint64   // receives a policy's serial once the bus is restarted for it
+	busSerial atomic.Uint64 // the serial of the policy for which the bus was last restarted
 
 	wrapStore         func(coordinator.Store) coordinator.Store
 	deadlines         Deadlines
@@ -60,8 +63,8 @@ type Installation struct {
 	StopCoordinator   func()
 	StopSigner        func()
 	SignerAhead       atomic.Int64 // nanoseconds by which the signer's clock is wrong
-	// ShortRPMSignaturesFrom is passed to the next signer that starts. Its initial value is
-	// the one that reprosign init writes.
+	// ShortRPMSignaturesFrom is the time from which rpm headers get short signatures. It is
+	// passed to the next signer that starts. Its initial value is far in the past.
 	ShortRPMSignaturesFrom attest.Time
 }
 
@@ -70,12 +73,15 @@ type Options struct {
 	Rebuilders, Threshold int
 	Coordinators          int // replicas under one key
 	Witnesses             int // witnesses of the log, two of which must cosign; default none
-	UnsignedAfter         time.Duration
-	RetryAfter            time.Duration
-	Also                  []signer.Certificate // additional certificates for the signer
-	Change                func(*policy.Policy)
-	DSN                   string                                    // a migrated database; if empty, a new one is created
-	Store                 func(coordinator.Store) coordinator.Store // wraps the coordinator's store, to inject faults
+	// UnsignedAfter and RetryAfter override the coordinator's delays before it publishes
+	// evidence without signatures, and before it opens a second attempt.
+	UnsignedAfter time.Duration
+	RetryAfter    time.Duration
+	Also          []signer.Certificate // additional certificates for the signer
+	// Change modifies the first policy before it is signed.
+	Change func(*policy.Policy)
+	DSN    string                                    // a migrated database; if empty, a new one is created
+	Store  func(coordinator.Store) coordinator.Store // wraps the coordinator's store, to inject faults
 }
 
 // Start starts an installation that runs until the test ends. It returns once the
@@ -147,7 +153,9 @@ func Start(t *testing.T, o Options) *Installation {
 	for _, key := range h.Rebuilders {
 		h.Agents[key.Name()] = h.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: key.Name()})
 	}
-	testkit.Eventually(t, "the coordinator's start", func() bool { // it subscribes to this subject last
+	// The coordinator subscribes to the explain subject last, so it is ready once it
+	// rejects an empty request there.
+	testkit.Eventually(t, "the coordinator's start", func() bool {
 		name := h.Rebuilders[0].Name()
 		_, err := h.Agents[name].Explain(t.Context(), name, bus.ExplainRequest{})
 		return bus.KindOf(err) == bus.KindInvalid

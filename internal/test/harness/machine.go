@@ -15,17 +15,20 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Machine is a simulated machine: a network namespace with its own /srv. All machines share
-// /home, which takes the place of copying files between them.
+// Machine is a simulated machine with its own /srv, and optionally its own network
+// namespace. All machines of a [Guide] share /home, which takes the place of copying files
+// between them.
 type Machine struct {
 	Guide     *Guide
 	Name      string
 	Namespace string      // empty if it uses the network of the host
 	Address   string      // its IP address in Namespace
-	Running   []*exec.Cmd // the foreground processes, such as reprosign run or nats-server
-	Logs      []string
-	Env       []string
-	Mounts    string // additional commands that prepare each shell, one per line
+	Running   []*exec.Cmd // the processes from [Machine.Start], which a user would run in the foreground
+	// Logs holds the paths of the output of all processes started so far. The last ones
+	// belong to Running.
+	Logs   []string
+	Env    []string
+	Mounts string // additional commands that prepare each shell, one per line
 	// HasArchiveKeys keeps the keys of Debian's archives visible on a machine in a
 	// namespace. Set it if the machine reaches the archives through a proxy.
 	HasArchiveKeys bool
@@ -71,8 +74,9 @@ cd
 	return c
 }
 
-// withoutSnapshots adds --snapshots none to each reprosign init in script if m can reach the
-// internet, because no test may contact Debian's services. A later flag in script still applies.
+// withoutSnapshots adds --snapshots none to each reprosign init in script if m can reach
+// the internet, so that no test contacts Debian's snapshot service. A later flag in script
+// still applies.
 func (m *Machine) withoutSnapshots(script string) string {
 	isIsolated := m.host != nil || m.Namespace != "" && !m.HasArchiveKeys
 	if isIsolated {
@@ -162,7 +166,8 @@ func (m *Machine) In(t *testing.T, dir, script string) string {
 	return m.Run(t, "D="+dir+"\n"+withReleases+script)
 }
 
-// StartHSM starts a new soft HSM with TLS, and returns its fingerprint.
+// StartHSM starts a software imitation of an HSM on port 443 of address, and returns the
+// fingerprint of its TLS certificate.
 func StartHSM(t *testing.T, m *Machine, address string) string {
 	t.Helper()
 	m.Start(t, "reprosign-softhsm --listen "+address+":443")

@@ -65,8 +65,9 @@ func (h *Installation) StartCoordinator(t *testing.T) {
 	}
 }
 
-// StartSigner starts a signer with an empty copy of the log and the promises of the
-// previous signer.
+// StartSigner starts a signer, and sets h.RunningSigner and h.StopSigner. The signer begins
+// with an empty copy of the log, but inherits the previous signer's promises, the records
+// that keep it from signing the same bytes twice.
 func (h *Installation) StartSigner(t *testing.T) {
 	t.Helper()
 	conn := h.Connect(t, bus.Identity{Role: bus.RoleSigner, Name: h.Signer.Name()})
@@ -97,7 +98,8 @@ func (h *Installation) StartSigner(t *testing.T) {
 	}
 }
 
-// LinkKey returns the key of the signer's attestations for rebuilderd.
+// LinkKey returns the key with which the signer signs in-toto link attestations for clients
+// of rebuilderd.
 func LinkKey(t *testing.T) attest.SigningKey {
 	t.Helper()
 	return evidencetest.Ed25519Key(t, "link", "quorum")

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Successor returns the policy that follows h.Envelope, modified by change and signed by
-// all admins.
+// Successor returns the policy that follows the one in h.Envelope, modified by change and
+// signed by all admins. It neither submits the policy nor updates h.Envelope.
 func (h *Installation) Successor(t *testing.T, change func(p *policy.Policy)) *attest.Envelope {
 	t.Helper()
 	p, err := policy.Parse(h.Envelope.Payload) // a copy
