@@ -99,12 +99,12 @@ func BuildNATS(t *testing.T, dir string) {
 // standard output. It fails the test if the command fails.
 func Succeed(t *testing.T, dir string, environ []string, name string, args ...string) string {
 	t.Helper()
-	var said bytes.Buffer
+	var stderr bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), environ...), &said
+	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), environ...), &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s %s: %v\n%s%s", name, strings.Join(args, " "), err, out, said.Bytes())
+		t.Fatalf("%s %s: %v\n%s%s", name, strings.Join(args, " "), err, out, stderr.Bytes())
 	}
 	return string(out)
 }

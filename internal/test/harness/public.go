@@ -37,12 +37,12 @@ func (h *Installation) EvidenceOf(t *testing.T, release attest.Digest) *evidence
 // It fails the test unless the status is 200.
 func (h *Installation) Page(t *testing.T, path string) string {
 	t.Helper()
-	answer := httptest.NewRecorder()
-	h.dashboard(t).ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
-	if answer.Code != http.StatusOK {
-		t.Fatalf("%s: status %d: %s", path, answer.Code, answer.Body)
+	response := httptest.NewRecorder()
+	h.dashboard(t).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
+	if response.Code != http.StatusOK {
+		t.Fatalf("%s: status %d: %s", path, response.Code, response.Body)
 	}
-	return answer.Body.String()
+	return response.Body.String()
 }
 
 // StartMonitor returns a monitor that watches the installation from outside, with a reader

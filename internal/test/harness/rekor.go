@@ -95,17 +95,17 @@ func (r *Rekor) Start(t *testing.T, address string, o RekorOptions) {
 }
 
 func (r *Rekor) serves(ctx context.Context) bool {
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL+"/healthz", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL+"/healthz", nil)
 	if err != nil {
 		return false
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	a, err := client.Do(q)
+	response, err := client.Do(request)
 	if err != nil {
 		return false
 	}
-	defer a.Body.Close()
-	return a.StatusCode == http.StatusOK
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusOK
 }
 
 // Kill kills the server with SIGKILL, to simulate a power cut.

@@ -83,13 +83,13 @@ func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
 	cmd.Dir, cmd.Env = w.Dir, w.Environ
 	stderr, err := cmd.StderrPipe()
 	testkit.Check(t, errors.Join(err, cmd.Start()))
-	said := ""
-	for lines := bufio.NewScanner(stderr); !strings.Contains(said, text) && lines.Scan(); {
-		said += lines.Text() + "\n"
+	printed := ""
+	for lines := bufio.NewScanner(stderr); !strings.Contains(printed, text) && lines.Scan(); {
+		printed += lines.Text() + "\n"
 	}
 	_, _ = cmd.Process.Kill(), cmd.Wait() // it has exited already, or Wait reports the signal
-	if !strings.Contains(said, text) || strings.Contains(said, "error:") {
-		t.Fatalf("%s did not wait with %q:\n%s", args[0], text, said)
+	if !strings.Contains(printed, text) || strings.Contains(printed, "error:") {
+		t.Fatalf("%s did not wait with %q:\n%s", args[0], text, printed)
 	}
 }
 
