@@ -15,7 +15,7 @@ import (
 )
 
 // Request returns a signed release request for version. If claimed is not nil, the request
-// claims those artifacts.
+// includes a claim that the publisher's own build gave exactly those artifacts.
 func (h *Installation) Request(t *testing.T, version string, claimed attest.Artifacts) bus.SubmitRequest {
 	t.Helper()
 	r := attest.Request{
@@ -62,8 +62,8 @@ func (h *Installation) Ask(t *testing.T, r bus.SubmitRequest) (reply bus.SubmitR
 	return reply
 }
 
-// Built is the output of a fake build: the files' contents, their artifacts and their hash
-// states.
+// Built is the output of a fake build: the files' contents, their artifacts, and the
+// intermediate hash states from which the signer can sign them without having the files.
 type Built struct {
 	Files     [][]byte
 	Artifacts attest.Artifacts
@@ -112,7 +112,7 @@ func (h *Installation) Statement(t *testing.T, release attest.Digest, key attest
 }
 
 // Failed returns a change for [Installation.Statement] that turns the vote into a failure
-// statement with the given outcome.
+// statement with the given outcome. source is the statement's subject; see [SourceDigest].
 func Failed(outcome attest.Outcome, source attest.Digest) func(*attest.Rebuild) {
 	return func(r *attest.Rebuild) { r.Outcome, r.Set, r.Source = outcome, attest.Digest{}, source }
 }
@@ -152,9 +152,9 @@ func (h *Installation) VoteAll(t *testing.T, release attest.Digest, b Built) {
 	}
 }
 
-// Answers requests the receipts for statements as rebuilder, and verifies the responses. It
-// returns the rejections by statement, and the statements that receipts list as counted or
-// as late.
+// Answers asks the coordinator, as rebuilder, what became of statements, and verifies the
+// signed responses. It returns the rejections by statement, and the statements that
+// receipts list as counted or as late.
 func (h *Installation) Answers(t *testing.T, rebuilder string, statements ...attest.Digest) (rejected map[attest.Digest]attest.Rejection, counted, late []attest.Digest) {
 	t.Helper()
 	reply, err := h.Agents[rebuilder].AskReceipts(t.Context(), rebuilder, bus.ReceiptsRequest{Statements: statements})
@@ -187,8 +187,9 @@ func SourceDigest(t *testing.T, r bus.SubmitRequest) attest.Digest {
 	return d
 }
 
-// Report delivers a failure statement from rebuilder i directly to the coordinator, and
-// returns it. The statement has the given outcome and environment.
+// Report delivers a failure statement from h.Rebuilders[i] directly to the coordinator, and
+// returns it. r is the request of release. The statement has the given outcome and
+// environment.
 func (h *Installation) Report(t *testing.T, release attest.Digest, i int, r bus.SubmitRequest, outcome attest.Outcome, environment map[string]string) bus.Vote {
 	t.Helper()
 	v := h.Statement(t, release, h.Rebuilders[i], Build(t, "1.0", ""), Failed(outcome, SourceDigest(t, r)), func(r *attest.Rebuild) { r.Environment = environment })

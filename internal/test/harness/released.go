@@ -15,7 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// ReleasedDatabase is the name of the coordinator's database in a recording of a released version.
+// ReleasedDatabase is the name of the coordinator's database in a recording. A recording is
+// a saved installation that a released version of reprosign made, and on which tests check
+// upgrades.
 const ReleasedDatabase = "reprosign"
 
 // RestoreDatabase loads the file database.sql.gz of the directory recording into a new cluster.
@@ -107,6 +109,8 @@ func (q QuickStart) restoreCluster(t *testing.T, dir string) {
 	testkit.Check(t, os.Rename(elsewhere, dir))
 }
 
+// extendQuickStartKeys is a script that moves the expiry of the signing certificates ten
+// years ahead.
 const extendQuickStartKeys = `for certificate in reprosign/certificates/*.asc; do
 	reprosign-signer key extend "$certificate" --until "$(date -I -d '10 years')" --config reprosign/signer.toml
 done`

@@ -50,7 +50,8 @@ func PackageNamed(name string) evidencetest.Package {
 	return evidencetest.Package{Name: name, Version: "1.0", Content: "content of " + name}
 }
 
-// Index is a Release file with the list of packages that it names.
+// Index holds the texts of an apt index: the Release file, and the Packages list that it
+// names.
 type Index struct{ Release, List string }
 
 // RepositoryFile returns the digest and size under which a file is uploaded.
@@ -114,8 +115,8 @@ func (a *Repository) AwaitIndex(t *testing.T, request attest.Digest, state strin
 	return s
 }
 
-// WantSigned checks that s has both signatures over x, and that the index's evidence
-// verifies.
+// WantSigned checks that s has two valid signatures over x.Release, the cleartext one and
+// the detached one, and that the index's evidence verifies.
 func (a *Repository) WantSigned(t *testing.T, x Index, s bus.IndexStatus) {
 	t.Helper()
 	if len(s.Signatures) != 2 || s.LogIndex == nil {
@@ -136,7 +137,9 @@ func (a *Repository) WantSigned(t *testing.T, x Index, s bus.IndexStatus) {
 	}
 }
 
-// firstDate is fixed, so that the order of dates does not depend on how long a test takes.
+// firstDate is the base of the dates in [WriteIndex]. It is computed once, so that their
+// order does not depend on how long a test takes, and lies 1000 seconds back, so that later
+// dates are still in the past.
 var firstDate = attest.At(time.Now()) - 1000
 
 // WriteIndex returns an index of packages. Its Date is a fixed base time plus after

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// backlogQuery lists the queues that are not empty. It is a single statement, so it cannot
-// miss work that moves from one queue to the next.
+// backlogQuery describes the work that [Settle] waits for, and yields "" if there is none.
+// It is a single statement, so it cannot miss work that moves from one queue to the next.
 const backlogQuery = `SELECT concat_ws(', ',
 	(SELECT 'entries wait for the log' FROM reprosign.log_pending LIMIT 1),
 	(SELECT 'no checkpoint covers the newest entries'
@@ -21,10 +21,10 @@ const backlogQuery = `SELECT concat_ws(', ',
 	(SELECT 'releases wait to be counted' FROM reprosign.unranked LIMIT 1),
 	(SELECT 'packages wait to be rated' FROM reprosign.unrated LIMIT 1))`
 
-// Settle waits until the installation with the database dsn has published everything that
-// it has stored: a checkpoint covers every entry, and the dashboard's lists are up to date.
-// Commands return before that, so call Settle before checking the log or a page. It does
-// not wait for votes or signatures.
+// Settle waits until, in the installation with the database dsn, a checkpoint covers every
+// log entry and the dashboard's lists of packages are up to date. Commands return before
+// that, so call Settle before checking the log or a page. It does not wait for votes or
+// signatures.
 func Settle(t *testing.T, dsn string) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), dsn)

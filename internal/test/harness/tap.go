@@ -15,6 +15,8 @@ import (
 type Tap struct {
 	*bus.Conn
 
+	// handle holds the coordinator's vote handler. [Installation.Deliver] takes it out
+	// while it uses it, and so waits until the coordinator has started.
 	handle    chan func(context.Context, []bus.Message) error
 	Signs     atomic.Pointer[bus.SignRequest] // the last request passed to Sign
 	Omits     atomic.Pointer[attest.Digest]   // a vote that Decide withholds from the signer

@@ -22,12 +22,13 @@ import (
 // skew its clock.
 type Witness struct {
 	Name, URL string
-	Away      atomic.Bool
-	Skew      atomic.Int64 // offset of its clock, in nanoseconds
+	// Away makes the witness abort all requests.
+	Away atomic.Bool
+	Skew atomic.Int64 // offset of its clock, in nanoseconds
 }
 
-// StartWitness starts a witness that accepts the log's current key, and the keys from
-// [LaterKey].
+// StartWitness starts a witness that accepts the log's current key, and the [LaterKey] of
+// the log's own name and of [NextOrigin].
 func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witness {
 	t.Helper()
 	c := &Witness{Name: key.Name()}
@@ -68,7 +69,8 @@ func LaterKey(name string) (attest.SigningKey, error) {
 	return attest.NewSigningKey(name, evidencetest.Ed25519("later log "+name))
 }
 
-// NextOrigin is the origin for tests in which a next log continues the installation's log.
+// NextOrigin is the name of the new log in tests that end the installation's log and
+// continue it in another.
 const NextOrigin = "next.example.org"
 
 // logConfig returns the sequencer's configuration for the installation's log. The sequencer

@@ -22,7 +22,8 @@ type Workspace struct {
 	Environ []string
 }
 
-// NewWorkspace returns a directory with reprosign, the trust file, and the keys of publisher and admins.
+// NewWorkspace returns a directory with the reprosign command, the trust file, the index's
+// certificate, and the keys of the publisher and of two admins.
 func (a *Repository) NewWorkspace(t *testing.T) *Workspace {
 	t.Helper()
 	w := a.PrepareWorkspace(t)
@@ -76,7 +77,8 @@ func (w *Workspace) Run(t *testing.T, status int, args ...string) string {
 }
 
 // KillAt runs reprosign with args, and kills it once it has printed text on its standard
-// error.
+// error. It fails the test if the command ends without that, or has printed "error:" by
+// then.
 func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(w.Dir, "reprosign"), append(args, "--timeout="+testkit.Patience.String())...)

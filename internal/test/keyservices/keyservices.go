@@ -1,5 +1,5 @@
-// Package keyservices runs key services on loopback for the long tests: a real Vault server, and moto,
-// which imitates AWS.
+// Package keyservices runs key services, servers that keep signing keys and sign with them,
+// on loopback for the long tests: a real Vault server, and moto, which imitates AWS.
 package keyservices
 
 import (
@@ -29,7 +29,8 @@ func Local(script string) *exec.Cmd {
 	return shell
 }
 
-// Run runs a script, and returns its standard output.
+// Run runs a script, and returns its standard output without surrounding white space. It
+// fails the test if the script fails.
 func (s Shell) Run(t *testing.T, script string) string {
 	t.Helper()
 	var stderr bytes.Buffer
@@ -86,7 +87,8 @@ func freePort() int {
 	return int(netip.MustParseAddrPort(listener.Addr().String()).Port())
 }
 
-// InstallPrograms puts the key programs where the package installs them, for the shells of a machine.
+// InstallPrograms makes the key programs, through which the signer reaches key services,
+// appear in /usr/lib/reprosign for the later shells of m, as if our package were installed.
 func InstallPrograms(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	lib := t.TempDir()

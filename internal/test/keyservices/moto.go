@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Credentials is a credentials file to which moto grants the IAM policy of the manual.
+// Credentials is the text of an AWS credentials file for moto, a local imitation of AWS.
+// moto grants it the IAM policy that docs/operate/key-services.md recommends.
 const Credentials = "[default]\naws_access_key_id = testing-key-id\naws_secret_access_key = testing-secret-key\n"
 
 // motoCommand returns the command that runs moto with the additions in moto_kms.py.
