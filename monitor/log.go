@@ -27,7 +27,8 @@ const (
 	// needed for the right edge of the tree and the path above the entries being read.
 	tileCache = 256
 
-	tileBytes      = translog.TileWidth * tlog.HashSize
+	tileBytes = translog.TileWidth * tlog.HashSize
+	// maxEntryBundle allows for the length prefix of 2 bytes that each leaf has.
 	maxEntryBundle = translog.TileWidth * (2 + translog.MaxLeaf)
 )
 
