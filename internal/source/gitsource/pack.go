@@ -236,8 +236,8 @@ func readObjectHeader(in io.ByteReader) (kind, int64, error) {
 type inflater struct{ zlib io.Reader }
 
 func (f *inflater) open(r io.Reader) (io.Reader, error) {
-	if again, ok := f.zlib.(zlib.Resetter); ok {
-		return f.zlib, again.Reset(r, nil)
+	if resetter, ok := f.zlib.(zlib.Resetter); ok {
+		return f.zlib, resetter.Reset(r, nil)
 	}
 	var err error
 	f.zlib, err = zlib.NewReader(r)

@@ -67,11 +67,11 @@ func (r *repository) writePack(ctx context.Context, dir string, c packContent) (
 	defer file.Close()
 	digest := sha256.New()
 
-	objects, printed := io.Pipe()
+	objects, gitStdout := io.Pipe()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		printed.CloseWithError(r.run(ctx, requested, printed, nil, "cat-file", "--batch", "--buffer"))
+		gitStdout.CloseWithError(r.run(ctx, requested, gitStdout, nil, "cat-file", "--batch", "--buffer"))
 	}()
 	err = encodePack(io.MultiWriter(file, digest), c.format, ids, bufio.NewReader(io.MultiReader(objects, &generated)), c.limits.inflated)
 	_ = objects.Close() // ends git if the pack failed

@@ -100,11 +100,11 @@ func (p Pin) ids() []string {
 func (p Pin) Fetch(ctx context.Context, dir string) (*Mirror, error) {
 	download := dir + ".download"
 	defer os.RemoveAll(download) //nolint:errcheck // the caller removes the directory around it
-	whole, err := Clone(ctx, p.URL, download)
+	clone, err := Clone(ctx, p.URL, download)
 	if err != nil {
 		return nil, err
 	}
-	if err := whole.checkPin(ctx, p); err != nil {
+	if err := clone.checkPin(ctx, p); err != nil {
 		return nil, err
 	}
 	m, err := newMirror(dir, p)
@@ -115,7 +115,7 @@ func (p Pin) Fetch(ctx context.Context, dir string) (*Mirror, error) {
 		return nil, err
 	}
 	pack := filepath.Join(m.repository.dir, "objects", "pack", "pack")
-	if _, err := whole.git(ctx, lines(p.ids()), "pack-objects", "--revs", "--quiet", "--delta-base-offset", pack); err != nil {
+	if _, err := clone.git(ctx, lines(p.ids()), "pack-objects", "--revs", "--quiet", "--delta-base-offset", pack); err != nil {
 		return nil, err
 	}
 	commands := []string{"create refs/heads/" + p.Branch + " " + p.Commit}
@@ -133,15 +133,15 @@ func (p Pin) Fetch(ctx context.Context, dir string) (*Mirror, error) {
 func (m *Mirror) checkPin(ctx context.Context, p Pin) error {
 	if p.Tag != "" {
 		ref := "refs/tags/" + p.Tag
-		now, err := m.lookUp(ctx, []string{ref, ref + "^{commit}"})
+		current, err := m.lookUp(ctx, []string{ref, ref + "^{commit}"})
 		if err != nil {
 			return err
 		}
-		if now[0] == "" {
+		if current[0] == "" {
 			return contradiction("tag %q was deleted from %s", p.Tag, p.URL)
 		}
-		if now[0] != p.Tags[p.Tag] || now[1] != p.Commit {
-			return contradiction("tag %q of %s has moved: it is %s, and the request names %s", p.Tag, p.URL, now[0], p.Tags[p.Tag])
+		if current[0] != p.Tags[p.Tag] || current[1] != p.Commit {
+			return contradiction("tag %q of %s has moved: it is %s, and the request names %s", p.Tag, p.URL, current[0], p.Tags[p.Tag])
 		}
 	}
 	ids := p.ids()

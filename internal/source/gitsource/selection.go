@@ -47,14 +47,14 @@ func (l *loader) loadSelection(ctx context.Context, selector Selector) (Selectio
 			return s, malformed("skip_submodules names %.300q, which is not a submodule of the commit; git submodule status --recursive lists them", path)
 		}
 	}
-	again, err := selector(l.tree)
+	final, err := selector(l.tree)
 	switch {
 	case err != nil:
 		return s, malformed("%w", err)
-	case again.History != s.History || again.Full != s.Full || !slices.Equal(again.SkipSubmodules, s.SkipSubmodules):
+	case final.History != s.History || final.Full != s.Full || !slices.Equal(final.SkipSubmodules, s.SkipSubmodules):
 		return s, malformed("a build file in a submodule cannot have history or skip_submodules; move it into the repository itself")
 	case !s.History:
-		return again, nil
+		return final, nil
 	}
-	return again, l.loadHistories(ctx, s.Full)
+	return final, l.loadHistories(ctx, s.Full)
 }

@@ -39,17 +39,17 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 			env = append(env, name+"="+value)
 		}
 	}
-	find := func(what string) (string, error) {
+	revParse := func(what string) (string, error) {
 		var out strings.Builder
 		err := (&repository{dir: dir}).run(ctx, nil, &out, env, "rev-parse", what)
 		return strings.TrimSuffix(out.String(), "\n"), err
 	}
-	gitDir, err := find("--absolute-git-dir")
+	gitDir, err := revParse("--absolute-git-dir")
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("looking for the repository: %w", err), "run the command in the repository of the tag")
 	}
 	l := &Local{git: repository{dir: gitDir, byGitDir: true}}
-	l.Dir, err = find("--show-toplevel")
+	l.Dir, err = revParse("--show-toplevel")
 	if err != nil || l.Dir == "" {
 		l.Dir = gitDir
 		l.Bare = true
