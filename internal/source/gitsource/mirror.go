@@ -27,8 +27,9 @@ var anonymousEnv = []string{
 	"GIT_HTTP_LOW_SPEED_LIMIT=1", "GIT_HTTP_LOW_SPEED_TIME=600", // bytes per second, and seconds
 }
 
-// Mirror is a bare copy of a public repository. A publisher gets it from [Clone] and makes a [Pin]
-// of it. A rebuilder gets it from [Pin.Fetch]. Git never checks it out, so nothing in it runs.
+// Mirror is a bare copy of a public repository. A publisher gets it from [Clone] and makes
+// a [Pin] of it, which lists the IDs of the commits and tags that a build may see. A
+// rebuilder gets it from [Pin.Fetch]. Git never checks it out, so nothing in it runs.
 type Mirror struct {
 	repository *repository
 	pin        Pin
@@ -42,7 +43,8 @@ func newMirror(dir string, p Pin) (*Mirror, error) {
 	return &Mirror{&repository{dir: dir, temporary: true}, p}, os.MkdirAll(dir, 0o750)
 }
 
-// Clone downloads all references of a repository into the new directory dir, as makepkg does.
+// Clone downloads all references of a repository into the new directory dir, as Arch
+// Linux's makepkg does. It fails for a shallow repository.
 func Clone(ctx context.Context, url, dir string) (*Mirror, error) {
 	if !IsPublicURL(url) {
 		return nil, malformed("the repository has no plain https, http or git URL")
@@ -69,11 +71,15 @@ func Clone(ctx context.Context, url, dir string) (*Mirror, error) {
 	return m, nil
 }
 
-// Commit returns the id of the commit that the build checks out.
+// Commit returns the id of the commit that the build checks out. After [Clone], it is empty
+// until [Mirror.Choose] selects one.
 func (m *Mirror) Commit() string { return m.pin.Commit }
 
-// Export is [Mirror.Archive] with the attributes export-subst and export-ignore in force.
+// Export writes the files of [Mirror.Commit] to w as a tar file, with git archive. Unlike
+// [Mirror.Archive], it applies the attributes export-subst and export-ignore.
 func (m *Mirror) Export(ctx context.Context, w io.Writer) error {
+	// Make export-subst write full ids, since the length of abbreviated ids depends on the
+	// repository.
 	env := append(slices.Clone(anonymousEnv), "GIT_CONFIG_PARAMETERS='core.abbrev=no'")
 	return m.repository.run(ctx, nil, w, env, "archive", "--format=tar", m.pin.Commit)
 }
@@ -96,7 +102,8 @@ func (m *Mirror) lookUp(ctx context.Context, names []string) ([]string, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	// Git checks that an object exists only if its type is requested.
+	// Request the type too, because git might otherwise print a full id without checking
+	// that the object exists.
 	out, err := m.git(ctx, lines(names), "cat-file", "--batch-check=%(objecttype) %(objectname)", "--buffer")
 	if err != nil {
 		return nil, err

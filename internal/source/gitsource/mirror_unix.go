@@ -15,13 +15,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Archive writes all files of [Mirror.Commit] as git archive does, but ignores the attributes that
-// would leave out or change files.
+// Archive writes all files of [Mirror.Commit] to w as a tar file, with git archive. Unlike
+// [Mirror.Export], it ignores the attributes export-ignore and export-subst, which would
+// leave out or change files.
 func (m *Mirror) Archive(ctx context.Context, w io.Writer) error {
 	info := filepath.Join(m.repository.dir, "info")
 	if err := os.MkdirAll(info, 0o750); err != nil {
 		return err
 	}
+	// info/attributes takes precedence over the .gitattributes files of the commit.
 	if err := durable.Replace(filepath.Join(info, "attributes"), []byte("* -export-subst -export-ignore\n"), 0o600); err != nil {
 		return err
 	}

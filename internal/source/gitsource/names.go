@@ -22,8 +22,9 @@ func checkName(name, path string, link bool) error {
 	return nil
 }
 
-// isAliasOf reports whether Linux, macOS or Windows could treat name as the file name long,
-// or as short, its 8.3 name on NTFS. Released tarballs are unpacked on all these systems.
+// isAliasOf reports whether Linux, macOS or Windows could treat name, or a part of it
+// between backslashes, as the file name long. short is the 8.3 name of long on NTFS, such
+// as git~1 for .git, and counts too. Released tarballs are unpacked on all these systems.
 func isAliasOf(name, long, short string) bool {
 	// HFS+ ignores certain invisible characters.
 	visible := strings.Map(func(r rune) rune {
@@ -43,7 +44,8 @@ func isAliasOf(name, long, short string) bool {
 	return false
 }
 
-// checkTagName applies the rules of git-check-ref-format(1), and requires printable UTF-8.
+// checkTagName applies the rules of git-check-ref-format(1). It also requires printable
+// UTF-8 of at most maxTagName bytes, without a leading "-".
 func checkTagName(tag string) error {
 	bad := len(tag) > maxTagName || !utf8.ValidString(tag) ||
 		strings.ContainsAny(tag, ` ~^:?*[\`) || strings.ContainsFunc(tag, func(r rune) bool { return !unicode.IsPrint(r) }) ||

@@ -15,7 +15,7 @@ import (
 	"github.com/pjbgf/sha1cd"
 )
 
-// kind is the type of an object, with its number in a pack.
+// kind is the type of a Git object. Its values are the type numbers of Git's pack format.
 type kind byte
 
 const (
@@ -41,6 +41,7 @@ const (
 	formatSHA256 format = "sha256"
 )
 
+// formatOf infers the format of a repository from the length of an object id.
 func formatOf(id string) format {
 	if len(id) == hex.EncodedLen(sha256.Size) {
 		return formatSHA256
@@ -104,7 +105,8 @@ func parseCommit(data []byte) (tree string, at time.Time, err error) {
 		}
 		date := strings.TrimSpace(line[strings.LastIndexByte(line, '>')+1:])
 		text, _, _ := strings.Cut(date, " ")
-		// Git's index and gzip store 32 bits.
+		// Allow only 32 bits, because the time is stored in Git's index and in gzip
+		// headers.
 		seconds, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
 			return "", at, malformed("the commit has no time between 1970 and 2106")
@@ -114,7 +116,8 @@ func parseCommit(data []byte) (tree string, at time.Time, err error) {
 	return "", at, malformed("the commit has no committer")
 }
 
-// tagHeader matches the lines that git requires at the start of a tag object.
+// tagHeader matches the lines that git requires at the start of a tag object. It captures
+// the target's id, the target's type and the tag's name.
 var tagHeader = regexp.MustCompile(`^object ([0-9a-f]{40}|[0-9a-f]{64})\ntype (commit|tree|blob|tag)\ntag ([^\n]+)\n`)
 
 // checkTagObject checks that the tag object data is called name and points directly to

@@ -33,7 +33,9 @@ func IsPackName(name string) bool {
 	return ok && objectID.MatchString(strings.TrimSuffix(commit, historySuffix))
 }
 
-// pack is an open pack file. The IDs of its objects were computed from their contents.
+// pack is an open Git pack file with the objects of one commit, or of that commit's
+// history. The file is untrusted, so the IDs of its objects were computed from their
+// contents.
 type pack struct {
 	name     string
 	commit   string
@@ -42,10 +44,10 @@ type pack struct {
 	checksum []byte
 	objects  []*object // in the order of the file
 	byID     map[string]*object
-	history  *history // of the commit, or nil
+	history  *history // the commit's ancestors and their tags, or nil
 }
 
-// object is an object of a pack.
+// object is a Git object. Its pack is nil if it was generated in memory.
 type object struct {
 	id   string
 	kind kind
@@ -54,9 +56,10 @@ type object struct {
 	offset, start, end int64
 	pack               *pack
 	// data is the content. For a blob, it is nil until [loader.readBlob] loads it.
-	data       []byte
+	data []byte
+	// lfsPointer is true for a blob that looks like a Git LFS pointer.
 	lfsPointer bool
-	used       bool // reachable from the commit or its tags; see [pack.use]
+	used       bool // the source needs this object, so it is not surplus
 }
 
 // readPack scans the pack file at path, computes its object IDs and verifies its checksum.
@@ -83,6 +86,7 @@ func (p *pack) scan(ctx context.Context, b *budgets) error {
 		return malformed("%d bytes, at most %d allowed", p.size, MaxBytes)
 	}
 	sum := formatOf(p.commit).hash()
+	// body is the size of the pack without its trailing checksum.
 	body := p.size - int64(sum.Size())
 	if body < int64(len(packMagic)) {
 		return malformed("not a Git pack")
@@ -167,6 +171,7 @@ type scanner struct {
 
 func (s *scanner) offset() int64 { return s.source.count - int64(s.in.Buffered()) }
 
+// next reads the next object, charges its size to b, and computes its ID.
 func (s *scanner) next(b *budgets) (*object, error) {
 	o := &object{offset: s.offset()}
 	var err error
@@ -190,9 +195,12 @@ func (s *scanner) next(b *budgets) (*object, error) {
 	fmt.Fprintf(s.hash, "%s %d\x00", o.kind, o.size)
 	var kept bytes.Buffer
 	to := io.Writer(s.hash)
+	// Keep the content of commits, trees and tags, and of blobs that are small enough to be
+	// Git LFS pointers.
 	if o.kind != kindBlob || o.size < maxLFSPointer {
 		to = io.MultiWriter(s.hash, &kept)
 	}
+	// Allow one extra byte, to detect content that is longer than stated.
 	n, err := io.CopyBuffer(to, io.LimitReader(content, o.size+1), s.buffer)
 	if err != nil {
 		return nil, err
@@ -264,7 +272,7 @@ func (p *pack) use(id string, k kind) (*object, error) {
 	return o, nil
 }
 
-// uses reports whether [pack.use] has returned this object.
+// uses reports whether the pack has the object id of kind k, and has marked it as used.
 func (p *pack) uses(id string, k kind) bool {
 	o := p.byID[id]
 	return o != nil && o.kind == k && o.used

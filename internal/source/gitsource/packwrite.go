@@ -21,10 +21,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// packLevel is the level of compression in packs.
+// packLevel is the zlib level of compression in packs.
 const packLevel = 6
 
-// packContent describes a pack to write.
+// packContent describes a Git pack file to write. A publisher uploads such packs as the
+// source of a release.
 type packContent struct {
 	name      string
 	format    format
@@ -33,7 +34,8 @@ type packContent struct {
 	limits    *budgets
 }
 
-// writeCommit writes the pack of a commit into dir. tagObject is the id of a tag object, or empty.
+// writeCommit writes a pack with commit, its trees and its files into dir. tagObject is the
+// id of a tag object to include, or empty.
 func (r *repository) writeCommit(ctx context.Context, dir, commit, tagObject string) (attest.Source, error) {
 	list, err := r.output(ctx, "rev-list", "--objects", "--no-object-names", "--no-walk", commit, "--")
 	if err != nil {
@@ -74,17 +76,19 @@ func (r *repository) writePack(ctx context.Context, dir string, c packContent) (
 		gitStdout.CloseWithError(r.run(ctx, requested, gitStdout, nil, "cat-file", "--batch", "--buffer"))
 	}()
 	err = encodePack(io.MultiWriter(file, digest), c.format, ids, bufio.NewReader(io.MultiReader(objects, &generated)), c.limits.inflated)
-	_ = objects.Close() // ends git if the pack failed
+	_ = objects.Close() // makes git exit if encodePack has stopped reading
 	<-ended
 	if err != nil {
 		return attest.Source{}, fmt.Errorf("writing %s: %w", c.name, err)
 	}
+	// Sum appends to the empty slice, which fills the array.
 	digest.Sum(source.SHA256[:0])
 	source.Size, err = file.Seek(0, io.SeekCurrent)
 	return source, errors.Join(err, file.Close())
 }
 
-// encodePack writes a pack of the objects that git cat-file --batch prints for ids.
+// encodePack writes a pack with the objects ids to w. objects must yield them in that
+// order, in the format of git cat-file --batch. total limits their uncompressed size.
 func encodePack(w io.Writer, f format, ids []string, objects *bufio.Reader, total budget) error {
 	sum := f.hash()
 	// A bufio.Writer keeps its first error, and Flush returns it.
@@ -139,6 +143,7 @@ func readBatchHeader(objects *bufio.Reader, id string) (kind, int64, error) {
 	}
 	if fields := strings.Fields(line); len(fields) == 3 && fields[0] == id {
 		k := slices.Index(kindNames[:], fields[1])
+		// Index 0 of kindNames is unused.
 		if size, err := strconv.ParseInt(fields[2], 10, 64); err == nil && k > 0 {
 			return kind(k), size, nil
 		}

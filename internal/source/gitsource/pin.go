@@ -18,12 +18,14 @@ import (
 // MaxPin limits an encoded [Pin], in bytes. That is room for about 50,000 tags.
 const MaxPin = 4 << 20
 
-// Pin fixes the parts of a public repository that a build sees: some commits with their
+// Pin fixes the parts of a public Git repository that a build sees: some commits with their
 // whole history, one branch, and tags. Unlike the packs of [Fetch], it holds only IDs, and
-// rebuilders download the objects themselves.
+// rebuilders download the objects themselves. It is used for the Git sources of a PKGBUILD,
+// Arch Linux's build script.
 type Pin struct {
 	URL string `json:"url"`
-	// Commit is what the build checks out. HEAD and Branch name it.
+	// Commit is what the build checks out. In the repository that [Pin.Fetch] creates, HEAD
+	// and Branch point to it.
 	Commit string `json:"commit"`
 	Branch string `json:"branch"`
 	// Tag is the tag by which the build refers to Commit, or empty. It must not move on the
@@ -157,8 +159,8 @@ func (m *Mirror) checkPin(ctx context.Context, p Pin) error {
 	return nil
 }
 
-// Choose pins the commit that a build checks out. The revision is a tag, a branch, HEAD or an id,
-// which may be abbreviated.
+// Choose selects the commit that a build checks out, and the branch and tag that the pin
+// gives it. The revision is a tag, a branch, HEAD or an id, which may be abbreviated.
 func (m *Mirror) Choose(ctx context.Context, revision string) error {
 	revision = strings.TrimSuffix(revision, "^{}")
 	if checkTagName(revision) != nil {
@@ -175,12 +177,13 @@ func (m *Mirror) Choose(ctx context.Context, revision string) error {
 		return contradiction("%s has no tag, branch or commit %q", m.pin.URL, revision)
 	}
 	m.pin.Commit = commit
-	if object != commit { // a PKGBUILD may name a tag by the id of its object
+	if object != commit { // revision names a tag object, so pin that object too
 		m.pin.Objects = append(m.pin.Objects, object)
 	}
 	if isTag {
 		m.pin.Tag = tag
 	}
+	// Unless revision names only a branch, use the repository's default branch.
 	if isTag || !isBranch {
 		branch, err = m.git(ctx, "", "branch", "--show-current")
 	}
@@ -191,8 +194,9 @@ func (m *Mirror) Choose(ctx context.Context, revision string) error {
 // abbreviatedID matches a full or abbreviated commit ID.
 var abbreviatedID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
-// Include pins further commits, one for each word that is a tag or an id in this repository. It
-// returns the commits that were not pinned before.
+// Include pins the commits that words name by a tag, or by an id of at least seven digits.
+// It ignores other words, so the caller can pass all words of a PKGBUILD. It returns the
+// commits that were not pinned before.
 func (m *Mirror) Include(ctx context.Context, words []string) ([]string, error) {
 	var names []string
 	for _, word := range words {
@@ -241,7 +245,8 @@ func (m *Mirror) Submodules(ctx context.Context, commit string) ([]string, error
 }
 
 // Pin returns the pin for the commits selected by [Mirror.Choose] and [Mirror.Include]. It
-// adds the tags in their history, because git describe reads them.
+// adds the tags of these commits and their ancestors, because git describe reads them, but
+// skips tags with invalid names.
 func (m *Mirror) Pin(ctx context.Context) (Pin, error) {
 	p := m.pin
 	p.Objects = slices.Sorted(slices.Values(p.Objects))

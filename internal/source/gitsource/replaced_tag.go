@@ -10,14 +10,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// originalTagObject returns the id of the annotated tag that a checkout has replaced by a lightweight
-// tag, and lets r read that object. It returns "" if the tag is to stay lightweight.
+// originalTagObject recovers an annotated tag that the checkout r has replaced by the
+// lightweight tag local. It downloads the tag from r's origin, lets r read it, and returns
+// the id of the tag object. It returns "" if the tag is to stay lightweight.
 //
-// CI services fetch a commit by its id, and store it under the tag's name. The tag then has no
-// signature, and git describe passes over it, so a build would get the wrong version.
+// CI services fetch a commit by its id, and store it under the tag's name. The tag then has
+// no signature, and git describe passes over it, so a build would get the wrong version.
 func (f *fetcher) originalTagObject(ctx context.Context, r *repository, local resolvedTag) (string, error) {
 	f.announce("the id of tag "+local.tag, r.url)
-	// Only an annotated tag has such a line. Within the checkout, git has the credentials of a CI job.
+	// ls-remote lists TAG^{} only for an annotated tag, with the id of its commit. It runs
+	// in the checkout, where git has the credentials of a CI job.
 	line, err := r.output(ctx, "ls-remote", "--tags", "--", r.url, "refs/tags/"+local.tag+"^{}")
 	if err != nil {
 		return "", f.checkTagOffline(ctx, r, local)
@@ -47,16 +49,16 @@ func (f *fetcher) originalTagObject(ctx context.Context, r *repository, local re
 
 // replaces reports whether t is a lightweight tag that stands in for other, a releasable
 // annotated tag of the same commit. A renamed tag and a tag of a tag are not releasable.
-// They are recognized by the data that listTags generates for them.
+// listTags generates a substitute object for those, and only a generated object has data.
 func (t resolvedTag) replaces(other earlierTag) bool {
 	isReleasable := other.object != nil && other.object.data == nil
 	return t.isLightweight() && isReleasable && other.commit == t.commit
 }
 
 // checkTagOffline handles a lightweight tag when the origin is unreachable. It returns an
-// error if the checkout still has the object of an annotated tag with this name and commit,
-// as it does if it fetched all tags first. Otherwise it only warns, because a real
-// lightweight tag must work offline.
+// error if it finds the object of an annotated tag with this name and commit, which remains
+// in a checkout that fetched all tags first. Otherwise it warns, and fails only if ctx is
+// done, because a real lightweight tag must work offline.
 func (f *fetcher) checkTagOffline(ctx context.Context, r *repository, local resolvedTag) error {
 	if id := r.findTagObject(ctx, local); id != "" {
 		// The user decides, because the object may also be left from a tag that was deleted on purpose.
@@ -67,8 +69,9 @@ func (f *fetcher) checkTagOffline(ctx context.Context, r *repository, local reso
 	return context.Cause(ctx)
 }
 
-// findTagObject returns the id of a stored tag object with the name and commit of t. It returns "" if
-// there is none, or if the repository has too many objects to list.
+// findTagObject returns the id of a stored tag object that has the name and commit of t,
+// and that no tag ref points to. It returns "" if there is none, or if git cannot list the
+// objects, for example because there are too many.
 func (r *repository) findTagObject(ctx context.Context, t resolvedTag) string {
 	all, _ := r.output(ctx, "cat-file", "--batch-all-objects", "--unordered", "--batch-check=%(objecttype) %(objectname)")
 	referenced, _ := r.output(ctx, "for-each-ref", "--format=%(objectname)", "refs/tags")

@@ -12,23 +12,25 @@ import (
 type Selection struct {
 	// History requests the ancestors and earlier tags of the commit and of its submodules.
 	History bool
-	// Full adds the trees and files of all ancestors to the history of the commit, but not of its submodules.
+	// Full adds the trees and files of all ancestors to the history of the commit, but not
+	// of its submodules. It has no effect without History.
 	Full bool
 	// SkipSubmodules are the paths of submodules to leave out, relative to the top. They
 	// stay empty directories, and have no packs.
 	SkipSubmodules []string
-	// LFS is the rule for Git LFS pointers. Inputs are the digests of the build file's
-	// inputs.
+	// LFS is the rule for Git LFS pointers. Inputs are the digests of the files that the
+	// build file (.reprosign.yaml) lists for download, which can replace such pointers.
 	LFS    LFSRule
 	Inputs []attest.Digest
 }
 
-// Selector reads the selection from tree, so that the commit and not the publisher
-// determines which packs a source has. It is called twice: before and after the submodules
-// are loaded.
+// Selector reads the selection from the build file in tree, so that the commit and not the
+// publisher determines which Git packs a source has. It is called before the submodules are
+// loaded, and again afterward.
 //
-// A nil Selector stands for version 1 of the built-in rules: all submodules, no history,
-// and no symlink that leaves the tree, even if it is never followed.
+// A nil Selector gives the behavior of version 1 of reprosign's build rules: all
+// submodules, no history, no Git LFS pointers, and no symlink that leaves the tree, even if
+// it is never followed.
 type Selector func(tree fs.FS) (Selection, error)
 
 // loadSelection loads the submodules and histories that selector requests. The commit's own
@@ -43,6 +45,7 @@ func (l *loader) loadSelection(ctx context.Context, selector Selector) (Selectio
 		return s, err
 	}
 	for _, path := range s.SkipSubmodules {
+		// Each path must name a submodule, without passing through a symlink.
 		if n, err := l.tree.lookup("lstat", path, false); err != nil || n.gitlink == "" || n.path() != path {
 			return s, malformed("skip_submodules names %.300q, which is not a submodule of the commit; git submodule status --recursive lists them", path)
 		}

@@ -19,12 +19,14 @@ var signatureStart = regexp.MustCompile(`(?m)^-----BEGIN (PGP SIGNATURE|PGP MESS
 // sshNamespace keeps git's signatures apart from others by the same key.
 const sshNamespace = "git"
 
-// VerifyTag verifies the tag's signature, and returns the key in keys that made it. All
-// errors wrap [ErrUntrusted], including the error for an empty keys. The result does not
+// VerifyTag verifies the signature of the tree's Git tag, and returns the key in keys that
+// made it. It fails if keys is empty. All errors wrap [ErrUntrusted]. The result does not
 // depend on the clock.
 func (t *Tree) VerifyTag(keys []policy.TagKey) (policy.TagKey, error) {
 	if t.tagObject == nil {
-		// actions/checkout does this: https://github.com/actions/checkout/issues/290
+		// The tag may have been signed originally, because GitHub's actions/checkout
+		// replaces annotated tags by lightweight ones:
+		// https://github.com/actions/checkout/issues/290
 		return policy.TagKey{}, untrusted("tag %q is not signed: it is a lightweight tag, and the policy requires a signed one (git tag -s); "+
 			"if the checkout of a CI job has replaced the signed tag, run git fetch --force --tags there", t.Tag)
 	}
@@ -48,6 +50,7 @@ func verifyTagObject(data []byte, keys []policy.TagKey) (policy.TagKey, error) {
 	start := starts[0]
 	signed := data[:start[0]]
 	signature := data[start[0]:]
+	// block is the captured label, such as "SSH SIGNATURE".
 	block := string(data[start[2]:start[3]])
 	_, after, ended := bytes.Cut(signature, []byte("-----END "+block+"-----"))
 	switch {
@@ -82,7 +85,8 @@ func verifyOpenPGP(signed, armored []byte, keys []policy.TagKey) (policy.TagKey,
 		}
 		switch err := key.Verify(signature, signed); {
 		case err == nil:
-			// Another version of the certificate may follow, with a revocation.
+			// Do not return yet: another version of the certificate may follow, with a
+			// revocation.
 			signer = k
 		case errors.Is(err, openpgp.ErrNotValidThen):
 			return policy.TagKey{}, fmt.Errorf("has a signature by OpenPGP key %s %w; if the key was renewed, put it into the policy again", k.Fingerprint(), err)
@@ -97,10 +101,12 @@ func verifyOpenPGP(signed, armored []byte, keys []policy.TagKey) (policy.TagKey,
 }
 
 func verifySSH(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, error) {
+	// The factor leaves room for the base64 of the armor.
 	if len(armored) > 2*openpgp.MaxSignature {
 		return policy.TagKey{}, fmt.Errorf("has a signature of %d bytes, at most %d allowed", len(armored), 2*openpgp.MaxSignature)
 	}
-	// The library would skip headers, which ssh-keygen refuses.
+	// A colon marks a header line in the armor. The library would skip such unsigned lines,
+	// which ssh-keygen refuses.
 	if bytes.Contains(armored, []byte(":")) {
 		return policy.TagKey{}, errors.New("has text within its signature, which nobody has signed")
 	}
@@ -113,6 +119,7 @@ func verifySSH(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, err
 	}
 	fingerprint := ssh.FingerprintSHA256(signature.PublicKey)
 	for _, k := range keys {
+		// This fails for OpenPGP keys, which are skipped.
 		key, err := parseSSHKey(k.SSH)
 		if err != nil || !bytes.Equal(key.Marshal(), signature.PublicKey.Marshal()) {
 			continue

@@ -16,9 +16,10 @@ func CheckSubdirectory(dir string) error {
 	return nil
 }
 
-// CheckProject returns an error unless dir is empty, meaning the top, or is a directory of
-// the commit outside its submodules. dir must not pass through a symlink, so that each
-// project has exactly one path.
+// CheckProject checks dir as the location of the project to release. It returns an error
+// unless dir is empty, meaning the top, or is a directory of the commit outside its
+// submodules that passes [CheckSubdirectory]. dir must not pass through a symlink, so that
+// each project has exactly one path.
 func (t *Tree) CheckProject(dir string) error {
 	if dir == "" {
 		return nil
@@ -39,7 +40,8 @@ func (t *Tree) CheckProject(dir string) error {
 	return nil
 }
 
-// Project returns the project's directory. Its links may lead to the rest of the tree.
+// Project returns s.Subdirectory, or else the whole tree, as a file system. Its symlinks
+// may lead to the rest of the tree.
 func (s *Source) Project() fs.FS {
 	dir, _ := fs.Sub(s.Tree, cmp.Or(s.Subdirectory, ".")) // Fetch has checked the path
 	return dir

@@ -18,7 +18,8 @@ var (
 	ErrLightweight = errors.New("it is a lightweight tag, which has no signature")
 )
 
-// Local is the user's repository, in which tags are read and created.
+// Local is the user's Git repository. Tags are read from it for verification, and created
+// in it once reprosign has signed them.
 type Local struct {
 	// Dir is the top of the work tree, or the directory of a bare repository.
 	Dir  string
@@ -33,6 +34,8 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 	if err := requireGit(); err != nil {
 		return nil, err
 	}
+	// [repository.run] would override or remove these variables, so pass on the user's
+	// values.
 	env := []string{"GIT_CEILING_DIRECTORIES=" + os.Getenv("GIT_CEILING_DIRECTORIES")}
 	for _, name := range []string{"GIT_DIR", "GIT_WORK_TREE"} {
 		if value := os.Getenv(name); value != "" {
@@ -50,6 +53,8 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 	}
 	l := &Local{git: repository{dir: gitDir, byGitDir: true}}
 	l.Dir, err = revParse("--show-toplevel")
+	// A repository without a work tree counts as bare. If git failed only because ctx is
+	// done, that is reported below.
 	if err != nil || l.Dir == "" {
 		l.Dir = gitDir
 		l.Bare = true
@@ -57,8 +62,9 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 	return l, context.Cause(ctx)
 }
 
-// Name returns the project name that [Fetch] would put in [Source.Name]. For a linked
-// worktree, it returns the main worktree's name.
+// Name returns the project's name: the last element of the origin's URL, without ".git". If
+// there is no origin on a server, it uses the repository's directory, which for a linked
+// worktree is that of the main worktree.
 func (l *Local) Name(ctx context.Context) (string, error) {
 	origin, err := l.git.origin(ctx)
 	if err != nil {
@@ -77,7 +83,7 @@ func (l *Local) Commit(ctx context.Context, revision string) (id, subject string
 	if ctx.Err() != nil {
 		return "", "", err
 	}
-	if err != nil || !objectID.MatchString(id) { // ^HEAD is a valid revision too
+	if err != nil || !objectID.MatchString(id) { // for a negated revision such as ^HEAD, git prints ^ID
 		return "", "", failure.Usagef("the repository %s has no commit %s", l.Dir, revision)
 	}
 	subject, err = l.git.output(ctx, "rev-list", "--max-count=1", "--encoding=UTF-8", "--format=%s", id, "--")
