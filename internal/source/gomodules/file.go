@@ -35,13 +35,13 @@ func Sums(goSum []byte) iter.Seq[File] {
 		n := 0
 		for line := range bytes.Lines(goSum) {
 			n++
-			w := strings.Fields(string(line))
-			if len(w) != 3 || !strings.HasPrefix(w[2], "h1:") {
+			fields := strings.Fields(string(line))
+			if len(fields) != 3 || !strings.HasPrefix(fields[2], "h1:") {
 				continue
 			}
-			version, isMod := strings.CutSuffix(w[1], "/go.mod")
-			f := File{Module: module.Version{Path: w[0], Version: version}, Zip: !isMod, Sum: w[2], line: n}
-			if module.Check(w[0], version) == nil && f.Name() != "" && !yield(f) {
+			version, isMod := strings.CutSuffix(fields[1], "/go.mod")
+			f := File{Module: module.Version{Path: fields[0], Version: version}, Zip: !isMod, Sum: fields[2], line: n}
+			if module.Check(fields[0], version) == nil && f.Name() != "" && !yield(f) {
 				return
 			}
 		}

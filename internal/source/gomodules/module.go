@@ -37,11 +37,11 @@ func Read(tree fs.FS, o Options) (*Module, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
 	}
-	own, err := fs.Sub(tree, path.Clean(o.Dir))
+	moduleFS, err := fs.Sub(tree, path.Clean(o.Dir))
 	if err != nil {
 		return nil, err
 	}
-	programs, err := findPrograms(own, o.Packages)
+	programs, err := findPrograms(moduleFS, o.Packages)
 	if err != nil {
 		return nil, err
 	}

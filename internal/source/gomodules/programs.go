@@ -63,15 +63,15 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 	for _, dir := range dirs {
 		dir = path.Clean(dir)
 		p := Program{Dir: dir, Name: ProgramName(path.Join(modulePath, dir))}
-		twin := slices.IndexFunc(programs, func(other Program) bool { return other.Name == p.Name })
+		duplicate := slices.IndexFunc(programs, func(other Program) bool { return other.Name == p.Name })
 		kind, err := s.kindOf(dir)
 		switch {
 		case err != nil:
 			return nil, err
 		case !plainPath.MatchString(p.Dir) || !plainPath.MatchString(p.Name) || strings.Trim(p.Name, "./") == "":
 			return nil, fmt.Errorf("program %q in %q has a name that go does not allow: %s", p.Name, p.Dir, packagesAdvice)
-		case twin >= 0:
-			return nil, fmt.Errorf("the programs in %s and %s are both called %s: %s", programs[twin].Dir, dir, p.Name, packagesAdvice)
+		case duplicate >= 0:
+			return nil, fmt.Errorf("the programs in %s and %s are both called %s: %s", programs[duplicate].Dir, dir, p.Name, packagesAdvice)
 		case kind == pureProgram:
 			programs = append(programs, p)
 		case kind == cgoProgram:
@@ -100,7 +100,7 @@ func ProgramName(importPath string) string {
 // If there are none, it returns those elsewhere in the module. It skips directories for
 // developers and those that go ignores.
 func findMainPackages(s *scanner) ([]string, error) {
-	var usual, others []string
+	var topOrCmd, others []string
 	err := fs.WalkDir(s.tree, ".", func(dir string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
@@ -108,7 +108,7 @@ func findMainPackages(s *scanner) ([]string, error) {
 		found := &others
 		skipped := developerDirs
 		if dir == "." || strings.HasPrefix(dir+"/", "cmd/") {
-			found = &usual
+			found = &topOrCmd
 			skipped = developerDirsInCmd
 		}
 		if dir != "." && (slices.Contains(skipped, d.Name()) || ignoredByGo(s.tree, dir)) {
@@ -120,8 +120,8 @@ func findMainPackages(s *scanner) ([]string, error) {
 		}
 		return err
 	})
-	if len(usual) > 0 {
-		return usual, err
+	if len(topOrCmd) > 0 {
+		return topOrCmd, err
 	}
 	return others, err
 }
@@ -181,8 +181,8 @@ func (s *scanner) kindOf(dir string) (kind, error) {
 		if err != nil {
 			return noProgram, fmt.Errorf("%w; %s", err, packagesAdvice)
 		}
-		pure := matches(e.Name(), header, false)
-		if !pure && !matches(e.Name(), header, true) {
+		withoutCgo := matches(e.Name(), header, false)
+		if !withoutCgo && !matches(e.Name(), header, true) {
 			continue
 		}
 		file, _ := parser.ParseFile(token.NewFileSet(), name, header, parser.ImportsOnly|parser.SkipObjectResolution)
@@ -191,7 +191,7 @@ func (s *scanner) kindOf(dir string) (kind, error) {
 		case pkg == "" || pkg == "documentation": // go ignores the latter
 		case pkg != "main":
 			return noProgram, nil
-		case pure && !importsC:
+		case withoutCgo && !importsC:
 			return pureProgram, nil
 		default:
 			found = cgoProgram
