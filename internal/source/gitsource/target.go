@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// The syntax of a target follows pip's.
+// A target is the command-line argument that names a Git tag to release. Its syntax follows
+// pip's: git+URL@TAG#subdirectory=PATH.
 const (
 	targetPrefix     = "git+"
 	subdirectoryMark = "#subdirectory="
@@ -49,9 +50,10 @@ func IsTarget(arg string) bool {
 	return strings.HasPrefix(arg, targetPrefix) || found && (isCheckout(dir) || targetAbove(dir).Dir != "")
 }
 
-// ParseTarget reads "git+URL@TAG", or the path of a repository, for which "git+" is optional. A
-// checkout needs no "@TAG". Both parts may contain "@". A project in a subdirectory is named by its
-// path in a checkout, or by "#subdirectory=PATH" at the end. Errors have the status [failure.Usage].
+// ParseTarget reads "git+URL@TAG", or the path of a repository, for which "git+" is
+// optional. A checkout needs no "@TAG". Both the URL and the tag may contain "@". A project
+// in a subdirectory is named by its path in a checkout, or by "#subdirectory=PATH" at the
+// end. Errors about arg have the status [failure.Usage].
 func ParseTarget(arg string) (Target, error) {
 	t, err := parseWithSubdirectory(arg)
 	if err != nil {
@@ -90,6 +92,8 @@ func parseWithSubdirectory(arg string) (Target, error) {
 	return t, nil
 }
 
+// parseTarget parses a target without "git+" and "#subdirectory=". An existing directory
+// takes precedence over a remote address.
 func parseTarget(text string) (Target, error) {
 	local, isFileURL := strings.CutPrefix(text, "file://")
 	if isFileURL {
@@ -110,6 +114,8 @@ func parseTarget(text string) (Target, error) {
 		return Target{}, err
 	}
 	t := Target{Dir: dir}
+	// A directory with a HEAD is taken to be a bare repository. Any other must be in a
+	// checkout.
 	if !isCheckout(dir) && !osfile.Exists(filepath.Join(dir, "HEAD")) {
 		t = targetAbove(dir)
 		if t.Dir == "" {
@@ -160,6 +166,7 @@ func splitRemote(a address) Target {
 	if end >= 0 {
 		end += len(".git")
 	} else {
+		// Mask the "@" of path elements such as /@scope, without changing the offsets.
 		end = strings.IndexByte(strings.ReplaceAll(a.path, "/@", "//"), '@')
 	}
 	var tag string

@@ -16,7 +16,8 @@ type Project struct {
 	name   string // of the repository
 }
 
-// ParseProject is like [ParseTarget], but arg must name no tag.
+// ParseProject parses a repository in the syntax of [ParseTarget], but without a tag, as in
+// git+https://example.org/hello.git.
 func ParseProject(ctx context.Context, arg string) (Project, error) {
 	t, err := parseWithSubdirectory(arg)
 	if err != nil {
@@ -32,7 +33,8 @@ func ParseProject(ctx context.Context, arg string) (Project, error) {
 	return Project{target: t, name: projectName(repository)}, nil
 }
 
-// repositoryName returns the address of the repository or of its origin, or else its directory.
+// repositoryName returns the URL of t, or for a checkout the URL of its origin, without
+// credentials. If that URL is missing, invalid or local, it returns the base name of t.Dir.
 func (t Target) repositoryName(ctx context.Context) (string, error) {
 	address := t.URL
 	if t.Dir != "" && isCheckout(t.Dir) {
@@ -51,13 +53,15 @@ func (t Target) repositoryName(ctx context.Context) (string, error) {
 // Name returns the repository's name, followed by the subdirectory if there is one.
 func (p Project) Name() string { return path.Join(p.name, p.target.Subdirectory) }
 
-// MayHave reports whether origin seems to be a tag of p. It compares only the last elements of the
-// addresses, because a repository has several addresses. So the caller must check the commit.
+// MayHave reports whether origin, the Git source of an earlier release, seems to come from
+// p: the subdirectories must be equal, and so must the last elements of the addresses. It
+// ignores the rest of the addresses, because one repository can have several. So the caller
+// must check the commit.
 func (p Project) MayHave(origin attest.GitSource) bool {
 	return projectName(origin.Repository) == p.name && origin.Subdirectory == p.target.Subdirectory
 }
 
-// Target returns the tag of p that origin names.
+// Target returns the target with the tag and subdirectory of origin in p's repository.
 func (p Project) Target(origin attest.GitSource) Target {
 	t := p.target
 	t.Tag = origin.Tag

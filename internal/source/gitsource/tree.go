@@ -15,7 +15,8 @@ import (
 // Tree is the checked content of a commit, with its submodules. It is an [io/fs.FS] that shows
 // what [Tree.Checkout] writes, without the .git directories. It may be read concurrently.
 type Tree struct {
-	// Commit is the full id. Tag is its name below refs/tags, or empty if it has none.
+	// Commit is the commit's full id. Tag is the name of its tag below refs/tags, or empty
+	// for an untagged commit.
 	Commit, Tag string
 	// Time is the committer's time, in whole seconds.
 	Time time.Time
@@ -23,21 +24,23 @@ type Tree struct {
 	Annotated bool
 	// Submodules are the paths of the submodules that were not skipped, parents first.
 	Submodules []string
-	// LFS are the objects of its Git LFS pointers. A checkout has the pointers, and the build replaces them.
+	// LFS lists the files that the tree's Git LFS pointers stand for, unless the selection
+	// has [IgnoreLFS]. A checkout has the pointers, and the build replaces them.
 	LFS []LFSObject
 
-	top            *node
-	tagObject      *object
-	packs          map[string]*pack // by commit
-	repositories   []*node          // the top and the submodules
+	top          *node
+	tagObject    *object
+	packs        map[string]*pack // by commit
+	repositories []*node          // the top and the submodules
+	// hasHistory is true if the ancestors and earlier tags were requested.
 	hasHistory     bool
 	lazyLinkChecks bool // links are checked only when they are followed
 }
 
-// Open verifies packs and returns their tree. The packs must hold exactly commit,
-// optionally the object of tag, and the submodules and histories that selector requests.
-// The tree must be safe to check out. packs are the paths of files named as by [Fetch],
-// which must not change until [Tree.Close].
+// Open verifies the Git pack files that a publisher has uploaded, and returns their tree.
+// The packs must hold exactly commit, optionally the object of tag, and the submodules and
+// histories that selector requests. The tree must be safe to check out. packs are the paths
+// of files named as by [Fetch], which must not change until [Tree.Close].
 //
 // Without a tag object, tag counts as a lightweight tag. tag is empty for an untagged
 // commit. Errors about the source wrap [ErrMalformed] or [ErrContradiction].

@@ -9,8 +9,9 @@ import (
 )
 
 // versionStarts are the patterns that find the version in a path element of a tag. They are
-// tried in order, so that digits in a project's name are not mistaken for the version:
-// 389-ds-2.4, iso-8859-v1.2, go1.22.
+// tried in order, so that digits in a project's name, as in 389-ds-2.4, are not mistaken
+// for the version. In that order, they are meant for v1.2, hello-1.2, v7, go1.22, hello-7
+// and r7.
 var versionStarts = []*regexp.Regexp{
 	regexp.MustCompile(`^[vV]?\.?(\d+\.\d.*)`),
 	regexp.MustCompile(`[-_@][vV]?(\d+\.\d.*)`),

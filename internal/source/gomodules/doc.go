@@ -5,7 +5,8 @@
 // [Downloader] downloads the toolchain and verifies it with the checksum database, and
 // downloads the dependencies and verifies them with go.sum. Proxies are not trusted.
 //
-// Publishers and rebuilders of all versions must get the same result for the same tree. So
-// the rules of [Read] are part of the built-in rules of the back-end git, and change only
-// with their version.
+// Publishers and rebuilders must get the same result for the same tree, even if they run
+// different versions of reprosign. So the behavior of [Read] belongs to the built-in rules,
+// the versioned rules for building a Git tag, and may change only in a new version of these
+// rules.
 package gomodules

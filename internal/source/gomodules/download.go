@@ -17,7 +17,8 @@ import (
 )
 
 var (
-	// ErrDownload means that no proxy gave the expected file.
+	// ErrDownload means that no proxy gave the expected file, or that a lookup in the
+	// checksum database failed.
 	ErrDownload = download.ErrFailed
 	// ErrTooLarge means that the dependencies exceed [MaxBytes].
 	ErrTooLarge = fmt.Errorf("the Go modules are larger than %d GiB together; run go mod tidy, or vendor the packages that the build uses", MaxBytes>>30)
@@ -25,9 +26,9 @@ var (
 	ErrSettings = errors.New("invalid settings for Go")
 )
 
-// MissingError means that the proxies are reachable, but lack a module or toolchain that
-// the source pins, or serve it with another checksum. Probably the source is wrong, but a
-// proxy may also lag or lie. It wraps [ErrDownload].
+// MissingError means that all proxies lack a module or toolchain that the source pins, or
+// that a proxy served a module with another checksum and none served the right one.
+// Probably the source is wrong, but a proxy may also lag or lie. It wraps [ErrDownload].
 type MissingError struct {
 	// Remedy tells a publisher what is missing and what to do. It names no proxy, so it may be published.
 	Remedy string
@@ -41,8 +42,8 @@ func (e *MissingError) Error() string { return e.err.Error() + "; " + e.Remedy }
 // Unwrap returns the error of the download.
 func (e *MissingError) Unwrap() error { return e.err }
 
-// client may open file URLs, which is safe because its URLs come only from the operator's
-// settings.
+// client may open file URLs, which is safe because its URLs come from the operator's
+// settings, not from the source.
 var client = fetch.Client{OpenFile: os.Open}
 
 // Downloader downloads toolchains and modules. It is safe for concurrent use.
@@ -54,7 +55,8 @@ type Downloader struct {
 	SumDB string
 	// Dir is the cache directory, which is created if necessary. Empty disables caching.
 	Dir string
-	// Downloading is called before a module is downloaded, from several goroutines. It may be nil.
+	// Downloading is called before a module's zip file is downloaded, from several
+	// goroutines. It may be nil.
 	Downloading func(module string)
 }
 
@@ -66,10 +68,11 @@ type Stored struct {
 	Size   int64 // in bytes
 }
 
-// Download unpacks toolchain for this machine into the new directory goroot, and writes the
-// dependencies of m into the directory proxy, which can then serve as GOPROXY. It returns
-// the files that it used. If toolchain is empty, only the dependencies are downloaded. An
-// error that wraps none of this package's errors is a local failure.
+// Download unpacks toolchain, such as go1.27.5, for Linux on this machine's architecture
+// into the new directory goroot. It writes the dependencies of m into the directory proxy,
+// which can then serve as GOPROXY. It returns the files that it used. If toolchain is
+// empty, only the dependencies are downloaded. An error that wraps none of this package's
+// errors is a local failure or a cancellation.
 //
 // If [Downloader.KeepToolchain] has cached the toolchain, Download verifies and uses that
 // directory instead of unpacking the toolchain again.
@@ -125,6 +128,7 @@ func (d Downloader) proxies() []string {
 	return urls
 }
 
+// saveDependency writes f into the directory proxy, in the layout of a module proxy.
 func (d Downloader) saveDependency(ctx context.Context, f File, proxy string) (Stored, error) {
 	path := filepath.Join(proxy, f.Name())
 	stored, err := d.save(ctx, f, path)

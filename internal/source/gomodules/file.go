@@ -18,8 +18,9 @@ import (
 // File is the zip file or the go.mod file of one version of a module.
 type File struct {
 	Module module.Version
-	Zip    bool
-	Sum    string // as in go.sum: h1:…
+	// Zip is true for the zip file, and false for the go.mod file.
+	Zip bool
+	Sum string // as in go.sum: h1:…
 
 	// sumFile and line locate Sum in the source tree, for messages.
 	sumFile string
@@ -82,6 +83,7 @@ func (f File) verify(content *os.File) error {
 	return nil
 }
 
+// hash returns the sum of content in the form of go.sum.
 func (f File) hash(content *os.File) (string, error) {
 	if !f.Zip {
 		return dirhash.Hash1([]string{"go.mod"}, func(string) (io.ReadCloser, error) { return io.NopCloser(content), nil })

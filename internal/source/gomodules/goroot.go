@@ -22,7 +22,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
-// A module's zip file cannot contain go.mod files in subdirectories, so a toolchain has them under this name.
+// hiddenGoMod is the name of go.mod files in a toolchain's zip file. Go publishes its
+// toolchains as modules, and a module's zip file cannot contain go.mod files in
+// subdirectories.
 const hiddenGoMod = "_go.mod"
 
 // KeepToolchain moves goroot, which [Downloader.Download] made for the toolchain name, into the cache.
@@ -82,7 +84,8 @@ func (d Downloader) reuseOrUnpack(ctx context.Context, f File, goroot, zipPath s
 	return stored, d.store().Record(zipDigestKey(f), fmt.Sprintf("%s %d", stored.SHA256, stored.Size))
 }
 
-// reuse moves the cached toolchain f to goroot, and reports whether it is intact. If not, goroot may have any content.
+// reuse moves the cached toolchain f to goroot, verifies it, and reports whether it is
+// ready for use. If not, goroot may have any content.
 func (d Downloader) reuse(f File, goroot string) (_ Stored, ok bool) {
 	// The check follows the move, so no other user of the cache can change the files after it.
 	if !d.store().TakeDir(gorootKey(f.Module), goroot) || verifyUnpacked(goroot, f) != nil {
@@ -92,7 +95,9 @@ func (d Downloader) reuse(f File, goroot string) (_ Stored, ok bool) {
 	return stored, ok && resetOwnerAndTimes(goroot) == nil
 }
 
-// recallZip returns the SHA-256 and size that f had when it was unpacked. A vote's input manifest lists them.
+// recallZip returns the cached SHA-256 and size of the zip file f. A rebuilder reports them
+// among a build's inputs, even if it has reused the unpacked toolchain and never opened the
+// zip file.
 func (d Downloader) recallZip(f File) (_ Stored, ok bool) {
 	text, ok := d.store().Recall(zipDigestKey(f))
 	if !ok {
@@ -138,6 +143,8 @@ func verifyUnpacked(goroot string, f File) error {
 	if err != nil {
 		return err
 	}
+	// Compute the module's sum as if the files were still in the zip file, under their
+	// original names.
 	members := make([]string, len(names))
 	paths := map[string]string{} // by member of the zip file
 	for i, name := range names {

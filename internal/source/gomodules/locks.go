@@ -15,11 +15,12 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// Locks holds the Go dependencies that are pinned by the checksum files, such as go.sum, in
-// a build file's setting locks.
+// Locks holds the Go dependencies that are pinned by checksum files such as go.sum. A
+// project lists these files under "locks" in its build file, .reprosign.yaml, so that they
+// are downloaded before the build.
 type Locks struct {
-	// first is the workspace of the first checksum file. It determines the toolchain if the
-	// project has no go.mod at its top.
+	// first is the workspace of the first checksum file. It determines the toolchain if
+	// [Locks.Extend] gets no module.
 	first *workspace
 	// minToolchain is the oldest toolchain that satisfies all go lines. minToolchainFile is
 	// the file that requires it.
@@ -52,6 +53,8 @@ func ReadAllSums(tree fs.FS, names []string) (*Module, error) {
 	return l.Dependencies(), nil
 }
 
+// readLocks rejects invalid lines in the checksum files names, and merges their
+// dependencies. If everyZip is true, it also includes the zip files that no build uses.
 func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 	l := &Locks{}
 	for _, name := range names {
@@ -91,6 +94,7 @@ func workspaceOf(tree fs.FS, sums string) (*workspace, error) {
 	if path.Base(sums) == "go.work.sum" {
 		return w, w.readWork(tree, ModFile(sums), b)
 	}
+	// A go.sum belongs to the nearest go.work if that uses its module.
 	if work, found := findWork(tree, dir); found && path.Base(sums) == "go.sum" {
 		if err := w.readWork(tree, work, b); err != nil || w.modules[dir] != nil {
 			return w, err
@@ -147,7 +151,8 @@ func union(a, b []File) ([]File, error) {
 func (l *Locks) Dependencies() *Module { return &Module{dependencies: l.files} }
 
 // Extend returns a copy of top, the module at the top of the project, with the locked files
-// added and with a toolchain that can build them all. top may be nil.
+// added. top may be nil. The toolchain is raised to satisfy the go lines of the locked
+// modules. If the source names a toolchain that is too old for them, Extend fails instead.
 func (l *Locks) Extend(top *Module, o Options) (_ *Module, err error) {
 	var m Module
 	if top != nil {

@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// Limits of one module.
+// Limits of one module and its workspace.
 const (
 	MaxFiles    = 16_384   // zip and go.mod files of its dependencies
 	MaxBytes    = 8 << 30  // of these together
 	MaxSumBytes = 16 << 20 // of its go.sum files together
 
-	maxModBytes = 1 << 20 // of its go.work and go.mod files together; parsed, they take far more
+	maxModBytes = 1 << 20 // of its go.work and go.mod files together; parsing needs far more memory
 	maxUses     = 256     // use lines of go.work
 )
 
@@ -30,9 +30,10 @@ type Module struct {
 	dependencies   []File
 }
 
-// Read reads the module whose go.mod is in o.Dir of tree, for the built-in rule. If the
-// module has no programs, it returns an empty Module. An error is the source's fault,
-// unless tree could not be read.
+// Read reads the module whose go.mod is in o.Dir of tree, for a project that has no build
+// command of its own, so that reprosign must find the programs to build. If the module has
+// no programs, it returns an empty Module. An error is the source's fault, unless tree
+// could not be read.
 func Read(tree fs.FS, o Options) (*Module, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -58,7 +59,7 @@ func Read(tree fs.FS, o Options) (*Module, error) {
 }
 
 // ReadRequirements is [Read] for a project with a build command of its own. It finds the
-// toolchain and the dependencies, and no programs.
+// toolchain and, unless they are vendored, the dependencies. It does not look for programs.
 func ReadRequirements(tree fs.FS, o Options) (*Module, error) {
 	w, err := readWorkspace(tree, path.Clean(o.Dir))
 	if err != nil {
@@ -77,7 +78,7 @@ func ReadRequirements(tree fs.FS, o Options) (*Module, error) {
 	return m, nil
 }
 
-// Options holds the setting go of a build file.
+// Options holds the settings under "go" in a project's build file, .reprosign.yaml.
 type Options struct {
 	// Dir is the directory of the build file and of go.mod, or empty for the top of the tree.
 	Dir string `yaml:"-"`
@@ -86,10 +87,12 @@ type Options struct {
 	Packages []string `yaml:"packages"`
 	// Platforms lists further platforms to build besides the release's architecture, each as GOOS/GOARCH.
 	Platforms []string `yaml:"platforms"`
-	// Toolchain overrides the toolchain line of go.mod. That line cannot pin the same
-	// version as the go line.
+	// Toolchain overrides the toolchain line of go.mod. It can pin the same version as the
+	// go line, whereas the go command removes such a toolchain line.
 	Toolchain string `yaml:"toolchain"`
-	// SeriesAsToolchain reads the line "toolchain go1.24" as go1.24.0. Version 1 of the built-in rules refuses it.
+	// SeriesAsToolchain reads a toolchain line without a patch version, such as "toolchain
+	// go1.24", as go1.24.0. It is false only for version 1 of reprosign's build rules,
+	// under which such a line is an error if it is newer than the go line.
 	SeriesAsToolchain bool `yaml:"-"`
 }
 

@@ -22,16 +22,16 @@ import (
 // maxPrograms bounds the programs of one module.
 const maxPrograms = 256
 
-// Program is a main package. Both members contain only characters that need no quoting.
+// Program is a main package. Both fields contain only the characters that plainPath allows.
 type Program struct {
 	Dir  string // relative to the module's directory, which is "."
-	Name string // what go calls its executable
+	Name string // of its executable; see [ProgramName]
 }
 
 var plainPath = regexp.MustCompile(`^[A-Za-z0-9._~+/-]+$`)
 
-// developerDirs are the names of directories whose programs are for a project's developers,
-// and are not released.
+// developerDirs are the names of directories that the search for programs skips, because
+// their programs are for a project's developers.
 var developerDirs = []string{
 	"bench", "benchmark", "benchmarks", "build", "ci", "contrib", "demo", "demos", "doc", "docs", "e2e", "example", "examples",
 	"gen", "hack", "integration", "internal", "misc", "node_modules", "sample", "samples", "script", "scripts",
@@ -68,6 +68,7 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 		switch {
 		case err != nil:
 			return nil, err
+		// A name of only dots and slashes is not a file name.
 		case !plainPath.MatchString(p.Dir) || !plainPath.MatchString(p.Name) || strings.Trim(p.Name, "./") == "":
 			return nil, fmt.Errorf("program %q in %q has a name that go does not allow: %s", p.Name, p.Dir, packagesAdvice)
 		case duplicate >= 0:
@@ -87,8 +88,8 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 
 const packagesAdvice = "list the programs to release as go.packages in .reprosign.yaml"
 
-// ProgramName returns the name that go gives the executable of a package: the last element
-// of importPath, ignoring a major version suffix such as /v2.
+// ProgramName returns the name for the executable of a package: the last element of
+// importPath, ignoring a major version suffix such as /v2.
 func ProgramName(importPath string) string {
 	if prefix, _, ok := module.SplitPathVersion(importPath); ok {
 		importPath = prefix
@@ -126,8 +127,8 @@ func findMainPackages(s *scanner) ([]string, error) {
 	return others, err
 }
 
-// ignoredByGo reports whether the pattern ./... leaves out a directory: for its name, or
-// because it is another module.
+// ignoredByGo reports whether dir may hold another module, or has a name that begins with
+// "." or "_". The pattern ./... leaves out such directories.
 func ignoredByGo(tree fs.FS, dir string) bool {
 	_, err := fs.Stat(tree, path.Join(dir, "go.mod"))
 	return !errors.Is(err, fs.ErrNotExist) || strings.IndexAny(path.Base(dir), "._") == 0
@@ -135,8 +136,8 @@ func ignoredByGo(tree fs.FS, dir string) bool {
 
 // Limits of the search for programs, in bytes.
 const (
-	maxHeader  = 64 << 10  // read of one source file, for its constraints, package and imports
-	maxScanned = 256 << 20 // read of all
+	maxHeader  = 64 << 10  // read from the start of each Go file, for its constraints, package and imports
+	maxScanned = 256 << 20 // read from all Go files together
 )
 
 // kind tells whether a directory builds a program on Linux.
@@ -181,6 +182,7 @@ func (s *scanner) kindOf(dir string) (kind, error) {
 		if err != nil {
 			return noProgram, fmt.Errorf("%w; %s", err, packagesAdvice)
 		}
+		// Skip files that are excluded both without and with cgo.
 		withoutCgo := matches(e.Name(), header, false)
 		if !withoutCgo && !matches(e.Name(), header, true) {
 			continue
@@ -200,8 +202,9 @@ func (s *scanner) kindOf(dir string) (kind, error) {
 	return found, nil
 }
 
-// matches reports whether the name and build constraints of a file select it. It assumes
-// linux/amd64 and every Go version, so that the result is the same on all machines.
+// matches reports whether the name and build constraints of a file select it, with cgo
+// enabled or not. header is the start of the file. It assumes linux/amd64 and the tags in
+// releaseTags, so that the result is the same on all machines.
 func matches(name string, header []byte, cgo bool) bool {
 	c := build.Context{
 		GOOS: "linux", GOARCH: "amd64", Compiler: "gc", CgoEnabled: cgo, ReleaseTags: releaseTags,

@@ -19,6 +19,7 @@ type Key struct {
 	// Fingerprint is as ssh-keygen or gpg print it.
 	Fingerprint string
 
+	// format and signer are the values of gpg.format and --local-user for git tag.
 	format, signer string
 	env            []string
 	t              testing.TB

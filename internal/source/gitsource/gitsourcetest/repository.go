@@ -1,5 +1,6 @@
-// Package gitsourcetest makes Git repositories and signed tags for tests, with the real git, gpg
-// and ssh-keygen. The user's settings are ignored, and equal calls give equal commits.
+// Package gitsourcetest makes Git repositories and signed tags for tests, with the real
+// git, gpg and ssh-keygen. The user's Git settings are ignored, and commits have fixed
+// authors and dates.
 package gitsourcetest
 
 import (
@@ -15,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Time is the time of all commits and tags, in seconds since 1970.
+// Time is the committer's time of commits and the tagger's time of tags, in seconds since
+// 1970.
 const Time = 1700000000
 
 // gitEnv replaces the user's settings for git.
@@ -56,8 +58,8 @@ func (r *Repository) Head() string {
 	return r.Git("rev-parse", "HEAD")
 }
 
-// Commit writes files, commits everything in the directory, and returns the id of the commit.
-// A file that begins with "#!" is executable.
+// Commit writes files, which maps paths to contents, commits everything in the directory,
+// and returns the id of the commit. A new file that begins with "#!" is executable.
 func (r *Repository) Commit(files map[string]string) string {
 	r.t.Helper()
 	for name, content := range files {
