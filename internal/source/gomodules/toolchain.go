@@ -38,11 +38,11 @@ func (w *workspace) minToolchain() string {
 	if w.goLine == nil {
 		return ""
 	}
-	least := "go" + w.goLine.Version
-	if least == version.Lang(least) {
-		least += ".0"
+	oldest := "go" + w.goLine.Version
+	if oldest == version.Lang(oldest) {
+		oldest += ".0"
 	}
-	return least
+	return oldest
 }
 
 func (m *Module) setToolchain(w *workspace, o Options) error {
@@ -77,13 +77,13 @@ func (m *Module) CheckToolchain(pinned string) error {
 	if err := checkRelease(pinned); err != nil {
 		return err
 	}
-	least := later(m.minToolchain, oldestDefault)
+	oldest := later(m.minToolchain, oldestDefault)
 	switch {
 	case pinned == m.Toolchain():
 	case m.namedToolchain != "":
 		return fmt.Errorf("the request pins toolchain %s, but the source names %s", pinned, m.namedToolchain)
-	case version.Compare(pinned, least) < 0 || strings.Contains(pinned, "rc"):
-		return fmt.Errorf("the request pins toolchain %s, expected %s or a later stable release", pinned, least)
+	case version.Compare(pinned, oldest) < 0 || strings.Contains(pinned, "rc"):
+		return fmt.Errorf("the request pins toolchain %s, expected %s or a later stable release", pinned, oldest)
 	}
 	return nil
 }

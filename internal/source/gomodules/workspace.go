@@ -146,11 +146,11 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 	}
 	replacements := w.replacements()
 	required := map[module.Version]bool{}
-	complete := true
+	requiresAreComplete := true
 	for _, dir := range w.dirs() {
 		// Since Go 1.17, go.mod lists every module that provides a package. go.sum also has
 		// those that only tests of dependencies import.
-		complete = complete && atLeast(w.modules[dir].Go, "go1.17")
+		requiresAreComplete = requiresAreComplete && atLeast(w.modules[dir].Go, "go1.17")
 		for _, r := range w.modules[dir].Require {
 			place := fmt.Sprintf("%s: line %d", w.modules[dir].Syntax.Name, r.Syntax.Start.Line)
 			used, err := resolve(replacements, r.Mod)
@@ -166,7 +166,7 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 	}
 	var files []File
 	for _, f := range sums {
-		if !f.Zip || w.everyZip || !complete || required[f.Module] {
+		if !f.Zip || w.everyZip || !requiresAreComplete || required[f.Module] {
 			files = append(files, f)
 		}
 	}

@@ -103,18 +103,18 @@ type Image struct {
 // An error that wraps none of [ErrRefused], [DownloadError] and [ErrCredentials] is a local
 // failure.
 func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, error) {
-	from, err := c.connect(ref)
+	repo, err := c.connect(ref)
 	if err != nil {
 		return Image{}, err
 	}
-	digest, m, err := from.resolve(ctx, ref.Digest, c.Architecture)
+	digest, m, err := repo.resolve(ctx, ref.Digest, c.Architecture)
 	if err != nil {
 		return Image{}, err
 	}
 	if err := m.checkImage(c.MaxBytes); err != nil {
 		return Image{}, err
 	}
-	config, err := from.read(ctx, "blobs", m.Config.Digest.sha256)
+	config, err := repo.read(ctx, "blobs", m.Config.Digest.sha256)
 	if err != nil {
 		return Image{}, err
 	}
@@ -125,7 +125,7 @@ func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, e
 	to := newTree(dir, c.MaxBytes)
 	for n, layer := range m.Layers {
 		fmt.Fprintf(c.Log, "Downloading and unpacking layer %d of %d (%d bytes)\n", n+1, len(m.Layers), layer.Size)
-		if err := unpackLayer(ctx, from, layer, to); err != nil {
+		if err := unpackLayer(ctx, repo, layer, to); err != nil {
 			return Image{}, fmt.Errorf("layer %d: %w", n+1, err)
 		}
 	}
@@ -134,7 +134,7 @@ func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, e
 
 // unpackLayer downloads layer to a temporary file, verifies its digest, and only then
 // extracts it into the tree.
-func unpackLayer(ctx context.Context, from *repository, layer descriptor, to *tree) error {
+func unpackLayer(ctx context.Context, repo *repository, layer descriptor, to *tree) error {
 	blob, err := os.CreateTemp(filepath.Dir(to.dir), "layer-")
 	if err != nil {
 		return err
@@ -143,7 +143,7 @@ func unpackLayer(ctx context.Context, from *repository, layer descriptor, to *tr
 	if err := os.Remove(blob.Name()); err != nil { // so that a crash does not leave it behind
 		return err
 	}
-	if err := from.save(ctx, layer, blob); err != nil {
+	if err := repo.save(ctx, layer, blob); err != nil {
 		return err
 	}
 	return to.apply(ctx, io.NewSectionReader(blob, 0, layer.Size))

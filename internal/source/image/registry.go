@@ -59,8 +59,8 @@ func (c Client) connect(ref Reference) (*repository, error) {
 // follows redirects. Its errors quote neither a response's body nor a redirect's URL, which may be signed.
 func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := r.auth.Do(request)
-	if token, ok := errors.AsType[*errcode.ErrorResponse](err); ok {
-		response = &http.Response{StatusCode: token.StatusCode, Body: http.NoBody}
+	if tokenErr, ok := errors.AsType[*errcode.ErrorResponse](err); ok {
+		response = &http.Response{StatusCode: tokenErr.StatusCode, Body: http.NoBody}
 		err = nil
 	} else if errors.Is(err, auth.ErrBasicCredentialNotFound) {
 		response = &http.Response{StatusCode: http.StatusUnauthorized, Body: http.NoBody}
@@ -112,9 +112,9 @@ func (r *repository) save(ctx context.Context, layer descriptor, to io.WriterAt)
 func (r *repository) get(ctx context.Context, kind string, d attest.Digest, limit int64, use func(io.Reader) error) error {
 	from := r.url + "/" + kind + "/sha256:" + d.String()
 	err := r.fetch.Get(ctx, []string{from}, limit, func(_ string, body io.Reader) error { return use(body) })
-	_, disk := errors.AsType[*os.PathError](err)
+	_, isFileError := errors.AsType[*os.PathError](err)
 	switch {
-	case err == nil, disk, ctx.Err() != nil:
+	case err == nil, isFileError, ctx.Err() != nil:
 		return err
 	case r.denied: // registries do not reveal whether a private image exists
 		return &DownloadError{"the registry has no such image, or requires credentials for it", err}

@@ -98,7 +98,7 @@ var entryErrnos = []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.ELOOP
 // unreadable wraps an error of decompression or of the tar format in [ErrRefused]. It
 // returns system errors unchanged.
 func unreadable(err error) error {
-	if _, disk := errors.AsType[syscall.Errno](err); disk || errors.Is(err, ErrRefused) {
+	if _, fromSystem := errors.AsType[syscall.Errno](err); fromSystem || errors.Is(err, ErrRefused) {
 		return err
 	}
 	return refuse("it is not a tar file, plain or with gzip or zstd: %w", err)
