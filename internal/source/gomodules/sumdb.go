@@ -21,7 +21,8 @@ const publicKey = "sum.golang.org+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTA
 // maxResponse limits one response of a checksum database, in bytes.
 const maxResponse = 1 << 20
 
-// database is a checksum database.
+// database is a Go checksum database, a transparency log of module sums. It is used to
+// verify the Go toolchain, which go.sum does not pin.
 type database struct {
 	name, key string
 	url       string // empty if the setting gives none
@@ -29,6 +30,7 @@ type database struct {
 
 // parseDatabase reads a value of GOSUMDB.
 func parseDatabase(setting string) (database, error) {
+	// The go command has this alias for the mirror in China too.
 	if setting == "sum.golang.google.cn" {
 		setting = "sum.golang.org https://sum.golang.google.cn"
 	}
@@ -60,6 +62,7 @@ func (d Downloader) sumOf(ctx context.Context, m module.Version) (string, error)
 	})
 }
 
+// lookUp requests the sum of m's zip file from db, and verifies the response.
 func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (string, error) {
 	url, err := d.databaseURL(ctx, db)
 	if err != nil {
@@ -88,8 +91,10 @@ func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (
 	return "", errors.New("the answer has no sum")
 }
 
-// databaseURL returns the URL of a database as go does. It prefers the URL in the setting, then the
-// first proxy that serves the database, and then the database's own URL.
+// databaseURL returns the URL of db: the URL in the setting, or else that of the first
+// proxy that serves the database. If every proxy responds "not found", it returns the
+// database's own URL. If no proxy serves it and one fails in another way, it returns an
+// error.
 func (d Downloader) databaseURL(ctx context.Context, db database) (string, error) {
 	if db.url != "" {
 		return db.url, nil

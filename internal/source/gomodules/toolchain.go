@@ -9,14 +9,16 @@ import (
 )
 
 const (
-	// defaultToolchain is the toolchain that a publisher pins for a source that names none.
-	// It may be raised at any time, since rebuilders accept later toolchains.
+	// defaultToolchain is the toolchain that a publisher pins in a release request if the
+	// source names none, unless the go line requires a later one. It may be raised at any
+	// time, since rebuilders accept later toolchains.
 	defaultToolchain = "go1.27.5"
 	// oldestDefault is the oldest toolchain that a publisher may pin for such a source, so
 	// that it cannot choose a release with old vulnerabilities. Raising it would reject the
 	// requests of older publishers.
 	oldestDefault = "go1.27.5"
-	// oldestMaintained is the series before defaultToolchain's series. Go fixes only its two newest series.
+	// oldestMaintained is the oldest series of Go that still gets security fixes. Go fixes
+	// only its two newest series, so it is the one before that of defaultToolchain.
 	oldestMaintained = "go1.26"
 	// oldestToolchain is the first release that was published as a module and produces the
 	// same bytes on every system.
@@ -25,7 +27,8 @@ const (
 
 var releasePattern = regexp.MustCompile(`^go1\.[1-9][0-9]{0,3}(\.(0|[1-9][0-9]{0,3})|rc[1-9][0-9]?)$`)
 
-// checkRelease refuses a name under which no toolchain can be downloaded.
+// checkRelease returns an error unless name has the form of a Go release or release
+// candidate, such as go1.22.3 or go1.23rc1, and is not older than oldestToolchain.
 func checkRelease(name string) error {
 	if !releasePattern.MatchString(name) || version.Compare(name, oldestToolchain) < 0 {
 		return fmt.Errorf("toolchain %q is not a release of Go %s or later, such as %s", name, oldestToolchain, defaultToolchain)
@@ -33,7 +36,8 @@ func checkRelease(name string) error {
 	return nil
 }
 
-// minToolchain returns the oldest toolchain that satisfies the go line. Without that line it is empty.
+// minToolchain returns the version in the go line as the name of a toolchain, such as
+// go1.22.0 for "go 1.22". It is empty if there is no go line.
 func (w *workspace) minToolchain() string {
 	if w.goLine == nil {
 		return ""
@@ -45,6 +49,8 @@ func (w *workspace) minToolchain() string {
 	return oldest
 }
 
+// setToolchain records the oldest toolchain that w allows, and the toolchain that the
+// source names: o.Toolchain, or else the toolchain line of w.
 func (m *Module) setToolchain(w *workspace, o Options) error {
 	m.minToolchain = w.minToolchain()
 	switch {
@@ -58,7 +64,7 @@ func (m *Module) setToolchain(w *workspace, o Options) error {
 		if o.SeriesAsToolchain && m.namedToolchain == version.Lang(m.namedToolchain) {
 			m.namedToolchain += ".0"
 		}
-	default: // go too ignores a toolchain that is older than the go line
+	default: // The toolchain line is invalid, or is not newer than the go line, so pin the go line's version.
 		m.namedToolchain = m.minToolchain
 	}
 	return checkRelease(m.Toolchain())
@@ -71,8 +77,10 @@ func (m *Module) Toolchain() string {
 	return cmp.Or(m.namedToolchain, later(m.minToolchain, defaultToolchain))
 }
 
-// CheckToolchain returns an error unless pinned is a toolchain that [Module.Toolchain]
-// could return in this or a later version of reprosign.
+// CheckToolchain lets a rebuilder check the toolchain that a request pins. pinned must be
+// [Module.Toolchain]. If the source names no toolchain, it may also be any stable release
+// that is at least oldestDefault and satisfies the go line, because the publisher's version
+// of reprosign may have another default.
 func (m *Module) CheckToolchain(pinned string) error {
 	if err := checkRelease(pinned); err != nil {
 		return err
@@ -88,9 +96,10 @@ func (m *Module) CheckToolchain(pinned string) error {
 	return nil
 }
 
-// ToolchainWarning returns a warning if toolchain is outdated, and "" otherwise. The go
-// command treats a toolchain line as a minimum, so maintainers do not notice an old line,
-// but releases are built with exactly that version.
+// ToolchainWarning returns a warning if the series of toolchain is no longer maintained, or
+// if toolchain is a .0 release or release candidate older than defaultToolchain. Otherwise
+// it returns "". The go command treats a toolchain line as a minimum, so maintainers do not
+// notice an old line, but releases are built with exactly that version.
 func ToolchainWarning(toolchain string) string {
 	const advice = "name a current Go release in the toolchain line of go.mod, or as go.toolchain in .reprosign.yaml, which takes precedence"
 	switch series := version.Lang(toolchain); {

@@ -24,7 +24,7 @@ type workspace struct {
 	modules   map[string]*modfile.File // by directory
 	goLine    *modfile.Go
 	toolchain *modfile.Toolchain
-	strict    bool // refuses invalid lines in sums files
+	strict    bool // reject invalid lines in checksum files instead of skipping them
 	everyZip  bool // also lists the zip files that no build uses
 }
 
@@ -105,7 +105,8 @@ type budget struct {
 
 func modBudget() *budget { return &budget{kind: "go.mod and go.work files", limit: maxModBytes} }
 
-// read returns a whole file.
+// read returns a whole file. It requests one byte more than is left, so that a file that is
+// too large causes an error.
 func (b *budget) read(tree fs.FS, name string) ([]byte, error) {
 	return b.readStart(tree, name, b.limit-b.used+1)
 }
@@ -130,15 +131,19 @@ func atLeast(line *modfile.Go, least string) bool {
 	return line != nil && version.Compare("go"+line.Version, least) >= 0
 }
 
-// vendored reports whether the go command reads all dependencies from the vendor directory.
+// vendored reports whether the workspace has a vendor/modules.txt that makes the go command
+// read the dependencies from the vendor directory.
 func (w *workspace) vendored(tree fs.FS) bool {
 	const mark = "## workspace"
 	start, err := modBudget().readStart(tree, path.Join(w.dir, "vendor/modules.txt"), len(mark))
+	// Go vendors by default since 1.14. It ignores a vendor directory that was made for a
+	// workspace, which the mark shows, unless there is a go.work, and vice versa.
 	return err == nil && atLeast(w.goLine, "go1.14") && (string(start) == mark) == (w.work != nil)
 }
 
-// dependencies lists the files to download: the go.mod files that the sums pin, and the zip
-// files of those modules that a build can use.
+// dependencies lists the files to download: the go.mod files that the checksum files pin,
+// and the pinned zip files of the required modules. It lists all pinned zip files if
+// w.everyZip is set, or if a go.mod is too old to require every module that a build uses.
 func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 	sums, err := w.readSums(tree)
 	if err != nil {
@@ -158,7 +163,9 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 				return nil, fmt.Errorf("%s: %w", place, err)
 			}
 			required[used] = true
-			// In a workspace, another module may require a later version, which is then used.
+			// A direct requirement needs a line in go.sum, for its go.mod or its zip file,
+			// unless a directory replaces it. A workspace is not checked, because another
+			// of its modules may require a later version, which is then used.
 			if w.work == nil && !r.Indirect && used.Version != "" && sums[File{Module: used}].Sum+sums[File{Module: used, Zip: true}].Sum == "" {
 				return nil, fmt.Errorf("%s: %s has no line for %q: run go mod tidy, and commit both files", place, w.sumFileOf(dir), used)
 			}
@@ -225,7 +232,8 @@ type replacement struct {
 	dir string
 }
 
-// replacements returns the replace lines by their left side. The lines in go.work take precedence.
+// replacements returns the replace lines by their left side. For the same left side, a line
+// in go.work takes precedence.
 func (w *workspace) replacements() map[module.Version]replacement {
 	all := map[module.Version]replacement{}
 	add := func(dir string, lines []*modfile.Replace) {
@@ -242,7 +250,9 @@ func (w *workspace) replacements() map[module.Version]replacement {
 	return all
 }
 
-// resolve returns the module that is used in place of a required one.
+// resolve returns the replacement of required, or required itself if it has none. For a
+// directory, the result has no version. It fails if that directory is outside the
+// repository.
 func resolve(replacements map[module.Version]replacement, required module.Version) (module.Version, error) {
 	r := cmp.Or(replacements[required], replacements[module.Version{Path: required.Path}], replacement{by: required})
 	if r.by.Version == "" && (path.IsAbs(r.by.Path) || !fs.ValidPath(path.Join(r.dir, r.by.Path))) {

@@ -34,7 +34,7 @@ type filter struct {
 	left int64        // bytes of the current file that out still expects
 	err  error        // the error that ended the layer, or io.EOF
 
-	written map[string]bool // the entries of this layer
+	written map[string]bool // paths of the entries written to out so far
 	removed map[string]bool // directories that this layer has removed, or replaced by something else
 }
 
@@ -86,7 +86,7 @@ func (f *filter) advance(scratch []byte) error {
 
 // filterEntry validates the entry h, and writes its sanitized replacement, if any.
 func (f *filter) filterEntry(h *tar.Header) error {
-	if h.Typeflag == tar.TypeXGlobalHeader || path.Clean(h.Name) == "." || h.Name == "/" { // kaniko writes an entry "/"
+	if h.Typeflag == tar.TypeXGlobalHeader || path.Clean(h.Name) == "." || h.Name == "/" { // skip the root, which the image builder kaniko calls "/"
 		return nil
 	}
 	name, err := localPath(h.Name)
@@ -116,7 +116,7 @@ func (f *filter) filterEntry(h *tar.Header) error {
 		if err := f.resolveHardLink(plain, h.Linkname); err != nil {
 			return err
 		}
-	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo: // left out, but it still hides what was there
+	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo: // omit it, but write a whiteout for what a lower layer has there
 		plain = &tar.Header{Name: path.Join(path.Dir(name), archive.WhiteoutPrefix+path.Base(name)), Typeflag: tar.TypeReg}
 	default:
 		return refuse("entry %.100q has the unknown type %q", name, h.Typeflag)
@@ -152,8 +152,9 @@ func localPath(name string) (string, error) {
 	return path.Clean(name), nil
 }
 
-// filterWhiteout validates the whiteout entry name, and writes it unless it would have no
-// effect on the lower layers.
+// filterWhiteout validates the whiteout entry name, and writes it in a form that deletes
+// only files of lower layers. It drops a whiteout that is repeated, or whose target this
+// layer has already removed or replaced.
 func (f *filter) filterWhiteout(name string) error {
 	base := path.Base(name)
 	target := strings.TrimPrefix(base, archive.WhiteoutPrefix)
@@ -163,7 +164,9 @@ func (f *filter) filterWhiteout(name string) error {
 		return refuse("whiteout %.100q names no file in its directory", name)
 	}
 	for dir := range parents(name) {
-		if f.removed[dir] { // umoci also lists the contents of a directory that is now a symlink
+		// The image builder umoci also writes whiteouts for the former contents of a
+		// directory that is now a symlink.
+		if f.removed[dir] {
 			return nil
 		}
 	}
@@ -171,9 +174,11 @@ func (f *filter) filterWhiteout(name string) error {
 		return err
 	}
 	target = path.Join(path.Dir(name), target)
-	if f.written[target] { // UnpackLayer would remove this layer's files too
+	// This layer has already written target, and UnpackLayer would remove that too. For a
+	// directory, use an opaque whiteout instead.
+	if f.written[target] {
 		if info, err := f.lstat(target); err != nil || !info.IsDir() {
-			return nil // either way, nothing of a lower layer is left there
+			return nil // target is gone or replaced, so nothing of a lower layer is left
 		}
 		name = path.Join(target, archive.WhiteoutOpaqueDir)
 	} else {
@@ -188,7 +193,7 @@ func (f *filter) filterWhiteout(name string) error {
 // resolveHardLink checks that to is another file of the image, and sets the target, mode
 // and time of link from it.
 func (f *filter) resolveHardLink(link *tar.Header, to string) error {
-	target, err := localPath(strings.TrimPrefix(to, "/")) // kaniko writes the slash
+	target, err := localPath(strings.TrimPrefix(to, "/")) // kaniko writes a leading slash
 	if err != nil {
 		return refuse("the target of hard link %.100q %w", link.Name, err)
 	}

@@ -22,7 +22,7 @@ import (
 
 var (
 	// ErrRefused is wrapped by errors about the image itself. They occur on every machine
-	// of the same architecture.
+	// with the same architecture and [Client.MaxBytes].
 	ErrRefused = errors.New("refused")
 	// ErrCredentials is wrapped by errors about [Client.Credentials].
 	ErrCredentials = errors.New("reading the credentials for registries")
@@ -101,7 +101,7 @@ type Image struct {
 // depend on the caller's privileges.
 //
 // An error that wraps none of [ErrRefused], [DownloadError] and [ErrCredentials] is a local
-// failure.
+// failure or a cancellation.
 func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, error) {
 	repo, err := c.connect(ref)
 	if err != nil {

@@ -42,7 +42,8 @@ var (
 	}
 )
 
-// manifest is an index if it has Manifests, and else the manifest of an image.
+// manifest is either of two JSON documents of the OCI image format. An image index has
+// Manifests, typically one for each platform. An image manifest has Config and Layers.
 type manifest struct {
 	SchemaVersion int          `json:"schemaVersion"`
 	Manifests     []descriptor `json:"manifests"`
@@ -110,18 +111,21 @@ func parseManifest(data []byte) (manifest, error) {
 	if err := json.Unmarshal(data, &m); err != nil {
 		return m, refuse("its manifest cannot be read: %w", err)
 	}
+	// An index must have Manifests and no Layers. An image manifest must have no Manifests.
 	if isIndex := m.Config == nil; m.SchemaVersion != 2 || isIndex == (m.Manifests == nil) || isIndex && m.Layers != nil {
 		return m, refuse("expected either a manifest or an index, of schema version 2")
 	}
 	return m, nil
 }
 
-// baseline are the variants that every supported machine of an architecture can run.
+// baseline has, for each architecture, the CPU variant that every supported machine can
+// run.
 var baseline = map[string]string{"amd64": "v1", "arm": "v7", "arm64": "v8"}
 
-// choose returns the digest of the index's first manifest for the baseline variant of
-// architecture, else of its first for another variant, else of its first without a
-// platform. The actual CPU is ignored, so that all rebuilders choose the same image.
+// choose returns the digest of the first entry of the index m for architecture with the
+// baseline variant or no variant. Failing that, it takes the first entry for another
+// variant, and then the first without a platform. It skips entries of unknown media types.
+// The actual CPU is ignored, so that all rebuilders choose the same image.
 func (m manifest) choose(architecture string) (attest.Digest, error) {
 	for _, fits := range []func(*platform) bool{
 		func(p *platform) bool {

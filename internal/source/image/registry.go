@@ -25,9 +25,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// repository downloads the parts of one image, and is not safe for concurrent use. The
-// fetch client limits and retries the downloads. Its transport is the repository itself,
-// which sends each request through auth.
+// repository downloads the parts of one container image from its registry, and is not safe
+// for concurrent use. The fetch client limits and retries the downloads. Its transport is
+// the repository itself, which sends each request through auth.
 type repository struct {
 	url    string
 	fetch  fetch.Client
@@ -35,6 +35,8 @@ type repository struct {
 	denied bool // the last response was 401 or 403
 }
 
+// connect returns the repository of ref, without sending a request. It uses plain HTTP only
+// for a registry on this machine.
 func (c Client) connect(ref Reference) (*repository, error) {
 	credential, err := c.credential(ref)
 	if err != nil {
@@ -55,10 +57,13 @@ func (c Client) connect(ref Reference) (*repository, error) {
 	return r, nil
 }
 
-// RoundTrip implements [http.RoundTripper]. It gets a token if the registry requires one, and
-// follows redirects. Its errors quote neither a response's body nor a redirect's URL, which may be signed.
+// RoundTrip implements [http.RoundTripper]. It gets a token if the registry requires one,
+// and follows redirects. It removes the URL that net/http adds to errors, because a
+// redirect's URL may be signed.
 func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := r.auth.Do(request)
+	// Turn failures of authentication into empty responses. The fetch client then acts on
+	// their status, and the token server's body stays out of messages.
 	if tokenErr, ok := errors.AsType[*errcode.ErrorResponse](err); ok {
 		response = &http.Response{StatusCode: tokenErr.StatusCode, Body: http.NoBody}
 		err = nil
@@ -109,6 +114,9 @@ func (r *repository) save(ctx context.Context, layer descriptor, to io.WriterAt)
 	})
 }
 
+// get downloads the manifest or blob d, and passes at most limit bytes to use, which must
+// verify them. It wraps failures in a [DownloadError], except for local file errors and
+// cancellation.
 func (r *repository) get(ctx context.Context, kind string, d attest.Digest, limit int64, use func(io.Reader) error) error {
 	from := r.url + "/" + kind + "/sha256:" + d.String()
 	err := r.fetch.Get(ctx, []string{from}, limit, func(_ string, body io.Reader) error { return use(body) })
@@ -146,6 +154,8 @@ func (c Client) credential(ref Reference) (auth.Credential, error) {
 	if json.Unmarshal(data, &file) != nil || file.Auths == nil {
 		return auth.EmptyCredential, errors.New(`expected JSON with the member "auths", as skopeo login --authfile writes it`)
 	}
+	// Try REGISTRY/A/B, REGISTRY/A and REGISTRY, and then the URL forms that docker login
+	// writes.
 	var keys []string
 	for name := ref.Registry + "/" + ref.Repository; name != "."; name = path.Dir(name) {
 		keys = append(keys, name)

@@ -30,7 +30,8 @@ const (
 	entryBytes = 4 << 10 // charged for each entry in addition to its content
 )
 
-// tree is a directory to which layers are applied.
+// tree is a directory to which the layers of a container image are applied, with the
+// counters that limit its size.
 type tree struct {
 	dir      string
 	maxBytes int64
@@ -77,6 +78,7 @@ func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 	}))
 	_, err = archive.UnpackLayer(t.dir, entries, &archive.TarOptions{NoLchown: true})
 	errno, fromSystem := errors.AsType[syscall.Errno](err)
+	// Tell faults of the image, which wrap ErrRefused, from faults of this machine.
 	switch {
 	case err == nil:
 		return nil
@@ -96,7 +98,7 @@ func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 var entryErrnos = []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.ELOOP, syscall.EMLINK, syscall.ENAMETOOLONG}
 
 // unreadable wraps an error of decompression or of the tar format in [ErrRefused]. It
-// returns system errors unchanged.
+// returns system errors, and errors that already wrap ErrRefused, unchanged.
 func unreadable(err error) error {
 	if _, fromSystem := errors.AsType[syscall.Errno](err); fromSystem || errors.Is(err, ErrRefused) {
 		return err
@@ -115,6 +117,8 @@ func openLayer(layer io.Reader) (io.Reader, error) {
 		return nil, err
 	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
 		return gzip.NewReader(r)
+	// Four bytes are too few for a header, but any result other than ErrMagicMismatch means
+	// that they are a zstd magic number.
 	case len(magic) == 4 && !errors.Is(header.Decode(magic), zstd.ErrMagicMismatch):
 		return decompress.Files.Zstd(r)
 	}

@@ -10,19 +10,20 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Entry is an entry of a layer. A Size of zero stands for the length of Content.
+// Entry is an entry of an image layer. Its Size is raised to the length of Content if it is
+// smaller.
 type Entry struct {
 	tar.Header
 
 	Content string
 }
 
-// File is an executable file.
+// File returns the entry of an executable file.
 func File(name, content string) Entry {
 	return Entry{tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o755}, content}
 }
 
-// Link is a symbolic link.
+// Link returns the entry of a symbolic link.
 func Link(name, target string) Entry {
 	return Entry{Header: tar.Header{Name: name, Typeflag: tar.TypeSymlink, Linkname: target}}
 }
@@ -50,8 +51,9 @@ func Layer(t testing.TB, entries ...Entry) []byte {
 const applets = `awk basename cat chmod cp cut date dirname echo env find grep gzip head id ln ls mkdir mv pwd readlink rm
 	sed sh sha256sum sort stat tar touch tr uname wc wget`
 
-// Busybox returns a layer with a shell and the usual programs in /bin, as absolute links to this
-// machine's busybox (package busybox-static). It has nothing else: no /usr, no /etc, no library.
+// Busybox returns a layer with a copy of this machine's /bin/busybox (package
+// busybox-static). A shell and the usual programs in /bin are absolute symlinks to it. The
+// layer has nothing else: no /usr, no /etc, no library.
 func Busybox(t testing.TB) []byte {
 	t.Helper()
 	program, err := os.ReadFile("/bin/busybox")

@@ -30,7 +30,7 @@ const ManifestType = "application/vnd.oci.image.manifest.v1+json"
 type Registry struct {
 	// Host is the registry's address, with its port.
 	Host string
-	// Downloads counts the blobs that were sent.
+	// Downloads counts the requests to the server for blobs.
 	Downloads atomic.Int64
 
 	t       testing.TB
