@@ -41,9 +41,9 @@ func (s *Set) readCargo(t *text) error {
 	for _, p := range top.arrays["package"] {
 		e := entry{place: p.place, name: p.values["name"], version: p.values["version"]}
 		source := p.values["source"]
-		inVersion1 := top.values["metadata.checksum "+e.name+" "+e.version+" ("+source+")"]
+		metadataChecksum := top.values["metadata.checksum "+e.name+" "+e.version+" ("+source+")"]
 		var hasDigest bool
-		e.digest, hasDigest = parseSHA256(cmp.Or(p.values["checksum"], inVersion1))
+		e.digest, hasDigest = parseSHA256(cmp.Or(p.values["checksum"], metadataChecksum))
 		switch {
 		case source == "": // a member of the workspace, or another directory
 			continue

@@ -99,9 +99,9 @@ type manifestReader struct {
 func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) ([]byte, error) {
 	m.manifests.N = maxManifests
 	versions := map[string]map[string]any{}
-	complete := map[string]bool{}
+	hasManifest := map[string]bool{}
 	for _, p := range packages {
-		if complete[p.version] {
+		if hasManifest[p.version] {
 			continue
 		}
 		manifest, err := m.manifest(p)
@@ -115,7 +115,7 @@ func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) (
 		manifest["version"] = p.version
 		manifest["dist"] = map[string]string{"tarball": p.url, "integrity": p.digest.integrity()}
 		versions[p.version] = manifest
-		complete[p.version] = p.lacksManifest
+		hasManifest[p.version] = p.lacksManifest
 	}
 	return json.Marshal(map[string]any{"name": packages[0].name, "versions": versions}, json.Deterministic(true))
 }
@@ -132,7 +132,7 @@ func (m *manifestReader) manifest(p npmPackage) (map[string]any, error) {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := m.find(f)
+	data, err := m.extractManifest(f)
 	if _, onDisk := errors.AsType[*fs.PathError](err); onDisk {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (m *manifestReader) manifest(p npmPackage) (map[string]any, error) {
 	return manifest, nil
 }
 
-func (m *manifestReader) find(packed io.Reader) (_ []byte, err error) {
+func (m *manifestReader) extractManifest(packed io.Reader) (_ []byte, err error) {
 	if m.unpacked.R, err = decompress.Gzip(packed); err != nil {
 		return nil, err
 	}

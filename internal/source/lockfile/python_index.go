@@ -61,7 +61,7 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 			// A mirror has its own layout, so the URL of a public file must be looked up in
 			// its index.
 			if f.url == "" || r.Mirrors.Python != "" && strings.HasPrefix(f.url, pythonFiles) {
-				return l.find(ctx, f.digest)
+				return l.urlOf(ctx, f.digest)
 			}
 			return f.url, nil
 		}})
@@ -107,11 +107,11 @@ func (r *downloadRun) newListing(p PythonPackage) *indexListing {
 // names. A digest that no index lists is an error, because it could belong to the wheel
 // that pip prefers on other rebuilders.
 func (l *indexListing) resolveFilenames(ctx context.Context) ([]pythonFile, error) {
-	answer, err := l.store.Remember(fmt.Sprint("names ", l.pages, l.pkg.digests), func() (string, error) {
+	joinedNames, err := l.store.Remember(fmt.Sprint("names ", l.pages, l.pkg.digests), func() (string, error) {
 		var names []string
 		taken := map[string]digest{}
 		for _, d := range l.pkg.digests {
-			address, err := l.find(ctx, d)
+			address, err := l.urlOf(ctx, d)
 			name := filenameOf(address)
 			if other, ok := taken[name]; ok && other != d {
 				err = errAmbiguous
@@ -125,7 +125,7 @@ func (l *indexListing) resolveFilenames(ctx context.Context) ([]pythonFile, erro
 		return strings.Join(names, "\n"), nil
 	})
 	var files []pythonFile
-	for i, name := range strings.Fields(answer) {
+	for i, name := range strings.Fields(joinedNames) {
 		f := pythonFile{entry: l.pkg.entry(), filename: name}
 		f.digest = l.pkg.digests[i]
 		files = append(files, f)
@@ -133,11 +133,11 @@ func (l *indexListing) resolveFilenames(ctx context.Context) ([]pythonFile, erro
 	return files, err
 }
 
-// find returns the URL of a locked file.
-func (l *indexListing) find(ctx context.Context, d digest) (string, error) {
+// urlOf returns the URL of a locked file.
+func (l *indexListing) urlOf(ctx context.Context, d digest) (string, error) {
 	l.once.Do(func() {
 		for _, page := range l.pages {
-			if err := l.read(ctx, page); l.err == nil && !errors.Is(err, fetch.ErrNotFound) {
+			if err := l.readPage(ctx, page); l.err == nil && !errors.Is(err, fetch.ErrNotFound) {
 				l.err = err
 			}
 		}
@@ -148,7 +148,7 @@ func (l *indexListing) find(ctx context.Context, d digest) (string, error) {
 	return l.urls[d], nil
 }
 
-func (l *indexListing) read(ctx context.Context, page string) error {
+func (l *indexListing) readPage(ctx context.Context, page string) error {
 	base, content, err := getPage(ctx, l.store.Client, page)
 	if err != nil {
 		return err
@@ -182,11 +182,11 @@ func (l *indexListing) covers(filename string) bool {
 // getPage returns a page, and its URL after redirects, to which its links are relative.
 func getPage(ctx context.Context, client fetch.Client, page string) (base *url.URL, content []byte, err error) {
 	client.HTTP = new(*client.HTTP)
-	own := client.HTTP.CheckRedirect
+	checkRedirect := client.HTTP.CheckRedirect
 	client.HTTP.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		base = next.URL
-		if own != nil {
-			return own(next, via)
+		if checkRedirect != nil {
+			return checkRedirect(next, via)
 		}
 		return nil
 	}

@@ -88,32 +88,32 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 		}
 		rest = rest[len(m[0]):]
 	}
-	m := exactRequirement.FindStringSubmatch(strings.TrimSpace(requirement))
+	exact := exactRequirement.FindStringSubmatch(strings.TrimSpace(requirement))
 	file := fileRequirement.FindStringSubmatch(strings.TrimSpace(requirement))
 	switch {
 	case requirement == "" && (p.digests != nil || p.otherHash):
 		return at.refuse("--hash belongs to no requirement; end the line before it with a backslash")
 	case requirement == "":
 		return nil
-	case m == nil && file != nil && at.isCommitted(file[1]):
+	case exact == nil && file != nil && at.isCommitted(file[1]):
 		return r.checkRules3(at, committedFile)
-	case m == nil && file == nil && requirement[0] == '.':
+	case exact == nil && file == nil && requirement[0] == '.':
 		return at.refuse("a requirement is a local directory; %s", adviceOmitProject)
-	case m == nil && strings.ContainsAny(requirement, "@/"):
+	case exact == nil && strings.ContainsAny(requirement, "@/"):
 		return at.refuse("a requirement comes from Git, a URL or a local path; %s", adviceUsePublished)
-	case m == nil || !namePattern.MatchString(m[1]) || !versionPattern.MatchString(m[2]):
+	case exact == nil || !namePattern.MatchString(exact[1]) || !versionPattern.MatchString(exact[2]):
 		return at.refuse("%s is not NAME==VERSION; %s", quote(requirement), adviceUseHashes)
 	case p.digests == nil && p.otherHash:
-		return at.refuse("%s has no --hash with sha256; %s", m[1], adviceUseHashes)
+		return at.refuse("%s has no --hash with sha256; %s", exact[1], adviceUseHashes)
 	case p.digests == nil:
-		return at.refuse("%s has no --hash; %s", m[1], adviceUseHashes)
+		return at.refuse("%s has no --hash; %s", exact[1], adviceUseHashes)
 	}
 	if err := r.checkRoom(at); err != nil {
 		return err
 	}
-	p.Name = policy.NormalName(m[1])
-	p.Version = m[2]
-	p.Marker = m[3]
+	p.Name = policy.NormalName(exact[1])
+	p.Version = exact[2]
+	p.Marker = exact[3]
 	r.python = append(r.python, p)
 	return nil
 }
