@@ -22,14 +22,16 @@ const (
 	cratesFiles        = "https://static.crates.io/crates"
 )
 
-// ErrForeignCrate marks the [Refusal] of a crate that is not from the public registry. The
-// caller adds the advice on how to vendor it, which differs between a Git tag and a
-// PKGBUILD.
+// ErrForeignCrate marks the [Refusal], or permanent error, for a crate that is not from
+// crates.io. It lets a caller handle that case, for example with advice on how to vendor
+// the crate.
 var ErrForeignCrate = errors.New("a crate is not from the public registry")
 
 // maxRegistryConfig bounds config.json of a registry, in bytes.
 const maxRegistryConfig = 64 << 10
 
+// readCargo adds the crates.io packages of a Cargo.lock to s. It skips local packages, and
+// rejects those from other sources.
 func (s *Set) readCargo(t *text) error {
 	top, err := t.parseTOML()
 	if err != nil {
@@ -41,6 +43,7 @@ func (s *Set) readCargo(t *text) error {
 	for _, p := range top.arrays["package"] {
 		e := entry{place: p.place, name: p.values["name"], version: p.values["version"]}
 		source := p.values["source"]
+		// Version 1 of Cargo.lock has the checksums in a separate table, [metadata].
 		metadataChecksum := top.values["metadata.checksum "+e.name+" "+e.version+" ("+source+")"]
 		var hasDigest bool
 		e.digest, hasDigest = parseSHA256(cmp.Or(p.values["checksum"], metadataChecksum))
@@ -94,6 +97,8 @@ func (r *downloadRun) crateTemplate(ctx context.Context) (string, error) {
 	return config.DL, nil
 }
 
+// crateURL fills in a registry's download template for e, by Cargo's rules. {prefix} is the
+// crate's directory in the index, such as se/rd for serde.
 func crateURL(template string, e entry) string {
 	if !strings.Contains(template, "{") {
 		template = joinURL(template, "{crate}/{version}/download")

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
+// algorithms has the hash functions that lock files may use, by their names there.
 var algorithms = map[string]func() hash.Hash{
 	"sha512": sha512.New,
 	"sha384": sha512.New384,
@@ -24,7 +25,8 @@ var algorithms = map[string]func() hash.Hash{
 	"sha1":   sha1cd.New, // old npm packages have nothing else
 }
 
-// digest is a hash value as bytes, with the name of its algorithm.
+// digest is a hash value with the name of its algorithm. sum holds raw bytes, as a string
+// so that digests are comparable.
 type digest struct{ algorithm, sum string }
 
 func digestOf(algorithm string, data []byte) digest {
@@ -43,6 +45,7 @@ func parseIntegrity(value string) (best digest, ok bool) {
 	for word := range strings.FieldsSeq(value) {
 		algorithm, encoded, _ := strings.Cut(word, "-")
 		sum, err := base64.StdEncoding.DecodeString(encoded)
+		// Among valid digests of known algorithms, a longer one counts as stronger.
 		if h := algorithms[algorithm]; err == nil && h != nil && len(sum) > len(best.sum) && len(sum) == h().Size() {
 			best = digest{algorithm, string(sum)}
 		}
@@ -52,6 +55,7 @@ func parseIntegrity(value string) (best digest, ok bool) {
 
 func (d digest) hex() string { return hex.EncodeToString([]byte(d.sum)) }
 
+// integrity formats the digest as a Subresource Integrity value, such as sha512-BASE64.
 func (d digest) integrity() string {
 	return d.algorithm + "-" + base64.StdEncoding.EncodeToString([]byte(d.sum))
 }

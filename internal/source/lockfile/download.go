@@ -29,8 +29,8 @@ const (
 // platform is an architecture as wheels and Node.js name it.
 type platform struct{ python, node string }
 
-// platforms maps Debian's architecture names to platforms. Other architectures get only
-// platform-independent files.
+// platforms maps Debian's architecture names to platforms. Other architectures get the zero
+// platform, which matches no architecture-specific wheel or optional npm package.
 var platforms = map[string]platform{
 	"amd64":   {"x86_64", "x64"},
 	"arm64":   {"aarch64", "arm64"},
@@ -47,12 +47,13 @@ var defaultHTTP = httpclient.New(httpclient.Options{
 	Proxy: true, Redirects: true, DialTimeout: 30 * time.Second, IdleTimeout: time.Minute, MaxIdleConns: download.Parallel,
 })
 
-// Downloader downloads locked files. It is safe for concurrent use.
+// Downloader downloads the packages that lock files pin, and verifies their digests. It is
+// safe for concurrent use.
 type Downloader struct {
 	Mirrors Mirrors
 	// HTTP makes the requests. Nil is a client that uses the proxies of the environment.
 	HTTP *http.Client
-	// Cache is the directory of a [download.Store].
+	// Cache is the directory of a [download.Store]. Empty disables caching.
 	Cache string
 	// Downloading is called before a file is downloaded, from several goroutines. It may be nil.
 	Downloading func(name string)
@@ -84,13 +85,15 @@ type downloadRun struct {
 }
 
 // Download writes the files of s that a build for architecture can use into dir. It fails
-// if any of them cannot be downloaded. The error is a *[Refusal] or a *[DownloadError],
-// wraps [ErrMirror], or is a local failure.
+// if any of them cannot be downloaded. The error is a *[Refusal] if the lock file is at
+// fault, or a *[DownloadError] if a server may be. Otherwise it wraps [ErrMirror], or is a
+// local failure or a cancellation.
 func (d Downloader) Download(ctx context.Context, s *Set, architecture, dir string) ([]Stored, error) {
 	return d.download(ctx, s, architecture, dir, MaxBytes)
 }
 
 func (d Downloader) download(ctx context.Context, s *Set, architecture, dir string, limit int64) (_ []Stored, err error) {
+	// Without lock files, there is nothing to do.
 	if err := d.Mirrors.usedBy(s).Check(); err != nil || s.names == nil {
 		return nil, err
 	}
@@ -121,6 +124,7 @@ func (d Downloader) download(ctx context.Context, s *Set, architecture, dir stri
 	if err != nil {
 		return nil, err
 	}
+	// Add the registry responses that npm needs in its cache to work offline.
 	if err := r.writePackuments(ctx, npm); err != nil {
 		return stored, err
 	}
@@ -172,13 +176,16 @@ func (r *downloadRun) save(ctx context.Context, f file) (buildenv.File, error) {
 		url, err := f.locate(ctx)
 		return []string{url}, err
 	}
+	// The key includes the locked URL, so that a wrong URL fails even if the cache has a
+	// file with this digest.
 	key := f.path + " " + f.url + " " + f.digest.String()
 	return r.store.Save(ctx, download.File{Name: f.String(), Key: key, Locate: locate, Limit: MaxFileBytes, Verify: f.digest.verify}, filepath.Join(r.dir, f.path))
 }
 
-// inParallel calls do concurrently for each index below n, and stops starting calls once a
-// call has failed. It returns the error with the lowest index, so that retries report the
-// same error: a rebuilder signs a new statement for each new reason.
+// inParallel calls do concurrently for each index below n. After a failure it ends its
+// loop, but lets the pending calls finish. It returns the error with the lowest index, so
+// that retries report the same error: a rebuilder signs a new failure statement for each
+// new reason. If ctx is done, it returns the cause instead.
 func inParallel(ctx context.Context, n int, do func(context.Context, int) error) error {
 	errs := make([]error, n)
 	g, healthy := errgroup.WithContext(ctx)
@@ -189,7 +196,7 @@ func inParallel(ctx context.Context, n int, do func(context.Context, int) error)
 			return errs[i]
 		})
 	}
-	_ = g.Wait() // errs has it
+	_ = g.Wait() // errs has the errors
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -20,8 +20,8 @@ const adviceFixDigest = "find out whether the lock file or the server's file was
 // unlistedError reports that no Python index lists a file with a locked digest.
 type unlistedError struct {
 	digest digest
-	// differs is true if an index lists the file with another digest, so the index is not
-	// merely out of date.
+	// differs is true if an index lists a file that the lock file should cover, but with a
+	// digest that is not locked. That suggests a changed file, not an outdated index.
 	differs bool
 }
 
@@ -45,12 +45,14 @@ func (e *DownloadError) Error() string { return e.err.Error() + "; " + e.Remedy 
 // Unwrap returns the error of the download.
 func (e *DownloadError) Unwrap() error { return e.err }
 
-// explainError converts a failed download of e to a *[Refusal] if the digests differ, and
-// otherwise to a *[DownloadError]. It returns local errors unchanged.
+// explainError converts a failed download of e to a *[Refusal], a permanent error, if a
+// digest differs or the file is too large, and otherwise to a *[DownloadError]. It returns
+// errors that do not wrap [download.ErrFailed] unchanged.
 func (e entry) explainError(err error) error {
 	if !errors.Is(err, download.ErrFailed) {
 		return err
 	}
+	// The summary names no server. It is empty for errors that no download has caused.
 	summary, _ := fetch.Summarize(err)
 	what := summary.Text
 	remedy := "check that the machine that builds can download from the registry or its mirror"

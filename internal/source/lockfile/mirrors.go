@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Mirrors replace the public registries. Each is empty, or a URL that may have a user and a password.
+// Mirrors are the servers to use in place of PyPI, npm's registry and crates.io. Each is
+// empty, or a URL that may have a user and a password.
 type Mirrors struct {
 	Python string // a simple index, as pip's index-url
 	NPM    string // as npm's registry

@@ -16,6 +16,7 @@ import (
 
 const npmRegistry = "https://registry.npmjs.org/"
 
+// npmName is the pattern of a package's name, with an optional @scope/.
 const npmName = `(?:@[\w~-][\w.~-]{0,213}/)?[\w~-][\w.~-]{0,213}`
 
 var (
@@ -29,22 +30,28 @@ var (
 type npmPackage struct {
 	entry
 
-	os, cpu npmPlatforms // only of an optional package
-	// lacksURL and lacksManifest are true if the lock file omits the package's URL or the
-	// content of its package.json. npm would then query the registry.
+	os, cpu npmPlatforms // platforms to install on; set only for an optional package
+	// lacksURL is true if the lock file omits the package's URL. lacksManifest is true for
+	// a registry package in lockfileVersion 1, which omits the content of package.json. In
+	// both cases, npm would query the registry.
 	lacksURL, lacksManifest bool
 }
 
 // npmRecord is an entry of the lock file's member "packages", or of "dependencies" in
 // lockfileVersion 1.
 type npmRecord struct {
-	place                               Place
-	key                                 string
-	name, version, resolved, integrity  string
+	place Place
+	// key is the member's name: a path such as node_modules/a/node_modules/b, or in version
+	// 1 the package's name.
+	key                                string
+	name, version, resolved, integrity string
+	// link marks a symlink to a local directory, bundled a package that ships inside
+	// another one, and extraneous a package that nothing depends on.
 	link, optional, bundled, extraneous bool
 	os, cpu                             npmPlatforms
 }
 
+// readNPM adds the packages of a package-lock.json or npm-shrinkwrap.json to s.
 func (s *Set) readNPM(t *text) error {
 	r := npmReader{t, jsontext.NewDecoder(bytes.NewReader(t.data))}
 	var version int
@@ -71,7 +78,7 @@ func (s *Set) readNPM(t *text) error {
 		return r.place().refuse("a value is missing or has the wrong type; %s", adviceLockAgain)
 	case version < 1 || version > 4:
 		return Place{t.name, 1}.refuse("lockfileVersion is not 1, 2, 3 or 4; run npm install --package-lock-only --lockfile-version 3")
-	case version == 4: // It adds patches, which are files of the tree.
+	case version == 4: // Version 4 adds patches, which are files of the tree and need no download.
 		if err := s.checkRules3(Place{t.name, 1}, "lockfileVersion 4"); err != nil {
 			return err
 		}
@@ -107,10 +114,14 @@ func (r npmRecord) upgraded() npmRecord {
 	return r
 }
 
+// addNPM validates r and adds its package to s, unless it needs no download. version1 tells
+// whether r is from lockfileVersion 1.
 func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	if version1 {
 		r = r.upgraded()
 	}
+	// The package's name follows the last node_modules, unless r.name gives the real name
+	// of an alias.
 	folders := strings.Split("/"+r.key, "/node_modules/")
 	name := cmp.Or(r.name, folders[len(folders)-1])
 	file, isFile := strings.CutPrefix(r.resolved, "file:")
@@ -123,11 +134,13 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 		return nil
 	case isFile && r.place.isCommitted(file):
 		return s.checkRules3(r.place, committedFile)
+	// The version may be missing only if the record has a URL.
 	case !npmNamePattern.MatchString(name), !versionPattern.MatchString(r.version) && (r.version != "" || r.resolved == ""):
 		return r.place.refuse("%s is not the name and version of a package; %s", quote(name+"@"+r.version), adviceLockAgain)
 	}
 	p := npmPackage{entry: entry{place: r.place, name: name, version: r.version}, lacksURL: r.resolved == "", lacksManifest: version1 && r.version != ""}
 	p.url = cmp.Or(r.resolved, npmRegistry+name+"/-/"+path.Base(name)+"-"+r.version+".tgz")
+	// Normalize the various spellings of a URL in the public registry.
 	if m := npmPublicURL.FindStringSubmatch(strings.NewReplacer("%2f", "/", "%2F", "/", "%40", "@").Replace(p.url)); m != nil {
 		p.url = npmRegistry + m[1]
 	}
@@ -147,7 +160,9 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 		p.cpu = r.cpu
 	}
 	if r.resolved != "" && !strings.HasPrefix(r.resolved, npmRegistry) {
-		s.usesRules3 = true // see npm_config_allow_remote in [Set.Offline]
+		// npm 12 accepts such a URL only with npm_config_allow_remote, which [Set.Offline]
+		// sets from version 3 of reprosign's build rules on.
+		s.usesRules3 = true
 	}
 	s.npm = append(s.npm, p)
 	return nil
@@ -219,6 +234,8 @@ func (l *npmPlatforms) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*[]string)(l))
 }
 
+// allow reports whether l permits the platform name. A list that is empty or has only
+// exclusions permits all other names.
 func (l npmPlatforms) allow(name string) bool {
 	allowsSome := slices.ContainsFunc(l, func(s string) bool { return !strings.HasPrefix(s, "!") })
 	return !slices.Contains(l, "!"+name) && (!allowsSome || slices.Contains(l, name) || slices.Contains(l, "any"))

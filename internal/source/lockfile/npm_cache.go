@@ -21,14 +21,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// The packages are given to npm as a prefilled cache, in the layout of its library cacache.
-// That avoids rewriting the lock file, which would make the checkout dirty.
+// A build gets its npm packages as a prefilled cache, in the layout of npm's library
+// cacache. That avoids rewriting the lock file, which would make the checkout dirty.
 
 // maxManifests bounds the package.json files of the versions of one package together, in bytes.
 const maxManifests = 4 << 20
 
-// The Accept headers of npm's requests, which a cached response must match: for the two
-// forms of a packument, and for a package.
+// The Accept headers of npm's requests, which a cached response must match: for the short
+// and full forms of a packument (the registry's metadata about a package), and for a
+// package's file.
 const (
 	acceptShort = "application/vnd.npm.install-v1+json; q=1.0, application/json; q=0.8, */*"
 	acceptFull  = "application/json"
@@ -89,8 +90,8 @@ func (r *downloadRun) writeURLs(packages []npmPackage) error {
 // manifestReader reads package.json from verified packages. It writes nothing of them to the disk.
 type manifestReader struct {
 	dir string
-	// These readers limit the decompressed bytes of all packages, and the package.json
-	// files of the current package's versions.
+	// unpacked limits the decompressed bytes of all packages together. manifests limits the
+	// package.json files of the current package's versions together.
 	unpacked, manifests io.LimitedReader
 }
 
@@ -115,13 +116,15 @@ func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) (
 		manifest["version"] = p.version
 		manifest["dist"] = map[string]string{"tarball": p.url, "integrity": p.digest.integrity()}
 		versions[p.version] = manifest
+		// package.json was read only if the lock file lacks it. If it was not read, a later
+		// entry of this version may still need it.
 		hasManifest[p.version] = p.lacksManifest
 	}
 	return json.Marshal(map[string]any{"name": packages[0].name, "versions": versions}, json.Deterministic(true))
 }
 
-// manifest returns the members of p's package.json, or an empty map if the lock file
-// already has them.
+// manifest returns the members of p's package.json, or an empty map if p.lacksManifest is
+// false.
 func (m *manifestReader) manifest(p npmPackage) (map[string]any, error) {
 	manifest := map[string]any{}
 	if !p.lacksManifest {
@@ -145,6 +148,7 @@ func (m *manifestReader) manifest(p npmPackage) (map[string]any, error) {
 	return manifest, nil
 }
 
+// extractManifest returns the package.json in packed, a package's .tgz file.
 func (m *manifestReader) extractManifest(packed io.Reader) (_ []byte, err error) {
 	if m.unpacked.R, err = decompress.Gzip(packed); err != nil {
 		return nil, err
@@ -154,7 +158,7 @@ func (m *manifestReader) extractManifest(packed io.Reader) (_ []byte, err error)
 		if err != nil {
 			return nil, err
 		}
-		if _, name, _ := strings.Cut(h.Name, "/"); path.Clean(name) == "package.json" { // the directory has any name
+		if _, name, _ := strings.Cut(h.Name, "/"); path.Clean(name) == "package.json" { // the top directory may have any name
 			m.manifests.R = archive
 			return io.ReadAll(&m.manifests)
 		}
@@ -176,6 +180,8 @@ func (r *downloadRun) writeResponse(url string, digests []digest, accepts ...str
 	key := "make-fetch-happen:request-cache:" + url
 	var index []byte
 	for _, accept := range accepts {
+		// The times are constant to keep the cache reproducible. Offline, npm uses an entry
+		// of any age.
 		line, err := json.Marshal(map[string]any{
 			"key": key, "integrity": strings.Join(integrity, " "), "size": content.Size(), "time": 1,
 			"metadata": map[string]any{
@@ -188,6 +194,7 @@ func (r *downloadRun) writeResponse(url string, digests []digest, accepts ...str
 		if err != nil {
 			return err
 		}
+		// In cacache's index, each line is the SHA-1 of an entry, a tab, and the entry.
 		index = fmt.Appendf(index, "\n%s\t%s", digestOf("sha1", line).hex(), line)
 	}
 	return r.write(npmCachePath("index-v5", digestOf("sha256", []byte(key))), index)

@@ -4,7 +4,9 @@ import (
 	"path"
 )
 
-// fillNPMCache copies the cache, since npm also writes to it.
+// fillNPMCache is the first of the shell fragments from which [Set.Offline] builds its
+// script. In all of them, $1 is the download directory. It copies the downloaded cache,
+// since npm also writes to its cache.
 const fillNPMCache = `cp -R "$1/` + npmDir + `" "$npm_config_cache"
 `
 
@@ -61,14 +63,17 @@ func (s *Set) Offline(downloads, scratch string) (env map[string]string, script 
 		script += fillNPMCache
 	}
 	if s.npm != nil && !s.rules2 {
-		// npm 12 refuses the URLs of other registries, even if its cache has the verified files.
+		// npm 12 refuses the URLs of other registries, even if its cache has the verified
+		// files. Builds under version 2 of reprosign's build rules must keep their
+		// environment, so they do not get this variable.
 		env["npm_config_allow_remote"] = "all"
 	}
 	if s.needNPM12 {
 		script += checkNPM12
 	}
 	if s.crates != nil {
-		// cargo also reads .cargo of each directory above, so a command may set another home.
+		// cargo also reads .cargo/config.toml in each directory above the checkout, so it
+		// finds this configuration even if the build changes CARGO_HOME.
 		env["CARGO_HOME"] = path.Join(scratch, ".cargo")
 		env["CARGO_NET_OFFLINE"] = "true"
 		script += vendorCrates

@@ -19,7 +19,8 @@ type PythonPackage struct {
 	Name string
 	// Version may be empty in pylock.toml.
 	Version string
-	// Marker is the condition of PEP 508 under which it is installed, or empty. It is not checked.
+	// Marker is the PEP 508 condition under which the package is installed, or empty. This
+	// package does not evaluate it.
 	Marker string
 
 	// pylock.toml provides files. A requirements file provides only digests, whose names
@@ -27,8 +28,8 @@ type PythonPackage struct {
 	files   []pythonFile
 	digests []digest
 	indexes []string
-	// committed is true if a file of the package is in the repository. otherHash is true if
-	// a requirement has a hash other than SHA-256.
+	// committed is true if a file of the package is in the source repository, and so needs
+	// no download. otherHash is true if a requirement has a hash other than SHA-256.
 	committed, otherHash bool
 }
 
@@ -40,11 +41,13 @@ type pythonFile struct {
 	size     int64 // in bytes; zero if unknown
 }
 
-// Python returns the locked Python packages, in the order of the lock files.
+// Python returns the locked Python packages that have files to download, in the order of
+// the lock files.
 func (s *Set) Python() []PythonPackage { return s.python }
 
 func (p PythonPackage) entry() entry { return entry{place: p.Place, name: p.Name, version: p.Version} }
 
+// readPylock adds the packages of a pylock.toml (PEP 751) to s.
 func (s *Set) readPylock(t *text) error {
 	top, err := t.parseTOML()
 	if err != nil {
@@ -65,10 +68,12 @@ func (s *Set) readPylock(t *text) error {
 			return err
 		}
 		if p.committed {
+			// Version 2 of reprosign's build rules does not allow such files.
 			if err := s.checkRules3(locked.place, committedFile); err != nil {
 				return err
 			}
 		}
+		// A package with only committed files needs no download.
 		if p.files != nil {
 			s.python = append(s.python, p)
 		}
@@ -111,7 +116,7 @@ func (p *PythonPackage) addFile(t *table, prefix string) error {
 	f.place = t.place
 	f.url, _, _ = strings.Cut(t.values[prefix+"url"], "#")
 	f.filename = cmp.Or(t.values[prefix+"name"], filenameOf(f.url))
-	f.size, _ = strconv.ParseInt(t.values[prefix+"size"], 0, 64) // it is optional
+	f.size, _ = strconv.ParseInt(t.values[prefix+"size"], 0, 64) // optional; zero if missing
 	if err := f.checkURL(); err != nil {
 		return err
 	}
@@ -136,21 +141,25 @@ func filenameOf(address string) string {
 var (
 	pythonFilename = regexp.MustCompile(`\A\w[\w.+!-]{0,250}\z`)
 	sdistEnding    = regexp.MustCompile(`\.(tar\.(gz|bz2|xz)|tgz|zip)\z`)
-	linuxTag       = regexp.MustCompile(`\A(?:many|musl)?linux(?:\d+|_\d+_\d+)?_(\w+)\z`)
+	// linuxTag captures the architecture in a platform tag such as manylinux_2_17_x86_64.
+	linuxTag = regexp.MustCompile(`\A(?:many|musl)?linux(?:\d+|_\d+_\d+)?_(\w+)\z`)
 )
 
-// owns reports whether filename is a valid name for a wheel or an sdist of p.
+// owns reports whether filename is safe as a file name and, once normalized, begins with
+// p's name and a hyphen, as the names of its wheels and sdists do.
 func (p PythonPackage) owns(filename string) bool {
 	return pythonFilename.MatchString(filename) && strings.HasPrefix(policy.NormalName(filename), p.Name+"-")
 }
 
-// suits reports whether some Python on a platform could install the file. Only the build knows the
-// version of its Python and of its C library.
+// suits reports whether the file is an sdist, or a wheel for any platform or for Linux on
+// the architecture on. It ignores the versions of Python and of the C library, because only
+// the build knows them.
 func (f pythonFile) suits(on platform) bool {
 	tags, isWheel := strings.CutSuffix(f.filename, ".whl")
 	if !isWheel {
 		return sdistEnding.MatchString(f.filename)
 	}
+	// A wheel's name ends in its platform tags, which are separated by dots.
 	return slices.ContainsFunc(strings.Split(tags[strings.LastIndexByte(tags, '-')+1:], "."), func(tag string) bool {
 		m := linuxTag.FindStringSubmatch(tag)
 		return tag == "any" || m != nil && m[1] == on.python

@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/download"
 )
 
-// The public index, and where its files are.
+// The URLs of PyPI, the public Python package index, and of its files.
 const (
 	pythonIndex = "https://pypi.org/simple"
 	pythonFiles = "https://files.pythonhosted.org/"
@@ -74,11 +74,12 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 type indexListing struct {
 	store download.Store
 	pkg   PythonPackage
-	named map[string]bool // the files of pylock.toml
+	named map[string]bool // file names that pylock.toml lists
+	// URL of the package's page in each index
 	pages []string
 
 	once sync.Once
-	urls map[digest]string // empty for a file that is not listed
+	urls map[digest]string // by locked digest; empty until an index lists the file
 	// differs is true if an index lists a file that the lock file should cover, but with a
 	// digest that is not locked.
 	differs bool
@@ -103,9 +104,9 @@ func (r *downloadRun) newListing(p PythonPackage) *indexListing {
 	return l
 }
 
-// resolveFilenames returns a named file for each digest of a requirement, and caches the
-// names. A digest that no index lists is an error, because it could belong to the wheel
-// that pip prefers on other rebuilders.
+// resolveFilenames looks up the file name for each digest of a requirement, because a
+// requirements file has only digests, and caches the names. A digest that no index lists is
+// an error, because it could belong to the wheel that pip prefers on other rebuilders.
 func (l *indexListing) resolveFilenames(ctx context.Context) ([]pythonFile, error) {
 	joinedNames, err := l.store.Remember(fmt.Sprint("names ", l.pages, l.pkg.digests), func() (string, error) {
 		var names []string
@@ -133,10 +134,12 @@ func (l *indexListing) resolveFilenames(ctx context.Context) ([]pythonFile, erro
 	return files, err
 }
 
-// urlOf returns the URL of a locked file.
+// urlOf returns the URL of the locked file with the digest d.
 func (l *indexListing) urlOf(ctx context.Context, d digest) (string, error) {
 	l.once.Do(func() {
 		for _, page := range l.pages {
+			// Keep the first error. A missing page only means that this index lacks the
+			// package.
 			if err := l.readPage(ctx, page); l.err == nil && !errors.Is(err, fetch.ErrNotFound) {
 				l.err = err
 			}
@@ -148,6 +151,8 @@ func (l *indexListing) urlOf(ctx context.Context, d digest) (string, error) {
 	return l.urls[d], nil
 }
 
+// readPage downloads an index page, and records the URLs of the locked files in l.urls. It
+// fails with errAmbiguous if one digest appears under two names.
 func (l *indexListing) readPage(ctx context.Context, page string) error {
 	base, content, err := getPage(ctx, l.store.Client, page)
 	if err != nil {
@@ -176,11 +181,14 @@ func (l *indexListing) covers(filename string) bool {
 	if l.pkg.files != nil {
 		return l.named[filename]
 	}
+	// Replacing an sdist's ending with "-" puts the version between hyphens, as in a
+	// wheel's name.
 	return strings.Contains(sdistEnding.ReplaceAllString(filename, "-"), "-"+l.pkg.Version+"-")
 }
 
 // getPage returns a page, and its URL after redirects, to which its links are relative.
 func getPage(ctx context.Context, client fetch.Client, page string) (base *url.URL, content []byte, err error) {
+	// Copy the shared HTTP client before changing it.
 	client.HTTP = new(*client.HTTP)
 	checkRedirect := client.HTTP.CheckRedirect
 	client.HTTP.CheckRedirect = func(next *http.Request, via []*http.Request) error {

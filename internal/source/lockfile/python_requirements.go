@@ -32,12 +32,14 @@ var (
 	option      = regexp.MustCompile(`\A\s*(--[a-z-]+|-[A-Za-z])(?:=|\s*)([^\s-]\S*)?`)
 )
 
-// logicalLines yields the lines without comments, and joins those that end in a backslash to the next.
+// logicalLines yields the nonblank lines of a requirements file without comments, and joins
+// a line that ends in a backslash to the next. Each comes with the place of its first line.
 func (t *text) logicalLines() iter.Seq2[Place, string] {
 	return func(yield func(Place, string) bool) {
 		var joined strings.Builder
 		at := Place{t.name, 1}
 		n := 0
+		// The extra line feeds end a continuation in the last line.
 		for line := range strings.Lines(string(t.data) + "\n\n") {
 			n++
 			line, continued := strings.CutSuffix(comment.ReplaceAllString(strings.TrimRight(line, "\r\n"), ""), `\`)
@@ -54,7 +56,8 @@ func (t *text) logicalLines() iter.Seq2[Place, string] {
 	}
 }
 
-// requirementsReader reads one file in pip's format.
+// requirementsReader adds the packages of one pip requirements file to a [Set]. A package
+// to download must have an exact version and a SHA-256.
 type requirementsReader struct {
 	*Set
 
@@ -69,12 +72,14 @@ func (s *Set) readRequirements(t *text) error {
 			return err
 		}
 	}
+	// Index options apply to the whole file, wherever they appear.
 	for i := before; i < len(s.python); i++ {
 		s.python[i].indexes = r.indexes
 	}
 	return nil
 }
 
+// readLine reads a logical line, which has a requirement, options, or both.
 func (r *requirementsReader) readLine(at Place, line string) error {
 	p := PythonPackage{Place: at}
 	requirement := firstOption.Split(line, 2)[0]
@@ -96,6 +101,8 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 	case requirement == "":
 		return nil
 	case exact == nil && file != nil && at.isCommitted(file[1]):
+		// A wheel or sdist in the repository needs no download. Version 2 of reprosign's
+		// build rules does not allow it.
 		return r.checkRules3(at, committedFile)
 	case exact == nil && file == nil && requirement[0] == '.':
 		return at.refuse("a requirement is a local directory; %s", adviceOmitProject)
@@ -121,7 +128,9 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 func (r *requirementsReader) readOption(p *PythonPackage, name, value string) error {
 	switch at := p.Place; name {
 	case "--hash":
-		if longerHash.MatchString(value) { // Indexes list their files by SHA-256.
+		// Accept such a hash but do not use it, because files are looked up in indexes by
+		// SHA-256.
+		if longerHash.MatchString(value) {
 			p.otherHash = true
 			return r.checkRules3(at, "a --hash other than sha256")
 		}
