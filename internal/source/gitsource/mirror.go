@@ -58,6 +58,7 @@ func Clone(ctx context.Context, url, dir string) (*Mirror, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, cloneTimeout, fmt.Errorf("timeout: the download took more than %v", cloneTimeout))
 	defer cancel()
+	// The new repository does not exist yet, so run git in its parent directory.
 	parent := &repository{dir: filepath.Dir(m.repository.dir)}
 	err = parent.run(ctx, nil, nil, anonymousEnv, "clone", "--quiet", "--mirror", "--template=", "--", url, m.repository.dir)
 	if err != nil {
