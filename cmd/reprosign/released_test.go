@@ -18,12 +18,14 @@ func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 		verifyDocument  verifycmd.FileDocument
 		verifiedFiles   verifycmd.FilesDocument
 		gateDocument    verifycmd.GateDocument
+		explanation     explainDocument
+		indexResult     indexDocument
 	)
 	wiretest.WantAnswers(t, "../../internal/test/testdata/released/*/printed.txt",
 		wiretest.Full[releaseDocument](), wiretest.Full[submitDocument](), wiretest.Full[waitDocument](), wiretest.Full[verifyDocument](),
 		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument](), wiretest.Full[approvalDocument](),
 		wiretest.Full[evidenceDocument](), wiretest.Full[anchorDocument](), wiretest.Full[complaintDocument](), wiretest.Full[votesDocument](),
-		wiretest.Full[explainDocument](), wiretest.Full[filesDocument](), wiretest.Full[importDocument](), wiretest.Full[indexDocument](),
+		wiretest.Full[explanation](), wiretest.Full[filesDocument](), wiretest.Full[importDocument](), wiretest.Full[indexResult](),
 		wiretest.Full[planDocument](), wiretest.Full[installedDocument](), wiretest.Full[keyDocument](), wiretest.Full[listDocument](),
 		wiretest.Full[switchDocument](), wiretest.Full[policyCheckDocument](), wiretest.Full[editDocument](), wiretest.Full[verifiedFiles](),
 		wiretest.Full[withdrawDocument](),

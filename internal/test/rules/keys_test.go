@@ -30,11 +30,11 @@ var keyUsers = map[string]string{
 	"signer/nethsm/ceremony.Held.Import":             "tests an imported OpenPGP key",
 	"signer/nethsm/ceremony.Held.Signer":             "certifies a key in a NetHSM during the setup",
 
-	"cmd/reprosign-demo.demo.signPastSigner": "plays a thief, with the demo's own soft HSM",
+	"cmd/reprosign-demo.demo.signBypassingSigner": "plays a thief, with the demo's own soft HSM",
 
 	// These call another method that is named Sign. The test sees only names, and cannot tell.
-	"cmd/internal/signerd.waitingSigner.Sign": "passes a request on to the signer",
-	"cmd/reprosign-demo.demo.foreignDecision": "sends a request to the signer",
+	"cmd/internal/signerd.waitingSigner.Sign":    "passes a request on to the signer",
+	"cmd/reprosign-demo.demo.sendForgedDecision": "sends a request to the signer",
 }
 
 // pathToKey gives the only callers of each function between the signer's guards and the key.
