@@ -56,7 +56,7 @@ func TestASignedIndexWithoutValidEvidenceIsAnAlarm(t *testing.T) {
 	t.Parallel()
 	for text, sign := range map[string]func(*monitortest.Log, *evidencetest.Index){
 		"its evidence is not served": func(_ *monitortest.Log, x *evidencetest.Index) { x.Sign(t).Made(t) },
-		"it is about another request": func(l *monitortest.Log, x *evidencetest.Index) {
+		"the decision names another request": func(l *monitortest.Log, x *evidencetest.Index) {
 			x.Decision.Request = attest.Digest{1}
 			l.SignIndex(t, x)
 		},
