@@ -111,11 +111,11 @@ func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
 	}
 	// The server lists expired and withdrawn requests together. If f selects only one of
 	// these states, the limit can only be applied after filtering.
-	ofEnded := Filter{Suite: f.Suite, Source: f.Source, State: bus.ListEnded, Since: f.Since}
+	endedFilter := Filter{Suite: f.Suite, Source: f.Source, State: bus.ListEnded, Since: f.Since}
 	if f.State == "" {
-		ofEnded.Limit = f.Limit
+		endedFilter.Limit = f.Limit
 	}
-	ended, err := list(ctx, ofEnded)
+	ended, err := list(ctx, endedFilter)
 	if errors.Is(err, monitor.ErrMissing) { // an older dashboard knows no queue
 		return all, nil
 	}

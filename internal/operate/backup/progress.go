@@ -85,12 +85,12 @@ func (s progress) allowsMove(m manifest, ticket string) bool {
 
 // giveUpMove records that an unfinished move has become a restore into a next log.
 func giveUpMove(p setup.Place) error {
-	begun, err := readProgress(p)
-	if err != nil || !begun.Moved {
+	state, err := readProgress(p)
+	if err != nil || !state.Moved {
 		return err
 	}
-	begun.Moved = false
-	return begun.store(p)
+	state.Moved = false
+	return state.store(p)
 }
 
 func readProgress(p setup.Place) (read progress, err error) {

@@ -157,7 +157,7 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	releases := slices.Clone(b.Releases)
 	// Follow all releases concurrently, so that the user sees each, and no further try
 	// waits for another build.
-	all, driving := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	for i, s := range b.Releases {
 		// Only a published package has a Try.Name, and can get further tries. While a
 		// request is queued, its digest stands in for the release id.
@@ -169,8 +169,8 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 		case s.Try.Name == "":
 			c.Progress.Notef("submitted as release %v; if this is interrupted, continue with reprosign wait %[1]v", s.Release)
 		default:
-			all.Go(func() error {
-				switch err := d.drive(driving, &releases[i], c.Deadline); {
+			group.Go(func() error {
+				switch err := d.drive(groupCtx, &releases[i], c.Deadline); {
 				case errors.Is(err, apt.ErrUnavailable): // the last conflict and its cause are still of use
 					c.Progress.Warnf("%v; run the command again later", err)
 				case errors.As(err, new(tryError)): // c.Wait reports other errors
@@ -180,7 +180,7 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 			})
 		}
 	}
-	if err := all.Wait(); err != nil {
+	if err := group.Wait(); err != nil {
 		return nil, err
 	}
 	var targets []query.Target
