@@ -20,11 +20,13 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// workDir is the directory, below that of the settings, with the state of an unfinished
-// restore or a prepared move. A move transfers an installation to another machine and,
-// unlike other restores of a database, continues its log. The ticket, a one-time age
-// identity that [Prepare] stores here, ensures that only one backup can do so, and only
-// once.
+// workDir holds the state of an unfinished restore or a prepared move. The path is relative
+// to the settings directory.
+//
+// A move transfers an installation to another machine and, unlike other restores of a
+// database, continues its transparency log. For a move, [Prepare] stores a ticket here: a
+// one-time age key, whose public half the backup must name. The ticket ensures that only
+// one backup can continue the log, and only once.
 const workDir = "private/restore"
 
 // The files in workDir.
@@ -60,22 +62,25 @@ func removeWorkDir(p setup.Place) error {
 // begun.
 type progress struct {
 	Backup time.Time `json:"backup"` // the backup's time, which identifies it
-	// Unpacked is true once the backup's files and database are in place. Later calls then
-	// skip the unpacking, because the installation may have run since, unless they add
-	// --database.
+	// Unpacked is true once the backup's files and database are in place. Later runs of
+	// reprosign restore then skip the unpacking, because the installation may have run
+	// since. The exception is a run that adds --database.
 	Unpacked bool `json:"unpacked"`
 	Moved    bool `json:"moved"` // the restore is a move, so the log continues
-	// Loads is true if the dump is loaded into a separate server. KeepsFiles is true if
-	// only the database is restored, because the machine has survived.
+	// Loads is true if the database dump is loaded into a separate PostgreSQL server
+	// (--database). KeepsFiles is true if only the database is restored, because the
+	// machine has survived.
 	Loads      bool `json:"loads,omitzero"`
 	KeepsFiles bool `json:"keepsFiles,omitzero"`
-	// Units lists the backup's units, so that a restore can be finished without the backup file.
+	// Units lists the backup's systemd units, so that a restore can be finished without the
+	// backup file.
 	Units []string `json:"units,omitempty"`
 }
 
-// allowsMove reports whether the backup m may continue the log. ticket is checked only
-// before the restore has begun. Afterwards the recorded s.Moved applies, because a later
-// call may lack the policy that showed that the move was abandoned.
+// allowsMove reports whether the backup m may continue the log. Before the restore has
+// begun, m must name ticket, the public half of this machine's ticket. Afterwards the
+// recorded s.Moved applies, because the move may have been abandoned ([giveUpMove]), and a
+// later run may not be given the policy that shows this.
 func (s progress) allowsMove(m manifest, ticket string) bool {
 	if s.Backup.IsZero() {
 		return ticket != "" && ticket == m.MoveTo
@@ -83,7 +88,8 @@ func (s progress) allowsMove(m manifest, ticket string) bool {
 	return s.Moved && s.Backup.Equal(m.Time)
 }
 
-// giveUpMove records that an unfinished move has become a restore into a next log.
+// giveUpMove records that an unfinished move has become an ordinary restore, which starts a
+// new log instead of continuing the old one.
 func giveUpMove(p setup.Place) error {
 	state, err := readProgress(p)
 	if err != nil || !state.Moved {
@@ -112,10 +118,12 @@ func (s progress) store(p setup.Place) error {
 	return durable.Replace(workFile(p, progressName), data, private)
 }
 
-// Prepare creates a ticket at an empty place to which a machine will move, and returns the
-// value for [Options].MoveTo. A second call returns the same value. With
-// [RestoreOptions].Database, the place may have the coordinator already, and only its
-// private database moves.
+// Prepare is run on the destination of a move. It creates a ticket there, and returns its
+// public half, the value for [Options].MoveTo. A second call returns the same value.
+//
+// The destination must have no installation yet, with one exception: if
+// [RestoreOptions].Database is set, it may have a coordinator that runs its own database,
+// and only that database moves.
 func Prepare(ctx context.Context, o RestoreOptions) (string, error) {
 	place, err := locate(o.Dir)
 	if err != nil {

@@ -25,7 +25,8 @@ var (
 	unitFile = regexp.MustCompile(`^` + unitForm + `\.d(/[\w.-]+\.conf)?$`)
 )
 
-// IsUnit reports whether a name belongs to one of our units.
+// IsUnit reports whether name is a systemd service or timer whose name begins with
+// "reprosign-".
 func IsUnit(name string) bool { return unitName.MatchString(name) }
 
 // IsUnitFile reports whether path, relative to [UnitDirectory], is a drop-in of one of our
@@ -43,7 +44,7 @@ func EnabledUnits() (units []string) {
 	return units
 }
 
-// Units returns the units that init enables.
+// Units returns the systemd units that reprosign init enables for the installation.
 func (in Installation) Units() (units []string) {
 	for _, s := range in.services() {
 		units = append(units, s.Unit)
@@ -96,7 +97,7 @@ func (e Existing) Block(reason string) error {
 // Unblock undoes [Existing.Block].
 func (e Existing) Unblock() error {
 	// Always include the coordinator's data directory. Block marked it if the coordinator
-	// ran its own database then, and the settings may have changed since.
+	// ran its own database at that time, and the settings may have changed since.
 	for _, dir := range append(e.blockDirs(), e.Data.Coordinator) {
 		if err := osfile.IgnoreMissing(config.Unblock(dir)); err != nil {
 			return err
@@ -109,7 +110,7 @@ func (e Existing) Unblock() error {
 // systemd they include the settings of this machine's rebuilders for other installations.
 func (e Existing) blockDirs() []string {
 	dirs := []string{e.Public("")}
-	if e.PrivateDatabase() { // blocks the database even if the coordinator gets other settings
+	if e.PrivateDatabase() { // keeps the database blocked even if the coordinator is started with other settings
 		dirs = append(dirs, e.Data.Coordinator)
 	}
 	if e.System() {

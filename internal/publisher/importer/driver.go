@@ -19,9 +19,11 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// driver follows the releases of published packages, and requests a further try with other
-// build settings after a conflict. Each try claims the published files, which means that
-// the rebuilders must reproduce them, so no try can lead to a signature on different bytes.
+// driver follows releases that rebuild a package which a distribution has already
+// published. If such a release ends in conflict, because the builds failed or gave other
+// files, the driver requests a further try: a new release with other build settings. Each
+// try claims the published files, which means that the rebuilders must reproduce them, so
+// no try can lead to a signature on different bytes.
 type driver struct {
 	client   *publisher.Client
 	catalogs archive.Catalogs
@@ -109,7 +111,8 @@ func (d *driver) awaitCause(ctx context.Context, r *query.Release, deadline time
 	return query.Inquiry{Conn: d.client.Conn, Until: time.Now().Add(timeout), Waiting: waiting}.Complete(ctx, r)
 }
 
-// submit requests a release. replaces is zero unless it is a further try.
+// submit requests a release. For a further try, replaces is the release that ended in
+// conflict; otherwise it is zero.
 func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attest.Digest) (publisher.Submitted, error) {
 	s, err := d.client.Submit(ctx, r)
 	if err != nil {
@@ -160,7 +163,8 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	group, groupCtx := errgroup.WithContext(ctx)
 	for i, s := range b.Releases {
 		// Only a published package has a Try.Name, and can get further tries. While a
-		// request is queued, its digest stands in for the release id.
+		// request is queued, its digest stands in for the release id. s.Earlier means that
+		// an existing release was reused.
 		switch {
 		case s.Earlier:
 			c.Progress.Hintf("if this is interrupted, continue with reprosign wait %v", s.Release)
