@@ -233,15 +233,15 @@ func (k keyringKey) checkAt(made time.Time) error {
 	if k.refused != nil {
 		return k.refused
 	}
-	retired, revoked := endByRevocation(k.revocations)
+	retiredAt, revoked := endByRevocation(k.revocations)
 	at := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 	switch {
 	case revoked:
 		return errors.New("is revoked")
 	case made.Before(k.key.CreationTime):
 		return fmt.Errorf("was made at %s, after the signature of %s", at(k.key.CreationTime), at(made))
-	case !retired.IsZero() && !made.Before(retired):
-		return fmt.Errorf("was revoked at %s, before the signature of %s", at(retired), at(made))
+	case !retiredAt.IsZero() && !made.Before(retiredAt):
+		return fmt.Errorf("was revoked at %s, before the signature of %s", at(retiredAt), at(made))
 	case !k.expires.IsZero() && made.After(k.expires):
 		return fmt.Errorf("expired at %s, before the signature of %s; if it was renewed, use a newer keyring", at(k.expires), at(made))
 	}

@@ -21,13 +21,13 @@ func (e *examiner) checkReady(ctx context.Context) error {
 	if err := e.checkLedgerReady(ctx); err != nil {
 		return err
 	}
-	s := e.settings
+	effective := e.settings
 	if current, err := e.file.read(); err == nil {
-		s = current
+		effective = current
 	}
 	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
 	defer cancel()
-	return checkDeviceWorks(func() error { return probeDevice(ctx, e.device, s.Certificates) }, e.service.Signatures)
+	return checkDeviceWorks(func() error { return probeDevice(ctx, e.device, effective.Certificates) }, e.service.Signatures)
 }
 
 // checkLedgerReady returns an error if the ledger has halted or stays busy for
@@ -42,8 +42,8 @@ func (e *examiner) checkLedgerReady(ctx context.Context) error {
 	if err != nil {
 		return errors.New("the signer has not read the whole log")
 	}
-	if unnamed := health.OfOwnKey("signer", e.key, newest.SignerKey); len(unnamed) > 0 {
-		return errors.New(unnamed[0].Text)
+	if problems := health.OfOwnKey("signer", e.key, newest.SignerKey); len(problems) > 0 {
+		return errors.New(problems[0].Text)
 	}
 	return nil
 }

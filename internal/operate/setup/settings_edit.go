@@ -161,19 +161,19 @@ func (f *settingsFile) setNumber(name string, n int) {
 // line, as a dotted key, or inline.
 func (f *settingsFile) insert(name, value string) {
 	section := name[:strings.LastIndex(name, ".")+1]
-	before, found := f.last(func(other string) bool { return other[:strings.LastIndex(other, ".")+1] == section })
+	previous, found := f.last(func(other string) bool { return other[:strings.LastIndex(other, ".")+1] == section })
 	if !found {
 		f.fail(fmt.Errorf("the table of setting %s is missing", name))
 		return
 	}
-	at := before.end
+	at := previous.end
 	separator := ", "
-	if !before.inline {
+	if !previous.inline {
 		rest, _, _ := bytes.Cut(f.text[at:], []byte("\n"))
 		at += len(bytes.TrimSuffix(rest, []byte("\r")))
 		separator = "\n"
 	}
-	f.splice(at, at, separator+before.prefix+strings.TrimPrefix(name, section)+" = ", value)
+	f.splice(at, at, separator+previous.prefix+strings.TrimPrefix(name, section)+" = ", value)
 }
 
 // addToList appends value to the list name, unless the list already has it. The list must
