@@ -17,9 +17,9 @@ import (
 // keyCheckTime limits the request for newer policies in [Agent.CheckKey].
 const keyCheckTime = 5 * time.Second
 
-// CheckKey returns an error if the newest policy has another key for the agent's rebuilder.
-// The agent leaves the tasks under such a policy on the bus, for an agent with the right
-// key. It is not an error if the policy does not have the rebuilder.
+// CheckKey returns an error if the newest policy lists the agent's rebuilder with a key
+// other than the agent's. The agent leaves the tasks under such a policy on the bus, for an
+// agent with the right key. It is not an error if the policy does not list the rebuilder.
 func (a *Agent) CheckKey(ctx context.Context) error {
 	if a.checkKeyIn(a.Trust.Newest()) == nil {
 		return nil
@@ -33,7 +33,7 @@ func (a *Agent) CheckKey(ctx context.Context) error {
 	return a.checkKeyIn(a.Trust.Newest())
 }
 
-// checkKeyIn returns an error if a policy has another key for the agent's rebuilder.
+// checkKeyIn is like [Agent.CheckKey], but checks only p.
 func (a *Agent) checkKeyIn(p *policy.Version) error {
 	if r, err := p.Rebuilder(a.Name); err == nil && r.Key.String() != a.Key.VerifierKey.String() {
 		return fmt.Errorf("policy %d has the key %v for rebuilder %s, but its configuration has %v; correct the setting key and restart the rebuilder",
@@ -43,11 +43,12 @@ func (a *Agent) checkKeyIn(p *policy.Version) error {
 }
 
 // withKey calls sign, and retries while the key in ssh-agent is unavailable, so that a
-// finished build is not lost. It gives up with a fault when ctx or the release ends, or at
-// the time until.
+// finished build is not lost. It gives up with a [backend.Fault] when ctx is done, when the
+// release of j is withdrawn or expires, or at the time until.
 func (a *Agent) withKey(ctx context.Context, j *job, until time.Time, sign func() error) error {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
+	// Copy the agent's initial backoff state.
 	pauses := a.resubscribe
 	for {
 		err := sign()

@@ -124,8 +124,9 @@ func (a *Agent) verifyTask(ctx context.Context, t bus.Task) (*job, error) {
 // normal, because the bus delivers every task to all rebuilders.
 var errForOthers = errors.New("the release is for other rebuilders")
 
-// checkInvited returns an error unless the policy asks this rebuilder to vote on j, with
-// the agent's key, and that key is valid both at the time at and at the release's opening.
+// checkInvited returns an error unless p asks this rebuilder to vote on j and lists the
+// agent's key for it. The key must be valid at the time at, and must not have become valid
+// only after the release was opened.
 func (a *Agent) checkInvited(p *policy.Version, s *policy.Suite, j *job, at attest.Time) error {
 	architecture := j.request.Architecture
 	for _, r := range p.Invited(s, architecture) {
@@ -173,8 +174,10 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 	return v, nil
 }
 
-// refreshPolicies asks the coordinator for the signed policies that follow the newest policy that the agent
-// knows. If the admins have signed a policy that this version of the program cannot read, the agent halts.
+// refreshPolicies asks the coordinator for the signed policies that follow the newest
+// policy that the agent knows, and for any earlier policies that the agent lacks. If the
+// admins have signed a policy that this version of the program cannot read, the agent
+// halts.
 func (a *Agent) refreshPolicies(ctx context.Context) error {
 	known := a.Trust.Newest().Serial
 	if !isCompleteChain(a.Trust) {

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
-// Shell scripts for [runAsRoot]. $1 is the new root directory, and $2 is its base.
+// These shell scripts run under [runAsRoot]. $1 is the new root directory, and $2 is the
+// root directory from which it is derived.
 const (
 	copyRoot = `exec cp -a --reflink=auto -- "$2/." "$1"`
 	linkRoot = `exec cp -a --link -- "$2/." "$1"`
@@ -21,12 +22,14 @@ const (
 	// path. The state includes the inode's ctime, which no program can set. The other
 	// fields reveal a change within one tick of the file system's clock.
 	listFiles = `exec find "$1" -type f -printf '%i %C@ %T@ %s %m %U %G\0%P\0'`
+	// linkFiles reads NUL-terminated paths from standard input, and replaces each file in
+	// $1 with a hard link to the file in $2.
 	linkFiles = `cd "$2" && exec xargs -0 -r cp --link --no-dereference --remove-destination --parents -t "$1" --`
 )
 
 // DeriveRoot fills the empty directory dir with the contents of the root directory base,
-// and calls change, which may run commands with Spec.Install in dir. Both paths must be
-// absolute and on the same file system.
+// and calls change, which may modify dir, for example by installing packages with
+// Spec.Install. Both paths must be absolute and on the same file system.
 //
 // change works on a copy, so it cannot affect base. Afterwards the regular files that it
 // did not modify are replaced by hard links to the files in base, to save space. From then

@@ -18,9 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// Names in the directories draft and pending. Changes to a repository collect in draft.
-// [Repository.Keep] renames it to pending, which survives the end of the process, and
-// [Repository.Publish] applies it.
+// These are the entries of the directories draft and pending. Changes to a repository
+// collect in draft. [Repository.Keep] renames draft to pending, which survives the end of
+// the process, and [Repository.Publish] applies it.
 const (
 	changeFile = "change.json"
 	addedFiles = "added" // directory
@@ -35,8 +35,8 @@ type change struct {
 	Removed []string  `json:"removed"` // packages to delete, unless an index may still list them
 	// Note is the caller's opaque data from [Repository.Keep].
 	Note []byte `json:"note"`
-	// Replaces has the names below dists under which clients get the [Predecessor], another
-	// tool's index that this index replaces.
+	// Replaces lists the directories below dists, such as stable, that serve the
+	// [Predecessor]: another tool's index, which this index replaces.
 	Replaces []string `json:"replaces,omitempty"`
 }
 
@@ -72,7 +72,7 @@ func (r *Repository) rename(from, to string) error {
 // Pending is an index that [Repository.Keep] has stored, and that is neither published nor
 // discarded yet.
 type Pending struct {
-	Path string // as from [Repository.Write]
+	Path string // the index file, as [Repository.Write] returned it
 	Date time.Time
 	Note []byte
 }
@@ -147,13 +147,15 @@ func (r *Repository) removeDraft() error {
 }
 
 // maxPreparedAge is how long the work of [Repository.Prepare] stays usable; after that,
-// publishing repeats it. Replaced lists stay available to clients for a fixed period, which
-// starts at Prepare. Any delay until the index is really replaced would shorten that
-// period.
+// publishing repeats it. Clients can fetch the previous index's package lists for a fixed
+// period that starts at Prepare, so a delay between Prepare and Publish shortens the period
+// that they get.
 const maxPreparedAge = time.Minute
 
-// Prepare does the part of [Repository.Publish] that needs no signature, so that a caller can do it while the
-// pending index is being signed. Clients see no change. If Prepare fails, Publish repeats the work and returns the error.
+// Prepare adds to the pending index the files that clients of earlier indexes still need.
+// This part of [Repository.Publish] needs no signature, so a caller can do it while the
+// index is being signed. Clients see no change. If Prepare fails, Publish repeats the work
+// and returns the error.
 func (r *Repository) Prepare() {
 	began := time.Now()
 	if r.writer.prepare(r.indexDir(r.change.Number)) == nil {
@@ -161,9 +163,10 @@ func (r *Repository) Prepare() {
 	}
 }
 
-// Publish replaces the published index by the one that [Repository.Write] wrote, or that is
-// pending, together with all files in its directory. If Write returned no path, Publish
-// keeps the index and applies only the changes to package files, such as added signatures.
+// Publish makes the index that [Repository.Write] wrote, or the pending index, the
+// published one, together with all files in its directory. If Write returned no path,
+// Publish keeps the published index and applies only the changes to package files, such as
+// added signatures.
 func (r *Repository) Publish() error {
 	if !r.kept {
 		if err := r.Keep(nil); err != nil {
@@ -191,6 +194,7 @@ func (r *Repository) publish() error {
 		}
 	}
 	gone := r.change.Removed
+	// The change is applied, so Discard only cleans up and reloads.
 	if err := r.Discard(); err != nil {
 		return err
 	}
@@ -216,7 +220,7 @@ func (r *Repository) moveAddedFrom(dir string) error {
 		if err := webfile.MakeDirectory(filepath.Dir(to)); err != nil {
 			return err
 		}
-		if err := move(from, to); err != nil && !errors.Is(err, fs.ErrNotExist) { // it was moved before
+		if err := move(from, to); err != nil && !errors.Is(err, fs.ErrNotExist) { // a missing file was moved by an earlier attempt
 			return err
 		}
 	}
