@@ -112,9 +112,9 @@ func (p *policyPath) checkProof(logged loggedDecision, why error) (string, error
 		if err != nil {
 			return "", err
 		}
-		if by, trusted := p.isTrustedCheckpoint(end.Checkpoint); trusted {
+		if cosignatures, trusted := p.isTrustedCheckpoint(end.Checkpoint); trusted {
 			detail, err := p.checkLoggedBeforeEnd(logged, decision, end)
-			return detail + describeCosigners(by), err
+			return detail + describeCosigners(cosignatures), err
 		}
 	}
 	return "", needsProof("it was decided under policy %d, and its proof is not signed by the log key and the witnesses of the trust file, with policy %d",
@@ -127,8 +127,8 @@ func (p *policyPath) isTrustedCheckpoint(checkpoint []byte) ([]translog.Cosignat
 	if _, err := translog.OpenCheckpoint(checkpoint, p.pinned.Log.Key); err != nil {
 		return nil, false
 	}
-	_, by, err := witnessTime(p.trustedWitnesses, checkpoint)
-	return by, err == nil
+	_, cosignatures, err := witnessTime(p.trustedWitnesses, checkpoint)
+	return cosignatures, err == nil
 }
 
 // checkLoggedBeforeEnd verifies the inclusion proofs decision and end, and checks that the

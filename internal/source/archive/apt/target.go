@@ -107,18 +107,18 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 // is looked up first as a source and then as a binary package, and otherwise in the
 // opposite order.
 func (a *Catalog) sourcesMeant(u purl.URL) []*source {
-	finds := []func(string) []*source{a.sourcesOf, a.sourcesNamed}
+	lookups := []func(string) []*source{a.sourcesOf, a.sourcesNamed}
 	switch u.Arch {
 	case purl.ArchSource:
-		finds = finds[1:]
+		lookups = lookups[1:]
 	case "":
-		slices.Reverse(finds)
+		slices.Reverse(lookups)
 	}
-	ofPackage := func(b *binary) bool { return b.version == u.Version && u.Arch != purl.ArchSource }
-	for _, find := range finds {
-		meant := slices.DeleteFunc(slices.Clone(find(u.Name)), func(s *source) bool {
+	isWantedBinary := func(b *binary) bool { return b.version == u.Version && u.Arch != purl.ArchSource }
+	for _, lookup := range lookups {
+		meant := slices.DeleteFunc(slices.Clone(lookup(u.Name)), func(s *source) bool {
 			return u.Source != "" && s.name != u.Source ||
-				u.Version != "" && s.version != u.Version && !slices.ContainsFunc(a.publishedFrom(s), ofPackage)
+				u.Version != "" && s.version != u.Version && !slices.ContainsFunc(a.publishedFrom(s), isWantedBinary)
 		})
 		if len(meant) > 0 {
 			return meant
