@@ -11,8 +11,9 @@ import (
 )
 
 // examineApproved is [auditor.examine] for a decision by approval, which permits signing a
-// file or Git tag that people approved and nobody rebuilt. It returns one alarm: an
-// announcement, unless the decision is invalid or was logged after its policy had ended.
+// file or Git tag that people approved and nobody rebuilt. It returns exactly one alarm.
+// For a valid decision, the alarm only announces the approval. Otherwise it reports that
+// the decision is invalid or was logged after its policy had ended.
 func (a *auditor) examineApproved(entry int64, fact *translog.Fact) []Alarm {
 	cause := fmt.Sprintf("entry %d", entry)
 	d, _ := fact.ApprovedDecision() // the follower has parsed it
@@ -46,10 +47,10 @@ func (a Alarm) withApproval(entry int64, d attest.ApprovedDecision) Alarm {
 	return a
 }
 
-// checkNotWithdrawnBefore returns an error if on is a decision by approval, and a
-// withdrawal of its file was logged before the decision and still applies. The signer must
-// have known of that withdrawal, because it signs only after it has read the log up to its
-// decision.
+// checkNotWithdrawnBefore returns an error if the subject on is a decision by approval
+// whose file had been withdrawn earlier in the log, and the withdrawal still applies. The
+// signer must have known of that withdrawal, because it signs only after it has read the
+// log up to its decision.
 func (a *auditor) checkNotWithdrawnBefore(on subject) error {
 	d, known := a.follower.ApprovedDecision(on.Approved)
 	w, withdrawn := a.follower.WithdrawnFile(d.Approval.SHA256)

@@ -94,15 +94,15 @@ func needsProof(format string, args ...any) error {
 	return staleError{fmt.Errorf("%w: %s", ErrNeedsProof, fmt.Sprintf(format, args...))}
 }
 
-// staleError makes an error also match [policy.ErrStale], by which existing callers
-// recognize outdated evidence.
+// staleError makes an error also match [policy.ErrStale], by which callers recognize
+// outdated evidence.
 type staleError struct{ error }
 
 func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} }
 
 // checkProof uses the evidence's [Proof] to verify that the decision was logged before its
-// policy ended. why is the reason that the decision does not satisfy the pinned policy, and
-// is reported if there is no proof.
+// policy ended, and returns a description of what it verified. why is the reason that the
+// decision does not satisfy the pinned policy, and is reported if there is no proof.
 func (p *policyPath) checkProof(logged loggedDecision, why error) (string, error) {
 	if p.proof == nil {
 		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
@@ -147,7 +147,7 @@ func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decision, end t
 	}
 	// The end must be the entry of the immediate successor, which is the first policy that
 	// Since returns. A later policy's entry would also admit decisions that were forged
-	// between the two.
+	// between the entries of those two policies.
 	next := p.chain.Since(p.own.Serial)[0]
 	if leaf, err = p.recordLeaf(next); err != nil {
 		return "", err

@@ -11,9 +11,10 @@ import (
 // the signature of such a file would also sign an index. It parses the newc format, which
 // rpm packages use, and falls back to checkRest for other headers.
 //
-// pacman rejects a database that has a file whose path does not name a package, so the
-// search ends at such a file. That need not be the first file: the packaging tool nfpm
-// writes absolute paths, which pacman does not reject reliably.
+// pacman rejects a whole database if the path of one of its files does not begin with
+// NAME-VERSION-RELEASE, so the archive is safe as soon as such a file is found. That need
+// not be the first file: the packaging tool nfpm writes absolute paths, which pacman does
+// not reject reliably.
 func checkCpio(r *bufio.Reader) error {
 	for {
 		m, ok := peekCpioMember(r)

@@ -112,8 +112,8 @@ func (s *Signer) isOnThisMachine() (bool, error) {
 }
 
 // Administers reports whether this signer is responsible for changing and backing up its
-// NetHSM. It returns false for a signer that was set up with reprosign join, which leaves a
-// request file, and that has none of the administrative secrets.
+// NetHSM. It returns false only if the signer has none of the administrative secrets and
+// was set up with reprosign join, as the request file of that command shows.
 func (s *Signer) Administers() bool {
 	return !osfile.NameExists(s.Place().requestOf(signerName)) || s.hasAdminSecrets()
 }
@@ -201,9 +201,9 @@ func (s *Signer) entryOf(id string) settings.Certificate {
 	return entry
 }
 
-// addKey gives the signer the key id, and returns its certificate. First certify creates or
-// imports the key in the HSM, then the certificate is written, and then the settings name
-// it. Steps that are already done are skipped.
+// addKey adds the key called id to the signer, and returns its certificate. First certify
+// creates or imports the key in the HSM, then addKey writes the certificate, and then it
+// adds the certificate to the settings. Steps that are already done are skipped.
 //
 // imported is the fingerprint of the key that certify would import, or empty. If the signer
 // has this key under another id, that id is used, because the HSM's signature count is
@@ -249,9 +249,10 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	return c, nil
 }
 
-// restrictToKey wraps certify so that it fails if entry has a device id other than name,
-// and the certificate is not for the key with that id. This keeps a lost certificate from
-// being replaced with the certificate of another key.
+// restrictToKey wraps certify so that it fails unless the new certificate is for the key
+// entry.Key. This keeps a lost certificate from being replaced with the certificate of
+// another key. name is the user's name for the key. If entry.Key is that name, and not an
+// id from the device, nothing is compared.
 func (s *Signer) restrictToKey(name string, entry settings.Certificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
 		data, err := certify(ctx)
@@ -266,7 +267,7 @@ func (s *Signer) restrictToKey(name string, entry settings.Certificate, certify 
 	}
 }
 
-// addTable appends entry to the settings file as a table [[setting]]. The file keeps its
+// addTable appends entry to the settings file as a table [[name]]. The file keeps its
 // comments, mode and owner.
 func (s *Signer) addTable(name string, entry settings.KeyFile) error {
 	if err := s.appendTable(name, entry); err != nil {

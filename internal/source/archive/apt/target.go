@@ -19,10 +19,11 @@ import (
 // IsBuildInfo reports whether a path names a .buildinfo.
 func IsBuildInfo(path string) bool { return strings.EqualFold(filepath.Ext(path), ".buildinfo") }
 
-// CompleteTarget fills in t from arg, a package URL or the path of a .buildinfo. The
-// architecture in a package URL, which must already be in t, selects the kind of packages
-// to build. A .buildinfo is read into t.BuildInfo. If t.Machine is empty, it is set to the
-// architecture that arg names, or else to this machine's.
+// CompleteTarget fills in t from arg, a package URL or the path of a .buildinfo. For a
+// package URL, the caller must have set t.Architecture from it, which selects
+// architecture-dependent or architecture-independent packages. A .buildinfo is read into
+// t.BuildInfo. If t.Machine is empty, it is set to the architecture that arg names, or else
+// to this machine's.
 func CompleteTarget(t *archive.Target, arg string) error {
 	if !purl.Is(arg) {
 		return completeFromBuildInfo(t, arg)
@@ -59,9 +60,11 @@ func completeFromBuildInfo(t *archive.Target, path string) error {
 	return nil
 }
 
-// Resolve implements [archive.Catalog]. The package URL of t selects among the archives,
-// and between a source package and a binary package of the same name. A version that no
-// index lists is left to Plan.
+// Resolve implements [archive.Catalog]. It finds the source package that the package URL of
+// t means, which selects among the archives, and between a source package and a binary
+// package of the same name. If Plan would otherwise choose another source, Resolve changes
+// the name and version in t. It does not report a package or version that no index lists;
+// Plan does.
 func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	u := t.URL
 	if u.Type == "" {
@@ -73,6 +76,7 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 		fits[x] = archive.FitOf(u, x.described())
 		all = append(all, fits[x])
 	}
+	// preferred is the source that Plan would choose from the name and version alone.
 	preferred, findErr := a.find(t.Name, t.Version)
 	if findErr != nil {
 		return t, a.config.Accept(u, all)
@@ -92,7 +96,8 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	if err := a.config.Accept(u, []archive.Fit{fits[s.list.index]}); err != nil || s == preferred {
 		return t, err
 	}
-	// Plan takes only a name and a version, and another archive may have the same ones.
+	// Plan takes only a name and a version, so check that these do not lead it to different
+	// packages in another archive.
 	t.Name = s.name
 	t.Version = s.version
 	planned, err := a.find(t.Name, t.Version)
@@ -102,10 +107,12 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	return t, err
 }
 
-// sourcesMeant returns the sources that match the name, version and source of u. If u's
-// architecture is "source", its name must be a source's. Without an architecture, the name
-// is looked up first as a source and then as a binary package, and otherwise in the
-// opposite order.
+// sourcesMeant returns the source packages that match the name, version and source of u.
+// How it looks up the name depends on u's architecture:
+//
+//   - "source": only as a source package;
+//   - none: as a source package, then as a binary package;
+//   - any other: as a binary package, then as a source package.
 func (a *Catalog) sourcesMeant(u purl.URL) []*source {
 	lookups := []func(string) []*source{a.sourcesOf, a.sourcesNamed}
 	switch u.Arch {
