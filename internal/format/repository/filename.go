@@ -108,7 +108,7 @@ func cutPackageName(stem, name string) (rest string, found bool) {
 // and returns it separately. architecture is empty if there is none.
 func (p PackageFile) cutArchitecture(text string) (rest, architecture string) {
 	for _, separator := range []string{"_", "-", "."} {
-		if rest, isOwn := strings.CutSuffix(text, separator+p.Architecture); isOwn {
+		if rest, found := strings.CutSuffix(text, separator+p.Architecture); found {
 			return rest, p.Architecture
 		}
 	}
