@@ -42,6 +42,9 @@ func ReadTrust(path string) (evidence.Trust, error) {
 // ErrNotBundle means that a file that was given as evidence has other content.
 var ErrNotBundle = errors.New("not an evidence bundle")
 
+// ReadBundle reads the evidence of a release without verifying it. Content that does not
+// parse as such evidence yields a [failure.Unverified] error.
+//
 // A bundle can be reduced: it then omits the signatures over rpm headers, for the sake of
 // older verifiers. ReadBundle restores them if the matching RELEASE.rpm-evidence.json is in
 // the same directory.

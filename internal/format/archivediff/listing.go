@@ -27,9 +27,9 @@ var (
 	errTooLarge       = fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
 )
 
-// significantModeBits are the mode bits whose change counts as more than metadata. 0o102
-// makes a file executable for its owner or writable for everyone. The other permission bits
-// depend on the packer's umask.
+// significantModeBits are the mode bits whose change counts as more than metadata. 0o100
+// makes a file executable for its owner, and 0o002 makes it writable for everyone. The
+// other permission bits depend on the packer's umask.
 const significantModeBits = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o102
 
 // member describes an archive entry. It stores digests instead of strings, because an
@@ -93,8 +93,9 @@ type listing struct {
 	// order has the names in the order of the archive, including duplicates.
 	order     []string
 	nameBytes int // total length of all names
-	unpacked  int64
-	sampler   *sampler // may be nil
+	// unpacked counts the bytes of content that have been read.
+	unpacked int64
+	sampler  *sampler // collects the start of selected members; may be nil
 }
 
 func (l *listing) add(name string, m member) error {

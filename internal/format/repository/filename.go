@@ -24,6 +24,7 @@ type PackageFile struct {
 // InspectFor is like [Repository.Inspect] for the format kind, but needs no open
 // repository.
 func InspectFor(kind policy.IndexFormat, path string) (PackageFile, error) {
+	// Inspect uses only the format, so the directory and the index name are placeholders.
 	r, err := locate("", kind, "any")
 	if err != nil {
 		return PackageFile{}, err

@@ -6,10 +6,11 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// OutdatedTrust describes the consequence of keeping an old trust file, the file with the
-// policy that a verifier trusts. pinned is that policy, and current is the policy in force.
-// It returns "" if the file needs no update, which is the usual case, because verifiers
-// follow later policies.
+// OutdatedTrust describes the drawback of keeping an old trust file, the file with the
+// policy that a verifier trusts. The result is a phrase without a subject, such as "still
+// accepts the stolen key". pinned is the policy in that file, and current is the policy in
+// force. It returns "" if the file needs no update, which is the usual case, because
+// verifiers follow later policies.
 func OutdatedTrust(pinned, current *policy.Policy) string {
 	switch {
 	case slices.ContainsFunc(current.Stolen, func(s policy.Stolen) bool { return !declaresTheft(pinned, s) }):
@@ -23,6 +24,8 @@ func OutdatedTrust(pinned, current *policy.Policy) string {
 	}
 }
 
+// declaresTheft reports whether p declares s.Key stolen, from the log index s.Since or
+// earlier.
 func declaresTheft(p *policy.Policy, s policy.Stolen) bool {
 	_, known := p.StolenAt(s.Key, s.Since)
 	return known
