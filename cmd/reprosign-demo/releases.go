@@ -98,9 +98,9 @@ func (d *demo) findRelease(name string) *release {
 
 // architecture returns Debian's name for this machine's architecture.
 func architecture() (string, error) {
-	words := map[string]string{"amd64": "amd64", "arm64": "arm64", "386": "i386", "arm": "armhf", "ppc64le": "ppc64el", "riscv64": "riscv64", "s390x": "s390x", "loong64": "loong64"}
-	if word, ok := words[runtime.GOARCH]; ok {
-		return word, nil
+	debianNames := map[string]string{"amd64": "amd64", "arm64": "arm64", "386": "i386", "arm": "armhf", "ppc64le": "ppc64el", "riscv64": "riscv64", "s390x": "s390x", "loong64": "loong64"}
+	if name, ok := debianNames[runtime.GOARCH]; ok {
+		return name, nil
 	}
 	return "", errors.New("this machine's architecture, " + runtime.GOARCH + ", is not supported by the demo")
 }

@@ -84,9 +84,9 @@ func ServerConfig(p *policy.Policy, o ServerOptions) (string, error) {
 // the same order, so that they give the same accounts. It returns false if either list is
 // invalid.
 func SameParties(a, b *policy.Policy) bool {
-	ofA, errA := membersOf(a)
-	ofB, errB := membersOf(b)
-	return errA == nil && errB == nil && slices.Equal(ofA, ofB)
+	membersA, errA := membersOf(a)
+	membersB, errB := membersOf(b)
+	return errA == nil && errB == nil && slices.Equal(membersA, membersB)
 }
 
 // membersOf lists the parties that have a key for NATS, in the order of the policy.
