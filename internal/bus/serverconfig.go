@@ -16,6 +16,7 @@ import (
 // maxPayload is the max_payload of the server: a full message and its headers.
 const maxPayload = MaxMessage + 4<<10
 
+// serverPingPause is the interval at which the server pings its clients.
 const serverPingPause = 2 * time.Second
 
 // ServerOptions are the parts of a NATS configuration that no policy decides.

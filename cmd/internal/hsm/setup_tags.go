@@ -15,7 +15,7 @@ import (
 )
 
 // retiredTag is the tag of keys that nobody should use. Such keys need some tag, because
-// every operator of the namespace can use a key without tags.
+// every NetHSM user with the role Operator in the namespace can use a key without tags.
 const retiredTag = "retired"
 
 // compareTagsAndKeys compares the tags of the operator, the signer's user on the NetHSM,
@@ -103,6 +103,7 @@ func (s *survey) reportUnneededKeys(ctx context.Context) error {
 	return nil
 }
 
+// addKeyTag plans to give key id the tag, unless its current tags include it.
 func (s *survey) addKeyTag(id, tag string, tags []string) {
 	if !slices.Contains(tags, tag) {
 		s.addChangeAs(s.NamespaceAdmin, "key "+id+" lacks the tag "+tag, "give key "+id+" the tag "+tag,

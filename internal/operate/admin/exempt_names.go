@@ -156,7 +156,9 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 		} else {
 			added = append(added, name)
 		}
-		if a.Envelope == nil { // x must be newer, even within a second or with a slow clock
+		// x is not signed yet, so date it after the exemption it replaces, even within the
+		// same second or with a slow clock.
+		if a.Envelope == nil {
 			x.At = max(x.At, before.At.Add(time.Second))
 		}
 	}
