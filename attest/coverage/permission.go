@@ -94,9 +94,9 @@ func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 		if higher.Rollback != m.Rollback || !pf.isAbove(m, higher.entry.Version, higher.entry.Architecture) {
 			continue
 		}
-		found := pf.now.directoriesOf(higher.matches)
+		higherDirs := pf.now.directoriesOf(higher.matches)
 		for _, dir := range pf.now.directoriesOf(m.matches) {
-			if !isInSameComponent(dir, higher.entry.Architecture, found) {
+			if !isInSameComponent(dir, higher.entry.Architecture, higherDirs) {
 				return false
 			}
 		}
@@ -107,13 +107,13 @@ func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 // isInSameComponent reports whether machines of the given architecture find a file in the
 // component to which the list directory dir belongs. found holds the directories of the
 // lists that have the file.
-func isInSameComponent(dir, architecture string, found []string) bool {
+func isInSameComponent(dir, architecture string, fileDirs []string) bool {
 	// Without binary-ARCHITECTURE directories, the file must be in dir itself.
 	if !strings.HasPrefix(path.Base(dir), "binary-") {
-		return slices.Contains(found, dir)
+		return slices.Contains(fileDirs, dir)
 	}
 	ownList := path.Join(path.Dir(dir), "binary-"+architecture)
-	return slices.Contains(found, ownList) || architecture == archAll && slices.Contains(found, dir)
+	return slices.Contains(fileDirs, ownList) || architecture == archAll && slices.Contains(fileDirs, dir)
 }
 
 // accountsForHigherOffers reports whether m accounts for each file in the last signed index
@@ -121,14 +121,14 @@ func isInSameComponent(dir, architecture string, found []string) bool {
 // Alternatively, it lists the file under Entries or Beside, and the file stays in its list.
 // A release that came after the rollback fails both tests.
 func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
-	for at, files := range pf.signed {
+	for place, files := range pf.signed {
 		for _, p := range files {
-			if !pf.isAbove(m, p.identity.version(), at.architecture) || slices.Contains(m.Replaces, p.sha256) {
+			if !pf.isAbove(m, p.identity.version(), place.architecture) || slices.Contains(m.Replaces, p.sha256) {
 				continue
 			}
 			isEntry := slices.ContainsFunc(m.Entries, func(e attest.RollbackEntry) bool { return e.SHA256 == p.sha256 })
 			isKnown := isEntry || slices.Contains(m.Beside, p.sha256)
-			stays := slices.ContainsFunc(pf.now[at], func(q *listedFile) bool { return isUnchanged(q, p) })
+			stays := slices.ContainsFunc(pf.now[place], func(q *listedFile) bool { return isUnchanged(q, p) })
 			if !isKnown || !stays {
 				return false
 			}
@@ -189,7 +189,7 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 // that rest on stolen keys name p, the result is exemptionByThief, so that p must leave.
 // Otherwise the result is x.
 func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
-	reason := x
+	effective := x
 	for _, m := range e.permissions[p.identity.name()] {
 		if m.entry.SHA256 != p.sha256 {
 			continue
@@ -197,7 +197,7 @@ func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
 		if !m.Stolen {
 			return exemption{}
 		}
-		reason = exemptionByThief
+		effective = exemptionByThief
 	}
-	return reason
+	return effective
 }

@@ -48,7 +48,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
   reprosign status hello_2.10-3_amd64.deb -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			t, parseErr := query.ParseRelease(args[0])
+			target, parseErr := query.ParseRelease(args[0])
 			// An argument that looks like the name of a missing file may be the name of a
 			// source, which only the coordinator can tell.
 			if parseErr != nil && (!errors.Is(parseErr, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
@@ -67,9 +67,9 @@ This command prints what the coordinator answers. To verify the evidence, use re
 				if newest == nil {
 					return failure.Advise(parseErr, "no source of this name has a release either")
 				}
-				t = query.Submitted(newest.Release, newest.Request)
+				target = query.Submitted(newest.Release, newest.Request)
 			}
-			err = a.printStatusOfAll(ctx, conn, t, output)
+			err = a.printStatusOfAll(ctx, conn, target, output)
 			// The argument names something other than a release, such as an approval or an
 			// index.
 			if other, ok := errors.AsType[*query.NoReleaseError](err); ok {
@@ -85,8 +85,8 @@ This command prints what the coordinator answers. To verify the evidence, use re
 
 // printStatusOfAll prints the status of the releases that t names. For JSON output, t must
 // name a single release.
-func (a *app) printStatusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, output string) (err error) {
-	targets := []query.Target{t}
+func (a *app) printStatusOfAll(ctx context.Context, conn *bus.Conn, target query.Target, output string) (err error) {
+	targets := []query.Target{target}
 	if output == "text" { // JSON is one document, about one release
 		if targets, err = query.ResolveAll(ctx, targets, conn, query.ToShow, a.Notef); err != nil {
 			return err
@@ -100,8 +100,8 @@ func (a *app) printStatusOfAll(ctx context.Context, conn *bus.Conn, t query.Targ
 	return nil
 }
 
-func (a *app) printStatus(ctx context.Context, conn *bus.Conn, t query.Target, output string) error {
-	r, err := t.Show(ctx, conn, a.Notef)
+func (a *app) printStatus(ctx context.Context, conn *bus.Conn, target query.Target, output string) error {
+	r, err := target.Show(ctx, conn, a.Notef)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (a *app) printStatus(ctx context.Context, conn *bus.Conn, t query.Target, o
 	if err != nil {
 		return err
 	}
-	d.Build = t.Build
+	d.Build = target.Build
 	if err := a.inquiry(conn).Complete(ctx, d); err != nil {
 		a.Warnf("the likely cause and the page of the release are not known: %v", err)
 	}
