@@ -57,9 +57,10 @@ func (m permission) replaces(file attest.Key) bool {
 	return slices.ContainsFunc(m.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
 }
 
-// passes reports whether the rollback permits going below file, which left the index at the
-// time left. It does if the file had left when the rollback was written, or if the rollback
-// lists it under Replaces and it left before the rollback ended.
+// passes reports whether the rollback lets the index go back past file, which left the
+// index at the time left. It does if the file had already left when the rollback was
+// written, or if the rollback lists it under Replaces and it left before the rollback
+// ended.
 func (m permission) passes(file attest.Key, left attest.Time) bool {
 	return left <= m.At || left < m.Until && m.replaces(file)
 }
@@ -105,8 +106,8 @@ func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 }
 
 // isInSameComponent reports whether machines of the given architecture find a file in the
-// component to which the list directory dir belongs. found holds the directories of the
-// lists that have the file.
+// same component as dir. dir is the directory of a package list, such as main/binary-amd64.
+// fileDirs holds the directories of the lists that have the file.
 func isInSameComponent(dir, architecture string, fileDirs []string) bool {
 	// Without binary-ARCHITECTURE directories, the file must be in dir itself.
 	if !strings.HasPrefix(path.Base(dir), "binary-") {
@@ -117,9 +118,13 @@ func isInSameComponent(dir, architecture string, fileDirs []string) bool {
 }
 
 // accountsForHigherOffers reports whether m accounts for each file in the last signed index
-// that is above its entry. The rollback must list such a file under Replaces.
-// Alternatively, it lists the file under Entries or Beside, and the file stays in its list.
-// A release that came after the rollback fails both tests.
+// that is above m's entry. A file is accounted for if:
+//
+//   - the rollback lists it under Replaces, or
+//   - the rollback lists it under Entries or Beside (higher versions that must stay), and
+//     the new index has it unchanged in the same place.
+//
+// A release that came after the rollback meets neither condition.
 func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 	for place, files := range pf.signed {
 		for _, p := range files {
@@ -137,8 +142,8 @@ func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 	return true
 }
 
-// accountsForHigherPast reports whether m passes (see [permission.passes]) each file from
-// [packageFloors.findVersionsThatLeft] that may be higher than its entry. Without this
+// accountsForHigherPast reports whether m lets the index go back past each file that has
+// left the index and may be higher than m's entry; see [permission.passes]. Without this
 // check, a publisher could first remove a later release, and then go back.
 func (pf *packageFloors) accountsForHigherPast(m permission) bool {
 	architecture := m.entry.Architecture
@@ -183,11 +188,14 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 	return version
 }
 
-// effectiveExemption returns the exemption on which p's version depends, given x, the
-// admins' exemption of p's bytes. If a rollback that rests on no stolen key names p, even
-// an ended one, the file depends on no exemption, and the result is zero. If only rollbacks
-// that rest on stolen keys name p, the result is exemptionByThief, so that p must leave.
-// Otherwise the result is x.
+// effectiveExemption returns the exemption on which p's version depends. x is the admins'
+// exemption of p's bytes. The result depends on the rollbacks that name p, including those
+// that have ended:
+//
+//   - If one of them rests on no stolen key, p needs no exemption, and the result is zero.
+//   - If all of them rest on stolen keys, the result is exemptionByThief, so that p must
+//     leave the index.
+//   - If there are none, the result is x.
 func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
 	effective := x
 	for _, m := range e.permissions[p.identity.name()] {

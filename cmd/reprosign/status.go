@@ -49,8 +49,9 @@ This command prints what the coordinator answers. To verify the evidence, use re
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			target, parseErr := query.ParseRelease(args[0])
-			// An argument that looks like the name of a missing file may be the name of a
-			// source, which only the coordinator can tell.
+			// The argument may look like the name of a missing file and yet be the name of
+			// a source, which only the coordinator can tell. So that error waits until the
+			// coordinator has been asked.
 			if parseErr != nil && (!errors.Is(parseErr, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
 				return parseErr
 			}
@@ -83,8 +84,8 @@ This command prints what the coordinator answers. To verify the evidence, use re
 	return cmd
 }
 
-// printStatusOfAll prints the status of the releases that t names. For JSON output, t must
-// name a single release.
+// printStatusOfAll prints the status of the releases that target names. For JSON output,
+// target must name a single release.
 func (a *app) printStatusOfAll(ctx context.Context, conn *bus.Conn, target query.Target, output string) (err error) {
 	targets := []query.Target{target}
 	if output == "text" { // JSON is one document, about one release

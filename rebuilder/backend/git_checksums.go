@@ -18,7 +18,7 @@ import (
 // addChecksums adds lists of checksums, such as SHA256SUMS, to the artifacts, if the build
 // file of a Git project (.reprosign.yaml) requests them. The rebuilder writes these lists
 // itself, and stores them only in the directory keep, which the build cannot have touched.
-// keep may be empty.
+// If keep is "", the lists are hashed but not stored.
 func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep string) error {
 	if site.checkout == nil {
 		return nil

@@ -29,9 +29,9 @@ var rootTools = tools{setpriv: "/usr/bin/setpriv", prlimit: "/usr/bin/prlimit", 
 var ownDirs = []string{"dev", "proc", "run", "sys", "tmp"}
 
 // The capabilities with which bubblewrap starts the first program, for each kind of command
-// in a root directory. A build drops them before it begins. An installation keeps them, to
-// create files of other users. Only CAP_SYS_ADMIN reaches beyond the root directory, and
-// only programs of the host get it.
+// in a root directory (see [Slot.inRoot]). A build drops them before it begins. An
+// installation keeps them, to create files of other users. Only CAP_SYS_ADMIN reaches
+// beyond the root directory, and only programs of the host get it.
 var (
 	userCaps    = []string{"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP"}
 	imageCaps   = append([]string{"CAP_SYS_CHROOT"}, userCaps...)
@@ -43,9 +43,14 @@ var (
 // directory: the part that sets up namespaces, capabilities and mounts, before the
 // command's resource limits.
 //
-// There are three cases. An installation gets spec.Root writable. An image or a uniform
-// build is mounted at imageDir, which programs of the host enter later ([Slot.enterImage]).
-// Other builds get it read-only at /, and drop privileges with its setpriv.
+// There are three cases:
+//
+//   - An installation of packages (spec.Install) gets spec.Root writable at /.
+//   - For a container image, or a build that must look the same on every machine
+//     (spec.Uniform), spec.Root is mounted at imageDir. Programs of the host enter it later
+//     ([Slot.enterImage]).
+//   - Other builds get spec.Root read-only at /, and drop privileges with the setpriv in
+//     it.
 func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	if !namespaces(s.box.level) {
 		return nil, fmt.Errorf("isolation level %v: %w", s.box.level, errNoNamespaces)
@@ -173,7 +178,8 @@ func (b *Sandbox) CheckRoots(ctx context.Context) error {
 		}
 		return fmt.Errorf("%w (%w)", errNoNamespaces, b.report.summary())
 	}
-	// The first packages are unpacked with tar and xz, find and xargs share files, and unshare enters an image.
+	// tar and xz unpack the first packages, find and xargs help to share files, and unshare
+	// enters an image.
 	for program, pkg := range map[string]string{"tar": "tar", "xz": "xz-utils", "find": "findutils", "xargs": "findutils", "unshare": "util-linux"} {
 		if err := requireTool(program, pkg); err != nil {
 			return fmt.Errorf("%w: %w", ErrNoRoots, err)

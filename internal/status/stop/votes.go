@@ -63,7 +63,7 @@ func ReadAgreement(r translog.Release, decision []byte, votes [][]byte) (Agreeme
 	}
 	a := Agreement{Threshold: d.Threshold}
 	for _, rebuilder := range agreeing {
-		// An operator who voted for two sets did not count.
+		// The votes of an operator who also voted for other artifacts did not count.
 		if !dissenting[rebuilder.Operator] {
 			a.Rebuilders = append(a.Rebuilders, rebuilder.Key.Name())
 		}
@@ -71,10 +71,9 @@ func ReadAgreement(r translog.Release, decision []byte, votes [][]byte) (Agreeme
 	return a, nil
 }
 
-// StolenVote checks whether the decisions about a file in suites depended on the vote of a
-// rebuilder whose key is stolen, and if so returns that key. It returns nil if no release
-// needed such a key, or if a release that needed no stolen key, and is not withdrawn, has
-// confirmed the file.
+// StolenVote returns the stolen rebuilder key without whose vote the given file would have
+// lacked a quorum in suites. It returns nil if no release of the file needed such a key, or
+// if another release has confirmed the file, needed no stolen key, and is not withdrawn.
 //
 // agreements holds the results of [ReadAgreement], by the digest of the decision. If the
 // result depends on releases that are missing from it, StolenVote returns those releases as
@@ -106,7 +105,8 @@ func (h History) StolenVote(suites []string, name string, sha256 attest.Digest, 
 	return stolen, nil
 }
 
-// decidingIn returns the releases of some suites that have decided a file.
+// decidingIn returns the releases in suites whose decisions contain the file with this name
+// and digest.
 func (h History) decidingIn(suites []string, name string, sha256 attest.Digest) []translog.Release {
 	var all []translog.Release
 	for _, suite := range suites {
