@@ -42,17 +42,17 @@ func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, e
 				wanted[p.sortKey()] = p
 			}
 		}
-		at := slices.IndexFunc(archives, func(a policy.Archive) bool { return a.Name == x.Archive && a.Format == l.Format })
-		if at < 0 {
+		archiveAt := slices.IndexFunc(archives, func(a policy.Archive) bool { return a.Name == x.Archive && a.Format == l.Format })
+		if archiveAt < 0 {
 			return unvouched("the policy does not let this suite build with the archive %q", x.Archive)
 		}
 		// The policy may accept further keys for an index from a snapshot.
-		fingerprints, _ := archives[at].Vouching(x.Snapshot != "")
+		fingerprints, _ := archives[archiveAt].Vouching(x.Snapshot != "")
 		keys, err := openpgp.ReadKeyring(l.Keyring, fingerprints)
 		if err != nil {
 			return unvouched("archive %s: %w", x.Archive, err)
 		}
-		if err := formats[l.Format].vouch(x, archives[at], keys, wanted, open); err != nil {
+		if err := formats[l.Format].vouch(x, archives[archiveAt], keys, wanted, open); err != nil {
 			return fmt.Errorf("archive %s: %w", x.Archive, err)
 		}
 	}
@@ -83,10 +83,10 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 		if !slices.ContainsFunc(archive.Components, func(c string) bool { return strings.HasPrefix(list.Name, c+"/binary-") }) {
 			return unvouched("list %s is not in a component that the policy names: %s", list.Name, strings.Join(archive.Components, ", "))
 		}
-		named := slices.IndexFunc(release.Files, func(f repoindex.File) bool {
+		fileAt := slices.IndexFunc(release.Files, func(f repoindex.File) bool {
 			return f.Name == list.Name && f.SHA256 == list.SHA256 && f.Size == list.Size
 		})
-		if named < 0 {
+		if fileAt < 0 {
 			return unvouched("list %s differs from the one that its InRelease names", list.Name)
 		}
 		file, err := open(list.File)
@@ -94,7 +94,7 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 			return fmt.Errorf("list %s: %w", list.Name, err)
 		}
 		found := map[string]bool{}
-		err = repoindex.ReadList(release.Files[named], file, func(e repoindex.Entry) error {
+		err = repoindex.ReadList(release.Files[fileAt], file, func(e repoindex.Entry) error {
 			p, ok := wanted[e.Name+" "+e.Architecture]
 			if ok && e.Irregular == "" && p.Version == e.Version && p.SHA256 == e.SHA256 && p.Size == e.Size && p.Path == e.File {
 				found[p.sortKey()] = true

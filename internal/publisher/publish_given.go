@@ -96,16 +96,16 @@ func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
 	for _, file := range run.given {
 		given[file.Name] = append(given[file.Name], file)
 	}
-	var older, chosen []string
+	var older, preferred []string
 	for _, e := range slices.Backward(listed) { // The newest version of a package comes last.
 		isNotOutranked := func(file repository.PackageFile) bool {
 			return !run.format.ServesAllOf(e.Architecture, file.Architecture) || run.format.CompareVersions(file.Version, e.Version) >= 0
 		}
 		if files := given[e.Name]; len(files) > 0 && !slices.ContainsFunc(files, isNotOutranked) {
 			older = append(older, cmp.Or(run.request.originals[files[0].Path], files[0].Path))
-			chosen = append(chosen, e.Name+" "+e.Version)
+			preferred = append(preferred, e.Name+" "+e.Version)
 			delete(given, e.Name)
 		}
 	}
-	run.warnOfOutranked(older, chosen)
+	run.warnOfOutranked(older, preferred)
 }

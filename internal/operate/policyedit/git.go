@@ -17,11 +17,11 @@ import (
 
 // ForGit returns a copy of the suite like that releases from Git tags only. It allows all
 // kinds of files, because a project's build commands can produce any kind.
-func ForGit(like policy.Suite) policy.Suite {
-	like.Backends = []string{attest.GitBackend}
-	like.Recipes = nil
-	like.Kinds = slices.Clone(kinds)
-	return like
+func ForGit(model policy.Suite) policy.Suite {
+	model.Backends = []string{attest.GitBackend}
+	model.Recipes = nil
+	model.Kinds = slices.Clone(kinds)
+	return model
 }
 
 // TagKeyFile is a file of tag keys: the public keys of maintainers, one of whom must have

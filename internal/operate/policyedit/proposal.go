@@ -112,12 +112,12 @@ func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
 // policy, and keeps its signatures.
 func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
 	p.Out = p.outFile(p.Current.Serial + 1)
-	if begun, ok := p.readPending(p.Out, change); ok {
-		return p.complete(ctx, begun)
+	if pending, ok := p.readPending(p.Out, change); ok {
+		return p.complete(ctx, pending)
 	}
 	// An earlier call without keys has written YAML, and this call has nothing to add.
-	if begun, ok := p.readPending(yamlFile(p.Out), change); ok && len(p.Keys) == 0 && !p.DryRun {
-		return Result{Draft: begun, State: Unsigned, File: yamlFile(p.Out), Out: p.Out, Unchanged: true}, nil
+	if pending, ok := p.readPending(yamlFile(p.Out), change); ok && len(p.Keys) == 0 && !p.DryRun {
+		return Result{Draft: pending, State: Unsigned, File: yamlFile(p.Out), Out: p.Out, Unchanged: true}, nil
 	}
 	next, err := p.validSuccessor(attest.At(time.Now()), change)
 	if err != nil {
@@ -231,18 +231,18 @@ func (p Proposal) validSuccessor(at attest.Time, change Change) (policy.Policy, 
 // readPending returns the policy in file, and reports whether it is exactly the successor
 // of p.Current with change applied.
 func (p Proposal) readPending(file string, change Change) (Draft, bool) {
-	begun, err := Read(file)
+	pending, err := Read(file)
 	if err != nil {
-		return begun, false
+		return pending, false
 	}
-	expected, err := p.validSuccessor(begun.Issued, change)
+	expected, err := p.validSuccessor(pending.Issued, change)
 	if err != nil {
-		return begun, false
+		return pending, false
 	}
 	// Both are valid, so both can be encoded.
-	got, _ := begun.Encode()
+	got, _ := pending.Encode()
 	want, _ := expected.Encode()
-	return begun, bytes.Equal(got, want)
+	return pending, bytes.Equal(got, want)
 }
 
 // begin is like [Proposal.complete] for a new policy. It fails if the output file exists.
