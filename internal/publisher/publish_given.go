@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
-// chooseVariants returns the files of given to publish if several are variants of one
-// package, as [repository.ChooseVariants] decides. It sends a note for each choice.
+// chooseVariants returns the files of given to publish. If several are variants of one
+// package, it keeps the one that runs on more machines; see [repository.ChooseVariants]. It
+// prints a note for each choice.
 func (c *Client) chooseVariants(given []string) []string {
 	kept, choices := repository.ChooseVariants(given)
 	for _, choice := range choices {
@@ -75,8 +76,9 @@ func (run *publishRun) warnOfDistributions(start *startingPoint) {
 	}
 }
 
-// checkDependencies refuses an rpm with a misspelled dependency, and warns of a doubtful dependency. A file that
-// is listed already or that returns in a rollback is accepted as it is, because a refusal would hold back a fix.
+// checkDependencies refuses an rpm with a misspelled dependency, and warns of a doubtful
+// dependency. It skips a file that the index already lists, and all files in a rollback,
+// because a refusal would hold back a fix.
 func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 	if _, isListed := a.listed[scanned.Path.Built]; isListed || a.request.IsRollback {
 		return nil
@@ -88,9 +90,9 @@ func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 	return err
 }
 
-// warnOfOlderGiven warns about each package of which the user has passed only versions that
-// are lower than a version in listed for the same machines. The user may wrongly expect
-// clients to go back to the older version. It is called if the run needs no new index.
+// warnOfOlderGiven warns about each package for which listed has a higher version, for the
+// same machines, than every file that the user passed. The user may wrongly expect clients
+// to go back to the older version. It is called if the run needs no new index.
 func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
 	given := map[string][]repository.PackageFile{}
 	for _, file := range run.given {
