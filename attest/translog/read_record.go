@@ -19,21 +19,21 @@ func (r *entryReader) readRecord() error {
 	}
 	bodies := r.bodiesOf(record)
 	policies := r.policiesSoFar()
-	var notSuccessor error // why the policy in the record does not come into force
+	var successorErr error // why the policy in the record does not come into force
 	if record.Kind == attest.RecordPolicy && bodies[0] != nil {
-		notSuccessor = r.f.policies.checkSuccessor(r.entry.Index, bodies[0])
-		if errors.Is(notSuccessor, policy.ErrUnreadable) {
+		successorErr = r.f.policies.checkSuccessor(r.entry.Index, bodies[0])
+		if errors.Is(successorErr, policy.ErrUnreadable) {
 			// A newer program may accept this policy, and would verify all later entries
 			// against it. This follower must stop, or the two would disagree about the log.
-			return notSuccessor
+			return successorErr
 		}
-		if notSuccessor != nil && r.entry.Index == 0 {
+		if successorErr != nil && r.entry.Index == 0 {
 			if err := r.f.policies.explainFirstPolicy(bodies[0]); err != nil {
 				return err
 			}
 		}
 		// A new coordinator may itself log the first policy that names it.
-		if p, err := policy.Parse(bodies[0].Payload); err == nil && notSuccessor == nil {
+		if p, err := policy.Parse(bodies[0].Payload); err == nil && successorErr == nil {
 			policies = append(policies, &p)
 		}
 	}
@@ -53,7 +53,7 @@ func (r *entryReader) readRecord() error {
 	r.fact.Record = &RecordFact{Bodies: record.Bodies}
 	switch record.Kind {
 	case attest.RecordPolicy:
-		return r.readPolicy(bodies, notSuccessor)
+		return r.readPolicy(bodies, successorErr)
 	case attest.RecordWithdrawal:
 		return r.readWithdrawal(bodies)
 	case attest.RecordEquivocation:
@@ -84,13 +84,13 @@ func (r *entryReader) bodiesOf(record attest.Record) []*attest.Envelope {
 }
 
 // readPolicy reads the record of a policy. notSuccessor is the result of [policies.checkSuccessor].
-func (r *entryReader) readPolicy(bodies []*attest.Envelope, notSuccessor error) error {
+func (r *entryReader) readPolicy(bodies []*attest.Envelope, successorErr error) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d policies", len(bodies))
 	}
-	if notSuccessor != nil {
-		r.fact.Record.Contradicts = errors.Is(notSuccessor, policy.ErrTwoPolicies)
-		return problemf("%w", notSuccessor)
+	if successorErr != nil {
+		r.fact.Record.Contradicts = errors.Is(successorErr, policy.ErrTwoPolicies)
+		return problemf("%w", successorErr)
 	}
 	r.fact.Record.Policy = bodies[0]
 	return r.f.policies.checkAgreesWithPin(bodies[0])
@@ -137,7 +137,7 @@ func (r *entryReader) readWithdrawal(bodies []*attest.Envelope) error {
 // policy so far, because earlier coordinator versions could log it after the policy that
 // removed the author.
 func (r *entryReader) readFileWithdrawal(body *attest.Envelope) error {
-	var first error
+	var firstErr error
 	for _, p := range r.policiesSoFar() {
 		w, err := attest.OpenWithdrawal(body, p.AuthorKey)
 		if err == nil {
@@ -146,11 +146,11 @@ func (r *entryReader) readFileWithdrawal(body *attest.Envelope) error {
 			r.fact.Record.By = w.By
 			return nil
 		}
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	return problemf("%w", first)
+	return problemf("%w", firstErr)
 }
 
 // approvalTypes is the number of statement types that [entryReader.readApproval] supports.

@@ -22,11 +22,11 @@ func isTemporary(err error) bool {
 // awaitDevice waits while the device is unreachable, is not operational or refuses the credentials. It
 // tests the device by opening a key, which need not exist. It calls onWait with each new reason, and
 // returns an error only if ctx ends.
-func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger, onWait func(reason error)) error {
+func awaitDevice(ctx context.Context, device key.Device, keyID string, log *slog.Logger, onWait func(reason error)) error {
 	lastLogged := ""
 	pauses := retry.Pauses{First: maxDeviceBackoff, Longest: maxDeviceBackoff}
 	for {
-		_, err := device.Open(ctx, id)
+		_, err := device.Open(ctx, keyID)
 		if !isTemporary(err) {
 			return ctx.Err()
 		}

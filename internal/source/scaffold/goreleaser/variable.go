@@ -49,11 +49,11 @@ func (t *translator) scratch(name string) string {
 
 // substitute replaces each placeholder in text with the result of with, which receives the
 // variable and the text after the placeholder.
-func (t *translator) substitute(text string, with func(v *variable, rest string) string) string {
+func (t *translator) substitute(text string, replacement func(v *variable, rest string) string) string {
 	var b strings.Builder
 	for i, r := range text {
 		if at := int(r - firstPlaceholder); at >= 0 && at < len(t.variables) {
-			b.WriteString(with(t.variables[at], text[i+len(string(r)):]))
+			b.WriteString(replacement(t.variables[at], text[i+len(string(r)):]))
 		} else {
 			b.WriteRune(r)
 		}
