@@ -12,6 +12,9 @@ import (
 // readRecord reads a record, the statement with which a coordinator logs the envelopes of
 // other parties. These envelopes are the record's bodies. A record also commits to their
 // signatures, so all readers reach the same result.
+//
+// It stores the entry's meaning in r.fact. An error from problemf only marks the entry as
+// invalid, whereas other errors stop the follower.
 func (r *entryReader) readRecord() error {
 	record, err := attest.ParseRecord(r.entry.Envelope.Payload)
 	if err != nil {
@@ -83,7 +86,8 @@ func (r *entryReader) bodiesOf(record attest.Record) []*attest.Envelope {
 	return bodies
 }
 
-// readPolicy reads the record of a policy. notSuccessor is the result of [policies.checkSuccessor].
+// readPolicy reads the record of a policy. successorErr is the result of
+// [policies.checkSuccessor].
 func (r *entryReader) readPolicy(bodies []*attest.Envelope, successorErr error) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d policies", len(bodies))
@@ -98,8 +102,9 @@ func (r *entryReader) readPolicy(bodies []*attest.Envelope, successorErr error) 
 
 // readWithdrawal reads a withdrawal, with which an admin or a publisher stops a release or
 // file. The author of a release's withdrawal must be in the policy in force or in the
-// release's policy. The latter is allowed because a new policy can reach the log after the
-// coordinator has accepted the withdrawal, but before it has logged it.
+// release's policy. The latter is allowed because a new policy can reach the log between
+// the time when the coordinator accepts the withdrawal and the time when it logs the
+// withdrawal.
 func (r *entryReader) readWithdrawal(bodies []*attest.Envelope) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d withdrawals", len(bodies))
@@ -178,6 +183,7 @@ func (r *entryReader) readApproval(body *attest.Envelope) error {
 		r.setPeriodAndAdmins(body, attest.Period{At: a.At, Until: a.Until})
 		return nil
 	}
+	// The only other kind is ApprovalLift.
 	for _, d := range a.Digests {
 		logged := r.f.state.findWithdrawal(d) != nil || r.f.state.losses.canLift(d)
 		if !logged {

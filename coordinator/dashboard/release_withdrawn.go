@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// mostWithdrawn bounds the withdrawn files on the page about indexes.
+// mostWithdrawn is the maximum number of withdrawn files on the page about indexes.
 const mostWithdrawn = 200
 
 // withdrawalOf returns the newest withdrawal in force in which an admin has named the file
@@ -62,8 +62,9 @@ func (b *Board) describeWithdrawal(ctx context.Context, statement attest.Digest)
 }
 
 // describeAdminsApproval describes the logged approval with the digest statement. It has
-// special texts for a lift (the cancellation of a withdrawal), an exemption of packages by
-// name, and a rollback, and a general text for other approvals.
+// special texts for a lift, an exemption of packages by name, and a rollback, and a general
+// text for other approvals. A lift cancels a withdrawal, or frees a "lost name": a file
+// name that stays reserved after a restore from backup has dropped its log entry.
 func (b *Board) describeAdminsApproval(ctx context.Context, statement attest.Digest) (string, error) {
 	body, err := b.reader.Body(ctx, statement)
 	if err != nil {

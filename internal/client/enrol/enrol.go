@@ -23,8 +23,9 @@ const repositoryURL = `"${repository:?}"`
 
 // Instructions are the setup instructions for all repositories of a policy.
 type Instructions struct {
-	// Checksum is the line that reprosign-verify enable prints for the same trust file (the
-	// file with the policy that users trust), so that users can compare the two.
+	// Checksum is a sentence with the checksum of the trust file, the file with the policy
+	// that users trust. reprosign-verify enable prints the same sentence, so that users can
+	// compare the two.
 	Checksum     string
 	Repositories []Repository // one for each index of the policy
 }
@@ -89,7 +90,7 @@ type index struct {
 
 	suite  policy.Suite
 	policy *policy.Policy
-	origin string // of the installation's first log
+	origin string // name of the installation's first log
 }
 
 func (x index) repository() Repository {
@@ -139,8 +140,9 @@ func (x index) aptLines(distribution, keyring string) []string {
 		fmt.Sprintf("  printf %s %s %s >%s", words.Shell(entry), repositoryURL, words.Shell(distribution), sources),
 		// A mistyped URL, or a spelling that grep has missed, must not leave apt unusable either.
 		listSources + " >/dev/null || rm -v " + sources,
-		// After a wrong URL or without the key, apt has no list from the entry, and every update would fail.
-		// The entry stays if the update has failed because of another source.
+		// With a wrong URL or without the key, apt gets no package list from the new entry,
+		// and every later update would fail, so remove the entry. It stays if the update
+		// has failed because of another source.
 		fmt.Sprintf("apt-get update --error-on=any || apt-get indextargets | grep -F %s >/dev/null || rm -fv %s", x.localName()+".list", sources),
 		x.enableLine("--apt " + repositoryURL),
 	}

@@ -36,7 +36,7 @@ func (t *translator) placeholder(name, definition string, samples ...string) str
 }
 
 // unknown returns the placeholder for a value that is available only in the project's own
-// release job.
+// release job. The variable has no definition, and the samples "" and "Some.value".
 func (t *translator) unknown() string { return t.placeholder("unknown", "", "", "Some.value") }
 
 // out returns the path of a release file in the output directory.
@@ -47,8 +47,8 @@ func (t *translator) scratch(name string) string {
 	return path.Join(t.placeholder("work", ""), path.Clean("/"+name))
 }
 
-// substitute replaces each placeholder in text with the result of with, which receives the
-// variable and the text after the placeholder.
+// substitute replaces each placeholder in text with the result of replacement, which
+// receives the variable and the text after the placeholder.
 func (t *translator) substitute(text string, replacement func(v *variable, rest string) string) string {
 	var b strings.Builder
 	for i, r := range text {
