@@ -67,7 +67,7 @@ func parseSelfSignature(data []byte, issuer fingerprint) (*selfSignature, error)
 // area, so it may contain only the issuer, which is merely a hint, and the subkey's
 // back-signature, which is verified separately.
 func (s *selfSignature) applySubpacket(sub subpacket, hashed bool, issuer fingerprint) error {
-	wrong := func() error {
+	notAllowed := func() error {
 		return malformed("subpacket of type %d (hashed: %t) is not allowed in a self-signature of this key", sub.kind, hashed)
 	}
 	switch sub.kind {
@@ -86,7 +86,7 @@ func (s *selfSignature) applySubpacket(sub subpacket, hashed bool, issuer finger
 		return nil
 	}
 	if !hashed {
-		return wrong()
+		return notAllowed()
 	}
 	switch {
 	case sub.kind == subCreationTime && len(sub.content) == 4:
@@ -97,7 +97,7 @@ func (s *selfSignature) applySubpacket(sub subpacket, hashed bool, issuer finger
 		s.flags = sub.content[0]
 	case bytes.IndexByte(harmlessSubpackets[:], sub.kind) >= 0:
 	default:
-		return wrong()
+		return notAllowed()
 	}
 	return nil
 }

@@ -20,8 +20,8 @@ const (
 // returns an error for a permanent problem, such as an untrusted certificate. An
 // unreachable bus is not an error, because it may be set up later.
 func (g *joiner) chooseBusURL(ctx context.Context) error {
-	if a, err := readAnswers(g.Place); err == nil && a.BusURL() == g.invitation.Bus {
-		g.invitation.Bus = a.localBusURL()
+	if answers, err := readAnswers(g.Place); err == nil && answers.BusURL() == g.invitation.Bus {
+		g.invitation.Bus = answers.localBusURL()
 	}
 	switch g.options.Role {
 	case busName:
@@ -55,10 +55,10 @@ func (g *joiner) chooseExternalBusURL(ctx context.Context) error {
 		return err
 	}
 	g.installer.Warn("the bus does not answer now: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
-	switch web := bus.OverHTTPS(invited); {
-	case web == "":
-	case g.hasBus(web): // an earlier call has chosen WebSocket
-		g.invitation.Bus = web
+	switch webSocketURL := bus.OverHTTPS(invited); {
+	case webSocketURL == "":
+	case g.hasBus(webSocketURL): // an earlier call has chosen WebSocket
+		g.invitation.Bus = webSocketURL
 	default:
 		g.installer.Hint("behind a proxy, run this command again with HTTPS_PROXY; %s", adviceWebSocket)
 	}
