@@ -99,7 +99,7 @@ type logProofs struct {
 
 // proveLogged returns the proofs that a decision and its opening are in the log. index and opening are their
 // positions in the log.
-func (c *Coordinator) proveLogged(ctx context.Context, envelope *attest.Envelope, index, opening int64) (p logProofs, err error) {
+func (c *Coordinator) proveLogged(ctx context.Context, envelope *attest.Envelope, decisionIndex, openingIndex int64) (p logProofs, err error) {
 	decision, err := attest.ParseDecision(envelope.Payload)
 	if err != nil {
 		return p, err
@@ -108,11 +108,11 @@ func (c *Coordinator) proveLogged(ctx context.Context, envelope *attest.Envelope
 	if err != nil {
 		return p, err
 	}
-	p.decision, err = c.proveDecision(ctx, index, p.under)
+	p.decision, err = c.proveDecision(ctx, decisionIndex, p.under)
 	if err != nil {
 		return p, err
 	}
-	p.opening, err = c.prover.Proof(ctx, opening, p.under)
+	p.opening, err = c.prover.Proof(ctx, openingIndex, p.under)
 	return p, err
 }
 
