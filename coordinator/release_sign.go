@@ -97,8 +97,8 @@ type logProofs struct {
 	opening, decision translog.Proof
 }
 
-// proveLogged returns the proofs that a decision and its opening are in the log. index and opening are their
-// positions in the log.
+// proveLogged returns the proofs that the decision in envelope and the opening of its
+// release are in the log, at decisionIndex and openingIndex.
 func (c *Coordinator) proveLogged(ctx context.Context, envelope *attest.Envelope, decisionIndex, openingIndex int64) (p logProofs, err error) {
 	decision, err := attest.ParseDecision(envelope.Payload)
 	if err != nil {

@@ -13,10 +13,11 @@ import (
 
 const (
 	// publishingTime is how long a permission or an exemption must remain valid for a
-	// rollback to rely on it. The signer lets an index go back to a lower version only with
-	// one of these statements by the admins. A permission ([attest.Rollback]) is for one
-	// index and for specific versions. An exemption lets any index list a file, even
-	// without a rebuild.
+	// rollback to rely on it.
+	//
+	// The signer lets an index go back to a lower version only if the admins have signed
+	// one of the two. A permission ([attest.Rollback]) is for one index and for specific
+	// versions. An exemption lets any index list a file, even without a rebuild.
 	publishingTime = time.Hour
 	// renewalTime replaces publishingTime for an exemption if the index lacks the setting
 	// keep_exempted, and so cannot keep the files after the exemption ends.
@@ -36,7 +37,8 @@ func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, erro
 	if err != nil {
 		return nil, err
 	}
-	// The signer judges the entries of one package together, so one statement must have them all.
+	// The signer judges the files of one package together, so a single logged permission
+	// must cover all of them.
 	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool {
 		ofPackage := slices.DeleteFunc(slices.Clone(files), func(other offer.File) bool { return other.Name != f.Name })
 		needed := x.facts.Permission(x.plan, ofPackage)
@@ -44,8 +46,8 @@ func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, erro
 	}), nil
 }
 
-// permitsAll reports whether given names all the files that needed names, and remains valid
-// for publishingTime.
+// permitsAll reports whether the permission given remains valid for publishingTime, and
+// names all files that the permission needed names.
 func permitsAll(given, needed attest.Rollback) bool {
 	hasFiles := containsAll(given.Replaces, needed.Replaces) && containsAll(given.Beside, needed.Beside)
 	return hasFiles && containsAll(given.Entries, needed.Entries) && lastsFor(given.Until, publishingTime)
@@ -157,9 +159,10 @@ func (a *Approval) canStandInFor(next *Approval) bool {
 }
 
 // checkReturningAreAllowed returns an error if a file that is to be listed again was never
-// rebuilt and is not exempt. A rollback permission does not replace votes, so the admins
-// must deliberately exempt such files. It skips an index whose rule, report, requires no
-// rebuilds, and an old server, for which the rollback signs exemptions anyway.
+// rebuilt and is not exempt. A rollback permission does not replace a rebuild, so the
+// admins must deliberately exempt such files. The check is skipped under the rule
+// [attest.IndexReport], which requires no rebuilds, and on an old server, for which the
+// rollback signs exemptions anyway.
 func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
 	if x.index.Index.Rule == attest.IndexReport || x.facts.isOldServer {
 		return nil
@@ -181,8 +184,9 @@ func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
 }
 
 // checkNotStopped refuses to go back to files whose decisions depended on a stolen key,
-// unless they are exempt. The signer's verdict would not reveal this in time: it gives one
-// reason for each file, and until the admins have signed, that reason is the lower version.
+// unless they are exempt. The signer's own check would reveal this too late: it reports
+// only one problem for each file, and until the admins have signed, that problem is the
+// lower version.
 func (x *indexRollback) checkNotStopped(ctx context.Context) error {
 	if x.index.Index.Rule == attest.IndexReport {
 		return nil
@@ -221,6 +225,8 @@ func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bo
 	return x.isExempt(ctx, f)
 }
 
+// isExempt reports whether f has an unexpired exemption, either by its digest or, if the
+// index allows that, by its package name.
 func (x *indexRollback) isExempt(ctx context.Context, f offer.File) (bool, error) {
 	exemption, err := fetchExemption(ctx, x.conn, f.SHA256)
 	if err != nil {

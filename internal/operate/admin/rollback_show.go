@@ -12,7 +12,8 @@ import (
 )
 
 // showPlan prints what the rollback will do, before the user confirms it: how each index
-// changes, and which withdrawals and permissions in s the admins sign.
+// changes, and the statements in s, which the admins have yet to sign. These withdraw the
+// bad version, and permit indexes to go back to lower versions.
 func (r *rollback) showPlan(s *rollbackStatements) {
 	for _, x := range r.indexes {
 		if x.plan.ChangesIndex() {
@@ -38,6 +39,8 @@ func (r *rollback) showPlan(s *rollbackStatements) {
 	r.warnIfApart()
 }
 
+// showChange prints how the rollback changes the index: the versions, the reasons for
+// choosing them, and the files that leave or return.
 func (x *indexRollback) showChange() {
 	x.Note("this takes %s in %v", words.And(x.titles()), x.index.Name())
 	x.showOffers()
@@ -52,7 +55,8 @@ func (x *indexRollback) showChange() {
 	}
 }
 
-// warnIfApart warns if the clients of two indexes end on different releases of a source.
+// warnIfApart warns if the rollback leaves the repository's two indexes, for apt and rpm,
+// on different releases of a source.
 func (r *rollback) warnIfApart() {
 	if len(r.indexes) < 2 || !r.changesAnyIndex() {
 		return
@@ -115,6 +119,8 @@ func (x *indexRollback) showOffers() {
 	for _, l := range lines {
 		x.Note("  %s: %s", x.describeSlots(slots[l]...), l.change)
 	}
+	// A fallback is a file of another architecture, which machines install if none is left
+	// for their own.
 	for _, f := range x.plan.Fallbacks {
 		if f.Before != nil && f.After == nil {
 			x.Warn("no file is left for %s, so these machines can install %s", x.describeSlots(f.Slot), words.Plain(f.File.FileName))
@@ -141,6 +147,9 @@ func (x *indexRollback) sortedOffers() []offer.Change {
 	})
 }
 
+// showPermission prints that the admins will permit the index to go back to files. An old
+// server does not support such permissions, so the files are exempted from the index's
+// rules instead.
 func (x *indexRollback) showPermission(files []offer.File) {
 	admins := words.Count(x.publisher.Policy.Admins.Threshold, "admin")
 	if !x.facts.isOldServer {
@@ -205,6 +214,7 @@ func (x *indexRollback) sourcesOf(files []offer.File) []string {
 	return sources
 }
 
+// ofSource returns the files that were built from source.
 func (x *indexRollback) ofSource(source string, files []offer.File) []offer.File {
 	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return x.facts.ReleaseOf(f).Source != source })
 }

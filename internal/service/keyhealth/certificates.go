@@ -93,12 +93,13 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 	return health.Merge(findings)
 }
 
-// canSign reports whether s can sign its files and all its indexes. Files need all their
-// certificates. An index uses the first of its certificates that is neither expired nor
-// revoked, and cannot be signed if the signer lacks that certificate or an earlier one, or
-// cannot use its key. Certificates for approvals, which sign files that nobody rebuilt, do
-// not matter. holds and found have the signer's certificates and their findings by
-// fingerprint.
+// canSign reports whether the signer can sign the files and all indexes of s. holds and
+// found have the signer's certificates and their findings, by fingerprint.
+//
+// Files need all their certificates. An index uses the first of its certificates that is
+// neither expired nor revoked. The index cannot be signed if the signer lacks that
+// certificate or an earlier one, or cannot use the key of one of them. Certificates for
+// approvals, which sign files that nobody rebuilt, do not matter.
 func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
 	hasSigner := map[string]bool{} // by index
 	for _, c := range s.Certificates {
