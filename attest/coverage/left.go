@@ -13,10 +13,10 @@ import (
 // A file is recorded as barred if now lists another version of its package, for the same
 // machines, and as removed otherwise. A removed file may return, but a barred file may do
 // so only in special cases.
-func (e *evaluation) recordDepartures(before, now *Listing) {
+func (e *evaluation) recordDepartures(before, after *Listing) {
 	var gone []*listedFile
 	isListed := map[attest.Key]bool{} // whether now lists the package; has only the keys of the files in gone
-	for p, stays := range before.pairs(now) {
+	for p, stays := range before.pairs(after) {
 		// A file that is now listed as another package has left its former package.
 		if stays == nil || stays.id != p.id {
 			gone = append(gone, p)
@@ -24,7 +24,7 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 			isListed[p.otherClassKey] = false
 		}
 	}
-	for pkg := range now.keys {
+	for pkg := range after.keys {
 		if _, wanted := isListed[pkg]; wanted {
 			isListed[pkg] = true
 		}
@@ -43,7 +43,7 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 			r.Removed = append(r.Removed, p.asRemoved()...)
 		}
 	}
-	r.Barred = append(r.Barred, e.findReplacedLater(now)...)
+	r.Barred = append(r.Barred, e.findReplacedLater(after)...)
 
 	attest.SortRemoved(r.Removed)
 	attest.SortKeys(r.Barred)
@@ -64,10 +64,10 @@ func (l *Listing) keys(yield func(attest.Key) bool) {
 
 // findReplacedLater returns the files that an earlier decision recorded as removed, and
 // that another version replaces in now: their package is listed again, but they are not.
-func (e *evaluation) findReplacedLater(now *Listing) []attest.Key {
+func (e *evaluation) findReplacedLater(after *Listing) []attest.Key {
 	removed := map[attest.Removed]struct{}{}
 	done := map[attest.Key]bool{} // keys whose records were copied, since many entries can have one key
-	for pkg := range now.keys {
+	for pkg := range after.keys {
 		if done[pkg] {
 			continue
 		}
@@ -79,7 +79,7 @@ func (e *evaluation) findReplacedLater(now *Listing) []attest.Key {
 	if len(removed) == 0 {
 		return nil
 	}
-	for _, p := range now.packages {
+	for _, p := range after.packages {
 		for _, r := range p.asRemoved() {
 			delete(removed, r)
 		}

@@ -53,7 +53,7 @@ type Kept struct {
 // order. It restarts any program that exits. Their output goes to out, with the program's
 // name before each line. Keep calls starting with a program's index before its first start.
 // It returns nil if ctx was simply canceled, and otherwise the cause.
-func Keep(ctx context.Context, out io.Writer, programs []Kept, starting func(i int)) error {
+func Keep(ctx context.Context, out io.Writer, programs []Kept, onStart func(i int)) error {
 	lines := &lineWriter{out: out}
 	width := 0
 	for _, k := range programs {
@@ -65,7 +65,7 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept, starting func(i i
 		if ctx.Err() != nil {
 			break
 		}
-		starting(i)
+		onStart(i)
 		log := &prefixWriter{to: lines, prefix: fmt.Sprintf("%-*s | ", width, k.Name), fullLog: k.Log}
 		programCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		ended := make(chan struct{})

@@ -56,9 +56,9 @@ func runLocked(args ...string) error {
 
 // copyPrograms calls link and copies the program named what, or all programs if what is
 // ".", into dir.
-func copyPrograms(t *testing.T, link func() (string, error), what, dir string) {
+func copyPrograms(t *testing.T, build func() (string, error), what, dir string) {
 	t.Helper()
-	linked, err := link()
+	linked, err := build()
 	testkit.Check(t, err)
 	// Copy in a subprocess. If this process wrote the file, a child that another test forks
 	// could inherit the descriptor, and executing the file would fail.
