@@ -11,8 +11,8 @@ import (
 )
 
 // checkTag returns an error if a approves a Git tag whose name is already taken by a tag
-// object with different text. It consults the log, the entries that were lost when the log
-// was restored from a backup, and the signer's own records.
+// object with different text. It consults the log, the names that the log lost when it was
+// restored from a backup, and the signer's own records.
 func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Time) error {
 	if err := v.CheckTag(a, at); err != nil {
 		return err

@@ -7,15 +7,15 @@ import (
 )
 
 // recordDepartures records in the result which files of the previous index, before, are no
-// longer in the new index, now. The decision about the index carries these records into the
-// log, where later evaluations find them and prevent downgrades.
+// longer in the new index, after. The decision about the index carries these records into
+// the log, where later evaluations find them and prevent downgrades.
 //
-// A file is recorded as barred if now lists another version of its package, for the same
+// A file is recorded as barred if after lists another version of its package for the same
 // machines, and as removed otherwise. A removed file may return, but a barred file may do
 // so only in special cases.
 func (e *evaluation) recordDepartures(before, after *Listing) {
 	var gone []*listedFile
-	isListed := map[attest.Key]bool{} // whether now lists the package; has only the keys of the files in gone
+	isListed := map[attest.Key]bool{} // whether after lists the package; has only the keys of the files in gone
 	for p, stays := range before.pairs(after) {
 		// A file that is now listed as another package has left its former package.
 		if stays == nil || stays.id != p.id {
@@ -34,7 +34,10 @@ func (e *evaluation) recordDepartures(before, after *Listing) {
 	// The log keeps the records of earlier decisions, so a file is not barred twice, and
 	// not recorded as removed if it still has that record.
 	for _, p := range gone {
+		// The name of an rpm file lacks the version's epoch, so extra records preserve it.
 		r.Removed = append(r.Removed, p.epochRecords()...)
+		// otherClassKey finds a successor for all architectures if p is for a specific one,
+		// and vice versa.
 		hasSuccessor := isListed[p.id] || isListed[p.otherClassKey]
 		if hasSuccessor && !e.wasReplaced(p) {
 			r.Barred = append(r.Barred, p.key())
@@ -63,7 +66,8 @@ func (l *Listing) keys(yield func(attest.Key) bool) {
 }
 
 // findReplacedLater returns the files that an earlier decision recorded as removed, and
-// that another version replaces in now: their package is listed again, but they are not.
+// that another version now replaces: the new index, after, lists their package again, but
+// not these files.
 func (e *evaluation) findReplacedLater(after *Listing) []attest.Key {
 	removed := map[attest.Removed]struct{}{}
 	done := map[attest.Key]bool{} // keys whose records were copied, since many entries can have one key
@@ -101,9 +105,9 @@ func (e *evaluation) wasRemoved(p *listedFile) bool {
 // the index.
 func (e *evaluation) wasReplaced(p *listedFile) bool { return e.log.Barred(e.q.Previous, p.key()) }
 
-// Omitted reports whether the log, as of decision, lacks a record of a file that left the
-// index according to r. A removed file also counts as recorded if the log has it as barred.
-// r must be the result of [Judge] for the index of that decision.
+// Omitted reports whether r has a barred or removed file that the log, as of decision, does
+// not record. A removed file also counts as recorded if the log has it as barred. r must be
+// the result of [Judge] for the index of that decision.
 func (r Result) Omitted(log History, decision attest.Digest) bool {
 	for _, file := range r.Barred {
 		if !log.Barred(decision, file) {

@@ -50,10 +50,9 @@ func (a *app) defineSettings() error {
 	return nil
 }
 
-// environOf returns the environment for a command that has its own settings, such as
-// reprosign witness. own is a value of their type. The result omits the REPROSIGN_
-// variables of [settings.CLI] that S lacks, so that they are not rejected as unknown
-// settings.
+// environOf returns the environment for a command that has its own settings type S, such as
+// reprosign witness. own is a value of that type. The result omits the REPROSIGN_ variables
+// that [settings.CLI] has and S lacks, so that they are not rejected as unknown settings.
 func environOf[S any](a *app, own S) []string {
 	flags := pflag.NewFlagSet("own", pflag.ContinueOnError)
 	if err := config.Flags(flags, own); err != nil {

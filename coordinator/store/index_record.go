@@ -38,10 +38,10 @@ func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decis
 // that rollbacks use. listed has the files of the new version. RecordIndex starts spans for
 // new files, and ends the spans of files that are gone.
 //
-// A version is numbered by the leaf id of its decision, and left_leaf = 0 marks a span that
-// has not ended. keep is the number of versions per package that the new index keeps. It is
-// stored with each ended span, to tell a file that newer versions pushed out from one that
-// the publisher removed.
+// A version of the index is numbered by its leaf, the id of its decision's log entry.
+// left_leaf = 0 marks a span that has not ended. keep is the number of versions per package
+// that the new index keeps. It is stored with each ended span, to tell a file that newer
+// versions pushed out from one that the publisher removed.
 //
 // RecordIndex does nothing if this or a later version is already recorded. Otherwise it
 // returns [coordinator.ErrTooLate] if a later version has been signed, because the caller
@@ -94,8 +94,9 @@ type recordStep struct {
 	record   int64
 	from, to int64 // leaves of the two decisions; from is 0 in a new record
 	hasGap   bool  // another version was signed between the two
-	// isLastSigned is true if the index that is being added is the last signed version.
-	// Among signed versions, the column reads is true only for that one.
+	// isLastSigned is true if the index that is being added is the last signed version. The
+	// column index_progress.reads, which says that the version's files are kept for the
+	// signer to read, is true for no other signed version.
 	isLastSigned bool
 }
 

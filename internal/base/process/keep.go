@@ -51,7 +51,7 @@ type Kept struct {
 
 // Keep starts programs in order, runs them until ctx ends, and then stops them in reverse
 // order. It restarts any program that exits. Their output goes to out, with the program's
-// name before each line. Keep calls starting with a program's index before its first start.
+// name before each line. Keep calls onStart with a program's index before its first start.
 // It returns nil if ctx was simply canceled, and otherwise the cause.
 func Keep(ctx context.Context, out io.Writer, programs []Kept, onStart func(i int)) error {
 	lines := &lineWriter{out: out}

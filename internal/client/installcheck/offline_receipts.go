@@ -26,10 +26,10 @@ type receipts struct {
 	Evidence   map[attest.Digest]attest.Digest `json:"evidence"`   // the SHA-256 of each file's evidence
 }
 
-// conditions returns a digest of everything besides the evidence on which the result of
-// [source.verifyPackageEvidence] depends. It also covers policyKeys, the keys that
-// verification learns from the policies in the evidence. If the machine loses them, it thus
-// verifies the evidence again and relearns them.
+// conditions returns a digest of the inputs of [source.verifyPackageEvidence] other than
+// the evidence. The digest also covers policyKeys, the keys that verification learns from
+// the policies in the evidence. So a machine that loses these keys verifies the evidence
+// again, and relearns them.
 func (x *source) conditions() (attest.Digest, error) {
 	r := x.owner
 	trust, err := r.trust.Encode()

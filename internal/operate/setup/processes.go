@@ -89,6 +89,8 @@ const softHSMProgram = "reprosign-softhsm"
 // it needs no TLS.
 func (in Installation) softHSMArgs() []string { return in.softHSMArgsAt(in.internalAddr(in.Ports.HSM)) }
 
+// softHSMArgsAt returns the arguments of a software HSM that listens at address, without
+// TLS.
 func (p Place) softHSMArgsAt(address string) []string {
 	return []string{"--plain", "--listen", address, "--state", p.HSMState()}
 }

@@ -37,9 +37,9 @@ func hasRaceDetector() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
-// link builds packages with the command build into the directory name of the source tree,
-// and returns that directory's path with a final slash. The directory is kept between runs,
-// because Go links a program again only if its source has changed.
+// link builds packages with the command in build, and returns the path of the output
+// directory with a final slash. name is that directory, relative to the source tree. It is
+// kept between runs, because Go links a program again only if its source has changed.
 func link(name, packages string, build ...string) (string, error) {
 	dir := testkit.Path(name) + "/"
 	return dir, runLocked(append(build, NoDebugger, "-o", dir, packages)...)
@@ -54,8 +54,8 @@ func runLocked(args ...string) error {
 	return nil
 }
 
-// copyPrograms calls link and copies the program named what, or all programs if what is
-// ".", into dir.
+// copyPrograms calls build, and copies a program from the resulting directory into dir.
+// what is the program's name, or "." for all programs.
 func copyPrograms(t *testing.T, build func() (string, error), what, dir string) {
 	t.Helper()
 	linked, err := build()
