@@ -16,8 +16,8 @@ import (
 // managers do not show such a change, so the monitor reports it.
 //
 // It compares each index with the newest earlier policy that has it. It also reports a
-// certificate that starts to sign an index after another use, and an index's certificate
-// that is newly shared with a suite's files.
+// certificate that had another use and starts to sign an index, and an index's certificate
+// that starts to sign a suite's files too.
 func loosenedIndexRules(before []*policy.Version, next *policy.Policy) (ways []string) {
 	for i := range next.Suites {
 		s := &next.Suites[i]
@@ -54,9 +54,10 @@ func signsIndex(p *policy.Policy, fingerprint string) bool {
 	})
 }
 
-// changedUse reports whether the newest policy in before that has the certificate c used it
-// only for another suite or index. If a certificate moves to another index, clients see no
-// difference, but the rules and the history of the former index no longer apply.
+// changedUse reports whether the certificate c of suite has a new use. It looks at the
+// newest policy in before that names c, and returns true if c had only other uses there. If
+// a certificate moves to another index, clients see no difference, but the rules and the
+// history of the former index no longer apply.
 func changedUse(before []*policy.Version, suite string, c policy.Certificate) bool {
 	for _, old := range slices.Backward(before) {
 		named := false
@@ -109,8 +110,10 @@ func (a *auditor) lostRace(fact *translog.Fact) bool {
 	return decided && d.Previous != newest.Statement && (d.Previous.IsZero() || known && before.Decision.Suite == d.Suite && before.Decision.Index == d.Index)
 }
 
-// examineIndex is [auditor.examine] for a decision about an index that the follower accepts. It needs
-// no evidence, so it also judges decisions that are never signed.
+// examineIndex returns an alarm if fact, the log entry at position entry, is a decision
+// that breaks the rules of its index. The follower, the monitor's reader of the log, must
+// have accepted the entry. The check needs no evidence, so it also covers decisions that
+// are never signed.
 func (a *auditor) examineIndex(entry int64, fact *translog.Fact) []Alarm {
 	if fact.Kind != translog.KindIndexDecision {
 		return nil
@@ -151,7 +154,8 @@ func (a *auditor) rulesOf(d attest.IndexDecision) (*policy.Index, error) {
 	return suite.Index(d.Index)
 }
 
-// indexDecision is [auditor.decision] for an index.
+// indexDecision converts a logged decision about an index to the form that the auditor uses
+// for all kinds of decisions.
 func (a *auditor) indexDecision(x translog.IndexState) (*decision, error) {
 	d := x.Decision
 	version, suite, err := a.suite(d.Policy, d.Suite)

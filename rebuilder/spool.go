@@ -178,8 +178,8 @@ func (s *Spool) Start(release attest.Digest, task bus.Task) error {
 	if err != nil {
 		return err
 	}
-	// The task is already stored, so this is a retry. Running lets [Spool.Interrupted]
-	// detect a crash during it.
+	// The task is already stored, so this is a retry. The flag Running lets
+	// [Spool.Interrupted] detect a crash during the retry.
 	if begun {
 		t, err := s.tries(release)
 		if err != nil {

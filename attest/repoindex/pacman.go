@@ -16,12 +16,15 @@ const MaxDatabase = 256 << 20
 // Limits of the members of a database, which is a tar archive. Arch Linux has 600 MB of
 // file lists, and up to 300,000 files in a package.
 const (
-	maxDesc      = 1 << 20 // bytes of a member other than a file list
-	maxFileList  = 256 << 20
+	maxDesc = 1 << 20 // bytes of a member other than a file list
+	// bytes of one file list
+	maxFileList = 256 << 20
+	// bytes of all file lists
 	maxFileLists = 2 << 30
 	maxLine      = 512 << 10 // bytes, pacman's own limit
 	maxLines     = 2 << 20   // of a member
-	maxAllLines  = 32 << 20
+	// of all members that are parsed
+	maxAllLines = 32 << 20
 )
 
 // ReadPacman calls each for every entry of a pacman database, NAME.db or NAME.files, and stops

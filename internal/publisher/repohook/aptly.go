@@ -32,8 +32,8 @@ type aptly struct {
 	warn               webfile.Warn
 }
 
-// Aptly gets a distribution signed that aptly has published below staging, and publishes it
-// with its packages below published. Both are directories that contain dists and pool.
+// Aptly takes a distribution that aptly has written below staging, gets it signed, and
+// publishes it with its packages below published. Both directories contain dists and pool.
 func (h *Hook) Aptly(ctx context.Context, staging, published, distribution string) (err error) {
 	a, err := openAptly(staging, published, distribution)
 	if err != nil {
@@ -67,6 +67,8 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 	if err := p.resume(ctx); err != nil {
 		return err
 	}
+	// Each index needs a later Date than the served one, in whole seconds. The hook waits
+	// for that time before it requests the signature.
 	date := nextSecond(filepath.Join(a.served, "Release"))
 	return p.change(ctx, func(dir string) error {
 		if err := errors.Join(a.copyIndex(dir, date), a.stagePackages(dir)); err != nil {

@@ -18,7 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// Limits for one run of apt-helper, which enforces none itself.
+// Limits for one run of apt-helper, which enforces none itself. The run's timeout is
+// baseTime, plus timePerFile for each file.
 const (
 	maxFiles      = 256
 	smallFileSize = 1 << 20 // bytes of each file, in the first pass of Fetch
@@ -77,8 +78,8 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 	}
 }
 
-// fetchGroup runs apt-helper once. It either calls the function each once for every path,
-// or returns an error without calling it.
+// fetchGroup downloads paths in one run of apt-helper. It either passes the result for
+// every path to the callback each, or returns an error without calling it.
 func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) error {
 	dir, err := m.config.scratch.MakeDir()
 	if err != nil {
@@ -112,7 +113,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		base.scheme = "copy" // the file: method would first hash the file, however large
 	}
 	for i, path := range paths {
-		args = append(args, base.String()+path, filepath.Join(downloads, strconv.Itoa(i)), "") // no digest
+		args = append(args, base.String()+path, filepath.Join(downloads, strconv.Itoa(i)), "") // "" means no expected digest
 	}
 
 	ctx, cancel := context.WithTimeoutCause(ctx, baseTime+time.Duration(len(paths))*timePerFile, errSlow)
@@ -182,8 +183,8 @@ func (m mirror) writeCredentials(path string) error {
 	if password != "" {
 		text = fmt.Appendf(text, "password %s\n", unescape(password))
 	}
-	// The new file replaces the machine's auth.conf, which may have the proxy's credentials, so it includes
-	// that file. Like apt, the hook continues if it cannot read the file.
+	// The new file replaces the machine's auth.conf, which may have the proxy's
+	// credentials, so append that file's content. Like apt, ignore it if it cannot be read.
 	replaced, _ := os.ReadFile(m.config.authFile)
 	return os.WriteFile(path, append(text, replaced...), 0o600)
 }
