@@ -10,13 +10,13 @@ import (
 )
 
 // renameClaimed matches the publisher's claim (the names and digests of its own build) to
-// the rebuilders' sets of files, in case the names differ. It returns a copy of claimed in
-// which up to maxPairs files whose names no rebuilder built are renamed to their likely
-// counterparts in sets, where there is one. The publisher can then download the counterpart
-// to compare it.
+// the rebuilders' sets of files, in case the names differ. It returns a copy of claimed. If
+// no rebuilder built a file with a claimed name, the copy uses the name of the likely
+// counterpart in sets, if there is one, so that the publisher can download the counterpart
+// and compare it. At most maxPairs files are considered.
 //
-// A renamed file loses its digest, because it contradicts the builds even if its content is
-// the same.
+// A renamed file has no digest, so that it counts as different from the built file even if
+// their content is the same.
 func renameClaimed(claimed attest.Artifacts, sets map[attest.Digest]attest.Artifacts) attest.Artifacts {
 	builtUnclaimed := map[string]bool{}
 	for _, set := range sets {

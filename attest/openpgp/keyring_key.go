@@ -233,6 +233,8 @@ func (k keyringKey) checkAt(made time.Time) error {
 	if k.refused != nil {
 		return k.refused
 	}
+	// A key that was superseded or retired keeps its earlier signatures. Any other
+	// revocation invalidates all of them.
 	retiredAt, revoked := endByRevocation(k.revocations)
 	at := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 	switch {

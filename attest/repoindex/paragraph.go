@@ -94,7 +94,7 @@ type scanner struct {
 	line        int // number of the line that was read last
 	size, total int // bytes read of this paragraph, and of the file
 	paragraph   Paragraph
-	names       map[string]*fieldName // by each spelling, and in lower case
+	names       map[string]*fieldName // keyed by each spelling seen, and by the lower-case name
 }
 
 // fieldName records the line on which a field last occurred, so that the scanner can detect

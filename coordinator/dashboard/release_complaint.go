@@ -16,11 +16,12 @@ type Complaint struct {
 	Operator  string      `json:"operator"`
 	Sentence  string      `json:"sentence"`
 	At        attest.Time `json:"at"` // when the coordinator stored it
-	Index     int64       `json:"index"`
-	Entry     string      `json:"entry"`     // URL of the log entry
-	Complaint string      `json:"complaint"` // URL of the signed complaint
-	Receipt   string      `json:"receipt"`   // URL of the receipt that confirms the statement
-	Statement string      `json:"statement"` // URL of the statement that the decision omits
+	// Index is the complaint's position in the log.
+	Index     int64  `json:"index"`
+	Entry     string `json:"entry"`     // URL of the log entry
+	Complaint string `json:"complaint"` // URL of the signed complaint
+	Receipt   string `json:"receipt"`   // URL of the receipt that confirms the statement
+	Statement string `json:"statement"` // URL of the statement that the decision omits
 }
 
 func (b *Board) complaintsOf(ctx context.Context, release attest.Digest) ([]Complaint, error) {
@@ -41,6 +42,7 @@ func (b *Board) complaintsOf(ctx context.Context, release attest.Digest) ([]Comp
 
 // describeComplaint says in one sentence what a rebuilder complains about.
 func describeComplaint(c coordinator.ComplaintView) string {
+	// A rebuilder's statement is a vote, or a report that its build failed.
 	what := "report"
 	if c.Vote {
 		what = "vote"

@@ -48,8 +48,7 @@ func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int)
 		s.Releases = asDigests(releases)
 		return s, err
 	})
-	// Show the state Stolen for releases whose decision no longer stands because of a
-	// stolen key.
+	// Show the state Stolen for releases that depend on a key that was declared stolen.
 	if err == nil {
 		err = markStolen(ctx, r, found, func(s *coordinator.Standing) (attest.Digest, *coordinator.State) { return s.Release, &s.State })
 	}

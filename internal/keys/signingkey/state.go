@@ -41,18 +41,19 @@ type record struct {
 	Key     string    `json:"key,omitzero"` // id in the device
 	Purpose string    `json:"purpose,omitzero"`
 
-	// Restore names the step, such as restoreBegun. Entries and Leaf belong to the
-	// beginning of a restore, and Counts to its end.
+	// Restore names the step, such as restoreBegun. The record that begins a restore has
+	// Entries and Leaf, and the record that finishes it has Counts; see the type [Restore].
 	Restore string            `json:"restore,omitzero"`
 	Entries int64             `json:"entries,omitzero"`
 	Leaf    attest.Digest     `json:"leaf,omitzero"`
 	Counts  map[string]uint64 `json:"counts,omitzero"`
 }
 
-// Record records that the device's key id is about to make one signature that will not be
-// in the log, so that monitors can account for it (docs/design/invariants.md, 11). It
-// returns once the record is on disk. The error wraps [ErrNoState] if the state directory
-// does not exist.
+// Record notes that the device's key with the given id is about to make one signature that
+// will not be in the log. Monitors compare the device's signature count with the log, and
+// need this to account for the difference (docs/design/invariants.md, 11). Record returns
+// once the record is on disk. The error wraps [ErrNoState] if the state directory does not
+// exist.
 func (s State) Record(id, purpose string, now time.Time) error {
 	if err := s.appendRecord(record{Time: now, Key: id, Purpose: purpose}); err != nil {
 		return fmt.Errorf("recording the signature for the HSM's count: %w", err)

@@ -46,8 +46,8 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 	return p, nil
 }
 
-// isOvertaken reports whether another policy is in force that has the serial of p, or a
-// higher serial. It returns false if the query fails.
+// isOvertaken reports whether the policy in force is not p, and has p's serial or a higher
+// one. It returns false if the query fails.
 func isOvertaken(ctx context.Context, conn *bus.Conn, p *policy.Version) bool {
 	known, err := allPolicies(ctx, conn)
 	if err != nil {

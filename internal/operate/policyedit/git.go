@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// ForGit returns a copy of the suite like that releases from Git tags only. It allows all
-// kinds of files, because a project's build commands can produce any kind.
+// ForGit returns a copy of model that releases only from Git tags. It allows all kinds of
+// files, because a project's build commands can produce any kind.
 func ForGit(model policy.Suite) policy.Suite {
 	model.Backends = []string{attest.GitBackend}
 	model.Recipes = nil
@@ -83,9 +83,9 @@ func (g Git) IsZero() bool {
 // Apply is a [Change]. A tag key replaces every key with the same fingerprint in the whole
 // policy, so that a renewal or a revocation takes effect everywhere.
 //
-// Apply rejects a key with which the policy signs built files or indexes. The policy format
-// allows it, but such a key ends up in a file of tag keys only by mistake. A key for
-// approved files and tags is accepted, because it signs tags.
+// Apply rejects a tag key that the policy also uses to sign built files or indexes. The
+// policy format allows that, but such a key ends up in a file of tag keys only by mistake.
+// A key for approved files and tags is accepted, because it signs tags.
 func (g Git) Apply(p *policy.Policy) error {
 	if g.IsZero() {
 		return nil
@@ -195,7 +195,7 @@ func removeTagKey(s *policy.Suite, arg string) error {
 		source = ""
 		fingerprint = arg
 	}
-	if !strings.HasPrefix(fingerprint, "SHA256:") { // gpg prints groups of digits
+	if !strings.HasPrefix(fingerprint, "SHA256:") { // an OpenPGP fingerprint, which gpg prints with spaces
 		fingerprint = strings.ToUpper(strings.ReplaceAll(fingerprint, " ", ""))
 	}
 	removed := false

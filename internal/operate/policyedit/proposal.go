@@ -44,7 +44,7 @@ type State string
 // The states, in their order.
 const (
 	Shown        State = "dry-run"       // nothing was signed or written
-	Unsigned     State = "unsigned"      // it is in YAML
+	Unsigned     State = "unsigned"      // written as YAML for the admins to sign
 	PartlySigned State = "partly-signed" // signatures are missing
 	Signed       State = "signed"        // it has enough signatures, but was not submitted
 	Submitted    State = "submitted"     // the coordinator has accepted it
@@ -161,7 +161,8 @@ func AdviseOvertaken(err error, file string) error {
 		words.Shell(file))
 }
 
-// InForce returns the result for a change that the policy in force has already.
+// InForce returns the result for a change that the policy in force already has. change
+// describes it, such as "suite testing".
 func (p Proposal) InForce(change string) Result {
 	return Result{Draft: p.current(), State: Submitted, Unchanged: true, Present: change}
 }
