@@ -60,7 +60,7 @@ func (s *session) read(inquire inquirer) (reply, error) {
 	r := reply{status: map[string]string{}}
 	// cancelled is the error of inquire. It is returned once the agent has ended its
 	// response.
-	var cancelled error
+	var inquireErr error
 	for range maxLines {
 		line, err := s.in.ReadSlice('\n')
 		if errors.Is(err, bufio.ErrBufferFull) {
@@ -70,8 +70,8 @@ func (s *session) read(inquire inquirer) (reply, error) {
 			return reply{}, fmt.Errorf("reading the answer: %w", err)
 		}
 		switch word, rest, _ := strings.Cut(string(line[:len(line)-1]), " "); {
-		case (word == "OK" || word == "ERR") && cancelled != nil:
-			return reply{}, cancelled
+		case (word == "OK" || word == "ERR") && inquireErr != nil:
+			return reply{}, inquireErr
 		case word == "OK":
 			return r, nil
 		case word == "ERR":
@@ -87,10 +87,10 @@ func (s *session) read(inquire inquirer) (reply, error) {
 			}
 		case word == "INQUIRE":
 			var data []byte
-			if cancelled == nil {
-				data, cancelled = callInquirer(inquire, rest)
+			if inquireErr == nil {
+				data, inquireErr = callInquirer(inquire, rest)
 			}
-			if err := s.respond(data, cancelled == nil); err != nil {
+			if err := s.respond(data, inquireErr == nil); err != nil {
 				return reply{}, err
 			}
 		case word != "" && word[0] != '#':

@@ -72,44 +72,44 @@ func (l *Ledger) fetch(ctx context.Context, from int64, wait time.Duration) (*re
 //
 // catchUp starts with the earlier response s, unless s is nil or the ledger has advanced
 // since s was fetched. The caller holds the ledger's lock.
-func (l *Ledger) catchUp(ctx context.Context, s *readResponse) error {
+func (l *Ledger) catchUp(ctx context.Context, resp *readResponse) error {
 	if err := l.prepare(ctx); err != nil {
 		return err
 	}
 	for {
 		from := l.follower.Size()
-		if s == nil || s.from != from {
+		if resp == nil || resp.from != from {
 			var err error
-			s, err = l.fetch(ctx, from, 0)
+			resp, err = l.fetch(ctx, from, 0)
 			if err != nil {
 				return err
 			}
 		}
-		done, err := l.applyResponse(ctx, s)
+		done, err := l.applyResponse(ctx, resp)
 		if done || err != nil {
 			return err
 		}
-		if len(s.entries) == 0 {
+		if len(resp.entries) == 0 {
 			err := fmt.Errorf("%w: entry %d is not served, though a checkpoint covers it", ErrMissingBody, l.follower.Size())
 			l.setHalted(err)
 			return err
 		}
-		s = nil
+		resp = nil
 	}
 }
 
 // applyResponse verifies and applies s. It halts the ledger if s reveals a fault, and
 // otherwise ends an earlier halt. done is true if the ledger now has every entry that the
 // checkpoint in s covers.
-func (l *Ledger) applyResponse(ctx context.Context, s *readResponse) (done bool, err error) {
-	done, err = l.verifyResponse(ctx, s)
+func (l *Ledger) applyResponse(ctx context.Context, resp *readResponse) (done bool, err error) {
+	done, err = l.verifyResponse(ctx, resp)
 	if done && err == nil {
 		err = l.findLost()
 	}
 	// A log that looks forked or shorter may be a next log: a new log with a new key, which
 	// the admins began after restoring a backup.
 	if errors.Is(err, ErrForked) || errors.Is(err, ErrShrunk) {
-		next, lookupErr := l.nextLogPolicy(ctx, s.note)
+		next, lookupErr := l.nextLogPolicy(ctx, resp.note)
 		if lookupErr != nil {
 			err = lookupErr
 		} else if next != nil {
@@ -120,7 +120,7 @@ func (l *Ledger) applyResponse(ctx context.Context, s *readResponse) (done bool,
 		}
 	}
 	if errors.Is(err, ErrForked) {
-		err = l.recordFork(err, s.note)
+		err = l.recordFork(err, resp.note)
 		l.broken = err
 		l.log.ErrorContext(ctx, "log forked, nothing is decided or signed any more", slog.Any("reason", err))
 	}
@@ -141,16 +141,16 @@ func (l *Ledger) applyResponse(ctx context.Context, s *readResponse) (done bool,
 // verifyResponse refuses a checkpoint that is smaller than an earlier checkpoint, or
 // contradicts it. It then appends the entries of s, and confirms the checkpoint once the
 // ledger has all its entries.
-func (l *Ledger) verifyResponse(ctx context.Context, s *readResponse) (done bool, err error) {
-	known := l.follower.Confirmed()
+func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done bool, err error) {
+	confirmed := l.follower.Confirmed()
 	reached := l.largestVerified().Size
-	if s.note == nil {
+	if resp.note == nil {
 		if reached > 0 {
 			return false, fmt.Errorf("%w: no checkpoint is published, one of size %d was", ErrShrunk, reached)
 		}
 		return true, l.checkAwaited()
 	}
-	c, err := l.openNewest(ctx, s.note)
+	c, err := l.openNewest(ctx, resp.note)
 	if err != nil {
 		return false, err
 	}
@@ -160,21 +160,21 @@ func (l *Ledger) verifyResponse(ctx context.Context, s *readResponse) (done bool
 		return false, fmt.Errorf("%w: the newest checkpoint has size %d, entries up to %d were served before; was the database restored?",
 			ErrShrunk, c.Size, servedBefore)
 	}
-	if c.Size == known.Size && c.Root != known.Root {
+	if c.Size == confirmed.Size && c.Root != confirmed.Root {
 		return false, fmt.Errorf("%w: two checkpoints of size %d with different roots", ErrForked, c.Size)
 	}
 	before := l.follower.Chain().Newest()
-	if err := l.appendEntries(ctx, c.Size, s.entries); err != nil {
+	if err := l.appendEntries(ctx, c.Size, resp.entries); err != nil {
 		return false, err
 	}
 	if l.follower.Size() != c.Size {
 		return false, nil
 	}
-	if known.Size > 0 && c.Origin != known.Origin && c.Root != l.follower.Root() {
+	if confirmed.Size > 0 && c.Origin != confirmed.Origin && c.Root != l.follower.Root() {
 		// The next log may have its policy at an index where the ledger has read another entry.
-		return false, fmt.Errorf("%w: log %s does not continue log %s", ErrForked, c.Origin, known.Origin)
+		return false, fmt.Errorf("%w: log %s does not continue log %s", ErrForked, c.Origin, confirmed.Origin)
 	}
-	if err := l.confirmCheckpoint(c, s.note, before); err != nil {
+	if err := l.confirmCheckpoint(c, resp.note, before); err != nil {
 		return true, err
 	}
 	return true, l.checkAwaited()
@@ -288,17 +288,17 @@ func (l *Ledger) witnessedAt(note []byte, v *policy.Version) (attest.Time, error
 // which key counts only after it has read the entries, so [Ledger.confirmCheckpoint] checks again.
 func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	versions := chain.Since(0)
-	var first error
+	var firstErr error
 	for i := len(versions) - 1; i >= 0; i-- {
 		c, err := translog.OpenCheckpoint(note, versions[i].Log.Key)
 		if err == nil {
 			return c, nil
 		}
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	return translog.Checkpoint{}, fmt.Errorf("%w: %w", ErrBadCheckpoint, first)
+	return translog.Checkpoint{}, fmt.Errorf("%w: %w", ErrBadCheckpoint, firstErr)
 }
 
 // openNewest verifies a checkpoint under the log key of a known policy, or of a later

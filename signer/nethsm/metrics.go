@@ -43,12 +43,12 @@ func newMetrics(host string) *metrics {
 
 // observe counts and times one attempt at a request. a is nil if the attempt failed with
 // err.
-func (m *metrics) observe(request string, a *response, err error, took time.Duration) {
+func (m *metrics) observe(request string, resp *response, err error, took time.Duration) {
 	status := noStatus
 	var network *networkError
 	switch {
-	case a != nil:
-		status = strconv.Itoa(a.status)
+	case resp != nil:
+		status = strconv.Itoa(resp.status)
 	case errors.As(err, &network) && network.failedToConnect():
 		status = unsent
 	}
