@@ -160,9 +160,9 @@ func (c *Case) reasonToOmit(v Vote, d attest.Decision) string {
 	if err != nil {
 		return err.Error()
 	}
-	// Count v alone, as of the decision's time. addStatement and listAccepted record in
-	// t.ignored why they leave a statement out. listAccepted needs the decided set, because
-	// it omits a vote for that set under an expired key.
+	// Run a tally of v alone, as of the decision's time. addStatement and listAccepted
+	// record in t.ignored why they leave a statement out. listAccepted needs the set of
+	// files that was decided, because it omits a vote for that set under an expired key.
 	t := newTally(c, suite, d.Decided, c.Opening.Opened)
 	t.addStatement(&v)
 	t.candidate = d.Set

@@ -58,8 +58,7 @@ func (s *session) command(line string, inquire inquirer) (reply, error) {
 // read reads the response to a command, or the agent's greeting.
 func (s *session) read(inquire inquirer) (reply, error) {
 	r := reply{status: map[string]string{}}
-	// cancelled is the error of inquire. It is returned once the agent has ended its
-	// response.
+	// inquireErr is returned once the agent has ended its response.
 	var inquireErr error
 	for range maxLines {
 		line, err := s.in.ReadSlice('\n')
@@ -152,7 +151,8 @@ const (
 	codeConditions    = 131
 	codeNoPassphrase  = 177
 	codeForbidden     = 251
-	codeNoFile        = 1<<15 | 81
+	// ENOENT; bit 15 marks a system error.
+	codeNoFile = 1<<15 | 81
 
 	sourcePinentry = 5
 )

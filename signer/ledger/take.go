@@ -70,8 +70,8 @@ func (l *Ledger) fetch(ctx context.Context, from int64, wait time.Duration) (*re
 // checks each entry and returns its meaning as a fact, which the ledger appends to its
 // file.
 //
-// catchUp starts with the earlier response s, unless s is nil or the ledger has advanced
-// since s was fetched. The caller holds the ledger's lock.
+// catchUp starts with the earlier response resp, unless resp is nil or the ledger has
+// advanced since resp was fetched. The caller holds the ledger's lock.
 func (l *Ledger) catchUp(ctx context.Context, resp *readResponse) error {
 	if err := l.prepare(ctx); err != nil {
 		return err
@@ -98,9 +98,9 @@ func (l *Ledger) catchUp(ctx context.Context, resp *readResponse) error {
 	}
 }
 
-// applyResponse verifies and applies s. It halts the ledger if s reveals a fault, and
+// applyResponse verifies and applies resp. It halts the ledger if resp reveals a fault, and
 // otherwise ends an earlier halt. done is true if the ledger now has every entry that the
-// checkpoint in s covers.
+// checkpoint in resp covers.
 func (l *Ledger) applyResponse(ctx context.Context, resp *readResponse) (done bool, err error) {
 	done, err = l.verifyResponse(ctx, resp)
 	if done && err == nil {
@@ -139,7 +139,7 @@ func (l *Ledger) applyResponse(ctx context.Context, resp *readResponse) (done bo
 }
 
 // verifyResponse refuses a checkpoint that is smaller than an earlier checkpoint, or
-// contradicts it. It then appends the entries of s, and confirms the checkpoint once the
+// contradicts it. It then appends the entries of resp, and confirms the checkpoint once the
 // ledger has all its entries.
 func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done bool, err error) {
 	confirmed := l.follower.Confirmed()
@@ -171,7 +171,8 @@ func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done b
 		return false, nil
 	}
 	if confirmed.Size > 0 && c.Origin != confirmed.Origin && c.Root != l.follower.Root() {
-		// The next log may have its policy at an index where the ledger has read another entry.
+		// The checkpoint is of a next log, which may have put its policy at an index where
+		// the ledger has read an entry of the old log.
 		return false, fmt.Errorf("%w: log %s does not continue log %s", ErrForked, c.Origin, confirmed.Origin)
 	}
 	if err := l.confirmCheckpoint(c, resp.note, before); err != nil {
@@ -181,8 +182,9 @@ func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done b
 }
 
 // appendEntries passes the entries whose index is below size to the follower, and writes
-// their facts to the file. If the ledger is reading the log again, the size that it had
-// verified before replaces size, and a different root at that size is a fork.
+// their facts to the file. If the ledger is reading the log again after a restart of its
+// file, it stops at the size that it had verified before, and reports a fork if the root at
+// that size has changed.
 func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []translog.Entry) error {
 	first := l.follower.Size()
 	reached := l.awaited.reached

@@ -41,7 +41,7 @@ func newMetrics(host string) *metrics {
 	}
 }
 
-// observe counts and times one attempt at a request. a is nil if the attempt failed with
+// observe counts and times one attempt at a request. resp is nil if the attempt failed with
 // err.
 func (m *metrics) observe(request string, resp *response, err error, took time.Duration) {
 	status := noStatus

@@ -26,6 +26,7 @@ func (r *Result) ShippedAdvice() (all []string) {
 // buildStepsLocation returns where the maintainer defines the build steps, for use in
 // advice.
 func (j *job) buildStepsLocation() string {
+	// A Debian source package has no plan.
 	if j.plan == nil {
 		return "debian/rules"
 	}

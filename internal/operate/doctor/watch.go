@@ -26,10 +26,11 @@ const (
 
 // Watch polls the health checks of programs, which belong to the installation in dir, until
 // stop is called or ctx ends. It calls ready when all programs with health checks have
-// become ready, and again when they recover from a reported outage. It calls report once
-// for each lasting occurrence of a fault that stops signing, of a process that is not
-// ready, or of a warning about the policy, a key or a certificate. The callbacks are never
-// called concurrently.
+// become ready, and again when they recover from a reported outage.
+//
+// It calls report once each time that one of these appears and lasts: a fault that stops
+// signing, a process that is not ready, or a warning about the policy, a key or a
+// certificate. The callbacks are never called concurrently.
 func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(), report func(health.Finding)) (stop func()) {
 	in, _ := readInstallation(dir) // Without its settings, only the programs' own findings are reported.
 	var services []service
@@ -103,7 +104,7 @@ func (w *watcher) update(answers []answer, now time.Time) {
 	before := w.active
 	w.active = map[findingKey]findingState{}
 	for _, f := range health.Merge(w.in.explainDatabase(findings)) {
-		// Report only findings that concern all users, and faults of processes.
+		// Skip a finding unless it concerns all users, or is a fault of a process.
 		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
 			continue
 		}

@@ -64,7 +64,7 @@ func (p *Package) checkIdentity() error {
 			return fmt.Errorf("its %s %.80q must be 1 to %d ASCII letters, digits and @._+~^-", field.what, field.value, maxWord)
 		}
 	}
-	// Clients join the two with a hyphen, and split them at the last hyphen.
+	// Clients join version and release with a hyphen, and split them at the last hyphen.
 	if strings.Contains(p.Release, "-") {
 		return fmt.Errorf("its release %.80q contains a hyphen", p.Release)
 	}

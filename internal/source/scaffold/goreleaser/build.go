@@ -31,11 +31,11 @@ const (
 func (p *plan) add(stage int, b block) { p.stages[stage] = append(p.stages[stage], b) }
 
 // program is a built executable. build is the ID of its build, name is its path in an
-// archive without the extension, and path is where the script writes it.
+// archive without the extension, and path is where the generated script writes it.
 type program struct{ build, name, path string }
 
-// programsFor returns the programs that belong into n, an archive or package. It returns
-// nil once the translation exceeds [MaxWork].
+// programsFor returns the programs that belong in n, an archive or package. It returns nil
+// once the translation exceeds [MaxWork].
 func (p *plan) programsFor(n *node) []program {
 	ids := n.Get("ids", "builds").Texts()
 	if !p.scope.t.spend(len(ids) * len(p.programs)) {
@@ -57,6 +57,8 @@ func (p *plan) scopeFor(n *node, built program) scope {
 	return p.scope.with(f)
 }
 
+// buildSettings lists the keys of an entry of the section builds that cause no warning
+// about an unknown setting.
 const buildSettings = `id main binary dir env flags ldflags tags gcflags asmflags buildmode hooks skip overrides builder command tool gobinary
 	goos goarch goarm goarm64 goamd64 go386 gomips goppc64 goriscv64 ignore targets mod_timestamp no_unique_dist_dir no_main_check`
 
@@ -81,8 +83,8 @@ func (t *translator) builds(s scope) []*node {
 
 // planPrograms returns a plan for each target that has a program, sorted.
 func (t *translator) planPrograms(s scope, builds []*node) []*plan {
-	// variables are the names, such as GOARM, of the variants that some target states. All
-	// targets set the same ones, so that their commands can be merged into one loop.
+	// variables lists the variant variables, such as GOARM, that any target needs. Every
+	// target sets all of them, so that the targets' commands can be merged into one loop.
 	var variables []string
 	for _, b := range builds {
 		for _, target := range t.targetsOf(b) {
@@ -170,7 +172,8 @@ func (t target) overrideIn(build *node) *node {
 	return nil
 }
 
-// flags returns the flags for go build. -trimpath keeps the rebuilder's directories out of the program.
+// flags returns the flags for go build, from the build's settings that setting looks up.
+// -trimpath keeps the rebuilder's directories out of the program.
 func (s scope) flags(setting func(key string) *node) []string {
 	args := []string{"-trimpath"}
 	for _, flag := range s.texts(setting("flags")) {
@@ -194,10 +197,13 @@ func (s scope) flags(setting func(key string) *node) []string {
 
 const defaultLinkerFlags = "-s -w -X main.version={{.Version}} -X main.commit={{.Commit}} -X main.date={{.Date}} -X main.builtBy=goreleaser"
 
+// linkerFlag matches one flag in ldflags. It keeps -X and -extldflags together with their
+// argument.
 var linkerFlag = regexp.MustCompile(`(-(X|extldflags)\s+)?("[^"]*"|'[^']*'|\S+)`)
 
-// linkerFlags evaluates the setting ldflags. Where possible it drops only the flags with
-// unknown values and not their whole line, which often sets the version too.
+// linkerFlags evaluates the setting ldflags. A value is unknown if only the project's own
+// release job has it. Where possible, linkerFlags drops only the flags with unknown values
+// and not their whole line, which often sets the version too.
 func (s scope) linkerFlags(n *node) string {
 	var lines []string
 	for _, item := range n.Items() {
