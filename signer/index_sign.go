@@ -196,12 +196,12 @@ func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged
 	if !known {
 		return loggedDecision{}, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
 	}
-	l := loggedDecision{
+	logged := loggedDecision{
 		Decision: stop.Decision{Policy: decidedUnder, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
 		late:     c.newest.Late,
 		advice:   indexformat.ErrLaterDate,
 	}
-	if err := l.checkDecision(c.version); err != nil {
+	if err := logged.checkDecision(c.version); err != nil {
 		return loggedDecision{}, err
 	}
 	// Verifiers judge the evidence of an index by the policy of its decision.
@@ -216,7 +216,7 @@ func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged
 		return loggedDecision{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %w",
 			c.version.Serial, decidedUnder.Serial, indexformat.ErrLaterDate)
 	}
-	return l, nil
+	return logged, nil
 }
 
 // checkDecisionMatchesIndex evaluates the index again. It returns a refusal if the index no

@@ -49,11 +49,11 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	more, err := v.checkAgainstPinned(v)
+	pinnedSteps, err := v.checkAgainstPinned(v)
 	if err != nil {
 		return nil, err
 	}
-	v.report.Steps = append(v.report.Steps, more...)
+	v.report.Steps = append(v.report.Steps, pinnedSteps...)
 	return v.report, nil
 }
 

@@ -190,22 +190,22 @@ func (p *Published) withRevocation(s packet) *Published {
 	if claimedSubpacket(s, subIssuer) != nil && !issuedBy(s, p.certificate.primary.fingerprint) {
 		return p
 	}
-	w := p.clone()
-	key := &w.primary
-	if ofType(typeSubRevocation)(s) && len(w.subkeys) > 0 {
+	updated := p.clone()
+	key := &updated.primary
+	if ofType(typeSubRevocation)(s) && len(updated.subkeys) > 0 {
 		// A Published has at most one subkey, the signing subkey.
-		key = &w.subkeys[0]
+		key = &updated.subkeys[0]
 	}
 	if key.hasSignature(s) {
 		return p
 	}
 	key.mergeFrom(part{signatures: []packet{s}})
-	revocation, err := w.worstRevocation(p.certificate)
+	revocation, err := updated.worstRevocation(p.certificate)
 	if err != nil {
 		// The signature is forged, or revokes another key. Only the copy w contains it.
 		return p
 	}
-	return &Published{certPackets: w, certificate: p.certificate, revocation: revocation}
+	return &Published{certPackets: updated, certificate: p.certificate, revocation: revocation}
 }
 
 func revokesKey(s packet) bool { return ofType(typeKeyRevocation)(s) || ofType(typeSubRevocation)(s) }

@@ -57,14 +57,14 @@ func (r *Repository) entriesNamed(name string) []indexEntry {
 func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	keepsOne := r.VersionsKept() == 1
 	var old []indexEntry
-	for _, l := range r.entriesNamed(p.name) {
+	for _, listed := range r.entriesNamed(p.name) {
 		// If the keep setting was just lowered to one, drop the older versions too, so that
 		// none of them becomes the newest once the replaced file is gone. DropOldVersions
 		// checks the files that were added in this run, because the same run may still
 		// remove the higher version.
-		isSurplus := keepsOne && r.isTooOld(l) && !r.isNew(l)
-		if r.replaces(p, l) || isSurplus {
-			old = append(old, l)
+		isSurplus := keepsOne && r.isTooOld(listed) && !r.isNew(listed)
+		if r.replaces(p, listed) || isSurplus {
+			old = append(old, listed)
 		}
 	}
 	return old
@@ -97,15 +97,15 @@ type Overlap struct {
 // file. Call it after [Repository.DropOldVersions].
 func (r *Repository) Overlaps() []Overlap {
 	var overlaps []Overlap
-	for _, all := range r.packages {
-		for _, one := range r.entriesNamed(all.name) {
-			if one.architecture == all.architecture || !r.format.ServesAllOf(all.architecture, one.architecture) {
+	for _, forAll := range r.packages {
+		for _, forOne := range r.entriesNamed(forAll.name) {
+			if forOne.architecture == forAll.architecture || !r.format.ServesAllOf(forAll.architecture, forOne.architecture) {
 				continue
 			}
-			if r.isNew(all) || r.isNew(one) {
+			if r.isNew(forAll) || r.isNew(forOne) {
 				overlaps = append(overlaps, Overlap{
-					ForAll: path.Base(all.file), ForOne: path.Base(one.file),
-					Architecture: one.architecture, IsSameVersion: r.isSameVersion(all, one),
+					ForAll: path.Base(forAll.file), ForOne: path.Base(forOne.file),
+					Architecture: forOne.architecture, IsSameVersion: r.isSameVersion(forAll, forOne),
 				})
 			}
 		}
