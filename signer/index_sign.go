@@ -160,10 +160,14 @@ func (w *indexWarrant) addOrders(index *indexfile.Index) {
 	}
 }
 
-// findDecision looks up decision in the log, and checks that it is about this request, is
-// the newest decision about the index, and is still valid, and that the file was not signed
-// on another decision. It also resets c.before and c.signed to the indexes that precede the
-// decision.
+// findDecision looks up decision in the log, and checks that:
+//
+//   - it is about this request;
+//   - it is the newest decision about the index;
+//   - the same file was not signed under another decision;
+//   - it is still valid.
+//
+// It also resets c.before and c.signed to the indexes that precede the decision.
 func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (loggedDecision, error) {
 	state, found := v.IndexDecision(decision)
 	if !found {
@@ -236,7 +240,9 @@ func (c *indexCase) checkDecisionMatchesIndex(v ledger.View, requested *reposito
 		return c.refuseFalseDecision("has other dates than the index")
 	}
 	// A package is covered if the log has a decision to sign it. More packages can have
-	// become covered since, so the decision may count fewer, but not more.
+	// become covered since, so the decision may count fewer, but not more. Overstated
+	// applies the same rule to the packages whose relations, such as dependencies, were
+	// compared with the rebuilders' votes.
 	if d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered || result.Overstated(d.Counts) {
 		return c.refuseFalseDecision("counts other packages than the index has")
 	}

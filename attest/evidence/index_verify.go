@@ -126,7 +126,7 @@ func (v *indexVerifier) checkDecisionLogged() (string, error) {
 
 // checkRule checks that the package counts in the decision satisfy the policy's rule for
 // the index. The rule says which packages must be covered, that is, have a decision of
-// their own in the log.
+// their own in the log. See [attest.Counts] for the other counts.
 func (v *indexVerifier) checkRule() (string, error) {
 	d, c := v.report.Decision, v.report.Decision.Counts
 	if err := indexformat.CheckCounts(d, v.rules); err != nil {
@@ -194,7 +194,8 @@ func joinFingerprints(certificates []policy.Certificate) string {
 	return strings.Join(fingerprints, " or ")
 }
 
-// recordSharing records in r what else c, a certificate of the index, signs.
+// recordSharing records in r whether c, a certificate of the index, also signs files or
+// other indexes.
 func (r *IndexReport) recordSharing(c policy.Certificate) {
 	suites, indexes := r.Policy.Uses(c.Fingerprint)
 	r.Shared = r.Shared || c.Shared

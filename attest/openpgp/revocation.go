@@ -202,7 +202,8 @@ func (p *Published) withRevocation(s packet) *Published {
 	key.mergeFrom(part{signatures: []packet{s}})
 	revocation, err := updated.worstRevocation(p.certificate)
 	if err != nil {
-		// The signature is forged, or revokes another key. Only the copy w contains it.
+		// The signature is forged, or revokes another key. It was added only to the copy,
+		// so p is unchanged.
 		return p
 	}
 	return &Published{certPackets: updated, certificate: p.certificate, revocation: revocation}

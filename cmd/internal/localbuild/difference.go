@@ -94,7 +94,7 @@ func (m *machine) addDiffoscopeReports(ctx context.Context, different []Differen
 		found := diffoscope.CauseOf(report, diffoscope.Options{})
 		different[i].Report = string(report)
 		different[i].Cause = found.Sentence
-		// The argument is false because neither file is a published package.
+		// false means that neither file is a published package.
 		different[i].Advice = found.Kind.Advice(false)
 	}
 }

@@ -33,7 +33,9 @@ func ParseKeep(text string) (deb822.Field, error) {
 	return deb822.Field{Name: keepField, Value: strconv.Itoa(n)}, nil
 }
 
-// VersionsKept returns how many versions of a package the next index lists for each architecture.
+// VersionsKept returns how many versions of a package the next index lists for each
+// architecture. The next index is the index that r is preparing, with all changes made so
+// far.
 func (r *Repository) VersionsKept() int {
 	return indexrecord.VersionsKept(r.Field(keepField))
 }
@@ -59,9 +61,9 @@ func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	var old []indexEntry
 	for _, listed := range r.entriesNamed(p.name) {
 		// If the keep setting was just lowered to one, drop the older versions too, so that
-		// none of them becomes the newest once the replaced file is gone. DropOldVersions
-		// checks the files that were added in this run, because the same run may still
-		// remove the higher version.
+		// none of them becomes the newest once the replaced file is gone. Files added in
+		// this run are left to DropOldVersions, because the run may still remove the
+		// version that makes them too old.
 		isSurplus := keepsOne && r.isTooOld(listed) && !r.isNew(listed)
 		if r.replaces(p, listed) || isSurplus {
 			old = append(old, listed)
@@ -128,11 +130,12 @@ func (r *Repository) insertEntry(p indexEntry, old []indexEntry) {
 }
 
 // DropOldVersions removes the versions beyond [Repository.VersionsKept] from the next
-// index. If the index has no keep setting, it removes only newly added packages. Files that
-// were published stay for clients with an older index.
+// index. If the index has no keep setting, it removes only newly added packages. Published
+// files stay on disk, for clients that have an older index.
 //
-// Call it after all other changes, because a removal makes room. It returns the names of
-// the files that were passed to [Repository.Add] but are too old to be listed.
+// Call it after all other changes, because removing a package can make room for an older
+// version. It returns the names of the files that were passed to [Repository.Add] but are
+// too old to be listed.
 func (r *Repository) DropOldVersions() (passedOver []string) {
 	var kept []indexEntry
 	for _, p := range r.packages {
@@ -171,10 +174,11 @@ func (r *Repository) countNewer(p indexEntry) int {
 	return len(newer)
 }
 
-// NotReplacedBy returns the entries of listed that would remain if files were added to an
-// index that lists them. These are the packages that a new repository with only files would
-// lose. fields are applied in order, as by [Repository.SetField].
+// NotReplacedBy returns the entries of listed that would remain after adding files to an
+// index that has these entries. They are the packages that would be lost by starting a new
+// repository from files alone. fields are applied in order, as by [Repository.SetField].
 func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, fields []deb822.Field, files []string) ([]repoindex.Entry, error) {
+	// The repository exists only in memory, so its directory and name do not matter.
 	r, err := locate("", kind, "any")
 	if err != nil {
 		return nil, err

@@ -31,8 +31,9 @@ type unusableError struct{ error }
 
 // ReadHolder reads the public keys of a holder, a person to whom a share of a sealed file's
 // key is encrypted. keyFile has one key on each line: age recipients, and SSH keys as in
-// authorized_keys. SSH keys that cannot decrypt are left out with a warning, if others
-// remain. Errors do not quote the file's lines, because it may be a private key.
+// authorized_keys. SSH keys that age cannot encrypt to are left out with a warning, if
+// others remain. Errors do not quote the file's lines, because the file may be a private
+// key.
 func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Holder, error) {
 	if looksLikePrivateKey(keyFile) || looksLikePrivateKey(name) {
 		return Holder{}, failure.Usagef("a private key was given in place of a holder's file; replace that key, because others can see arguments")

@@ -12,15 +12,16 @@ import (
 // nfpm. The user selects it with --init=nfpm, and need not have a package repository.
 const nfpmKind = "nfpm"
 
-// stampsAsTemplates translates the values of [goStamp] into goreleaser's templates. No template gives the
-// version of Go, so the translation leaves that flag out with a warning.
+// stampsAsTemplates translates the shell values that [goStamp] returns for -X linker flags,
+// such as $REPROSIGN_TAG, into goreleaser's templates. No template gives the version of Go,
+// so [goreleaser.Translate] leaves that flag out with a warning.
 var stampsAsTemplates = strings.NewReplacer(
 	"$REPROSIGN_TAG", "{{.Tag}}", "$REPROSIGN_VERSION", "{{.Version}}", "$REPROSIGN_COMMIT", "{{.Commit}}",
 	shortCommitStamp, "{{.ShortCommit}}", dateStamp, "{{.Date}}", goVersionStamp, "{{.Env.GOVERSION}}",
 )
 
 // draftNfpm generates a goreleaser configuration for the module's programs, and translates
-// it into a draft.
+// it into a draft of the build file. It returns nil if the module has no programs.
 func draftNfpm(t *tree, module string) (*draft, error) {
 	programs, err := goPrograms(t)
 	if err != nil || len(programs) == 0 {

@@ -17,7 +17,9 @@ const (
 	Reproduced     Comparison = "reproduced"      // two operators agree, or one operator and the publisher's claim
 	PartlyCompared Comparison = "partly-compared" // one operator built the release, and the claim names only some files
 	BuiltOnce      Comparison = "built-once"      // one operator built it, and there is no claim
-	NotReproduced  Comparison = "not-reproduced"  // a later claim contradicts it, or it is not fully confirmed and another build differs
+	// NotReproduced means that a later try contradicts the release, or that a build differs
+	// and the release does not qualify as Reproduced.
+	NotReproduced Comparison = "not-reproduced"
 )
 
 // Compared is the comparison of a release.
@@ -37,7 +39,9 @@ func (c Compared) OfFile(name string) Comparison {
 	return Reproduced
 }
 
-// Count is the number N of a suite's packages that share the other fields' values.
+// Count is one row of a suite's statistics: N packages have the values in the other fields.
+// A row counts packages either by their newest version, or by their published version,
+// which is the one that users get.
 type Count struct {
 	Suite string
 	// Day is the day on which their releases were opened, or zero if that is before the
