@@ -21,39 +21,39 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 	if request == nil || opening == nil {
 		return nil, nil, refusal(bus.KindInvalid, "request or opening missing")
 	}
-	k := &policy.Case{Policy: v.Policy, RequestDigest: request.Digest(), Release: opening.Digest(), Claim: claim, Objections: v.objections()}
+	c := &policy.Case{Policy: v.Policy, RequestDigest: request.Digest(), Release: opening.Digest(), Claim: claim, Objections: v.objections()}
 	if !v.opened {
-		return nil, nil, refusal(bus.KindNotReady, "opening of release %s is not in the published log", k.Release.Short())
+		return nil, nil, refusal(bus.KindNotReady, "opening of release %s is not in the published log", c.Release.Short())
 	}
 	var err error
-	k.Opening, err = attest.ParseOpening(opening.Payload)
+	c.Opening, err = attest.ParseOpening(opening.Payload)
 	if err != nil {
 		return nil, nil, err
 	}
-	k.Request, err = attest.OpenRequest(request, v.Policy.PublisherKey)
+	c.Request, err = attest.OpenRequest(request, v.Policy.PublisherKey)
 	if err != nil {
 		return nil, nil, err
 	}
-	if k.Opening.Request != k.RequestDigest {
-		return nil, nil, fmt.Errorf("opening is of request %s, not of %s", k.Opening.Request.Short(), k.RequestDigest.Short())
+	if c.Opening.Request != c.RequestDigest {
+		return nil, nil, fmt.Errorf("opening is of request %s, not of %s", c.Opening.Request.Short(), c.RequestDigest.Short())
 	}
 	if v.stopErr != nil {
 		return nil, nil, v.stopErr
 	}
-	if k.Opening.Opened > at.Add(MaxClockSkew) {
-		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is later than the signer's clock (%v)", k.Opening.Opened, at)
+	if c.Opening.Opened > at.Add(MaxClockSkew) {
+		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is later than the signer's clock (%v)", c.Opening.Opened, at)
 	}
-	if err := v.Policy.Admit(k.Request); err != nil {
+	if err := v.Policy.Admit(c.Request); err != nil {
 		return nil, nil, err
 	}
-	suite, err := v.Policy.Suite(k.Request.Suite)
+	suite, err := v.Policy.Suite(c.Request.Suite)
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := v.checkInForce(suite, at); err != nil {
 		return nil, nil, err
 	}
-	return k, suite, nil
+	return c, suite, nil
 }
 
 // openVotes verifies the votes in envelopes, and sets k.Votes to them without duplicates.

@@ -81,7 +81,7 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 // has the separate database.
 func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server string) (err error) {
 	in := r.Existing
-	db, use, err := openRecovered(ctx, in, server)
+	db, switchToDB, err := openRecovered(ctx, in, server)
 	if err != nil {
 		return err
 	}
@@ -95,16 +95,16 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server st
 	if db.isMissing() { // The pinned policy may be much older than the lost database's newest policy.
 		o.Trust = append(policyFiles(in), o.Trust...)
 	}
-	earlier, err := readKnownLoss(in.Place)
+	lossOfEarlierCall, err := readKnownLoss(in.Place)
 	if err != nil {
 		return err
 	}
-	o.Evidence = earlier.withEvidence(o.Evidence)
+	o.Evidence = lossOfEarlierCall.withEvidence(o.Evidence)
 	chain, err := o.examine(ctx, r, db)
 	if err != nil {
 		return err
 	}
-	earlier.addTo(&r.Lost)
+	lossOfEarlierCall.addTo(&r.Lost)
 	if o.DryRun {
 		_, err = o.loadKeys(in.Place, policyedit.Draft{Policy: r.Before.Policy})
 		return err
@@ -129,7 +129,7 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server st
 		return err
 	}
 	// Store both now, because the next call may lack --database and --trust.
-	if err := errors.Join(use(), pin(in.Place, chain)); err != nil {
+	if err := errors.Join(switchToDB(), pin(in.Place, chain)); err != nil {
 		return err
 	}
 	r.Next, err = o.signNextPolicy(ctx, in, chain)
@@ -139,19 +139,19 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server st
 // examine fills in r's policies, log size and, except in a dry run, known losses from db.
 // It returns the chain of known policies.
 func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (*policy.Chain, error) {
-	chain, stored, err := knownPolicies(ctx, r.Existing, db)
+	chain, dbPolicySerial, err := knownPolicies(ctx, r.Existing, db)
 	if err != nil {
 		return nil, err
 	}
 	if r.OwnPolicy == 0 { // No backup was read.
-		r.OwnPolicy = stored
+		r.OwnPolicy = dbPolicySerial
 	}
 	if err := o.checkAdminOptions(chain); err != nil {
 		return nil, err
 	}
 	r.Before = chain.Newest()
 	if !o.DryRun {
-		if r.Lost, err = o.findLost(ctx, r.Existing, db, chain.Since(stored-1)); err != nil {
+		if r.Lost, err = o.findLost(ctx, r.Existing, db, chain.Since(dbPolicySerial-1)); err != nil {
 			return nil, err
 		}
 	}

@@ -26,11 +26,11 @@ func (a *aptly) repairModes(dir string) error {
 		return err
 	}
 	// For stable/updates, clients also pass through the directory stable.
-	link, err := filepath.Rel(a.published, a.served)
+	servedPath, err := filepath.Rel(a.published, a.served)
 	if err != nil {
 		return err
 	}
-	webfile.Repair(a.published, slices.AppendSeq(append(names, link), maps.Keys(packages)), a.warn)
+	webfile.Repair(a.published, slices.AppendSeq(append(names, servedPath), maps.Keys(packages)), a.warn)
 	return nil
 }
 
@@ -46,9 +46,9 @@ func (a *aptly) indexFiles(dir string) ([]string, error) {
 	for _, f := range release.Files {
 		known[path.Base(f.Name)] = true
 	}
-	version, err := filepath.Rel(a.published, dir)
+	relativeDir, err := filepath.Rel(a.published, dir)
 	if err != nil {
 		return nil, err
 	}
-	return webfile.Find(a.published, version, func(base string) bool { return known[base] || hashName.MatchString(base) }), nil
+	return webfile.Find(a.published, relativeDir, func(base string) bool { return known[base] || hashName.MatchString(base) }), nil
 }

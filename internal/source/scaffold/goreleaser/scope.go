@@ -66,7 +66,7 @@ var (
 // GOTOOLCHAIN names an exact version, it records that as the release's toolchain.
 func (s scope) withEnv(lists ...*node) (scope, []string) {
 	s.env = maps.Clone(s.env)
-	var set []string
+	var assignments []string
 	for _, list := range lists {
 		for _, item := range list.Items() {
 			text, ok := s.text(item)
@@ -85,11 +85,11 @@ func (s scope) withEnv(lists ...*node) (scope, []string) {
 				s.t.Toolchain = value
 			}
 			if !reservedVariable.MatchString(name) {
-				set = append(set, text)
+				assignments = append(assignments, text)
 			}
 		}
 	}
-	return s, set
+	return s, assignments
 }
 
 // text evaluates the template in n, which may be nil, and trims the result. If that fails
