@@ -82,11 +82,11 @@ func (c *Coordinator) decisionEntry(ctx context.Context, sealed *attest.Envelope
 	return newLogEntry(sealed, key)
 }
 
-// proveDecision returns the inclusion proof of the decision at index, with a checkpoint (a
-// signed tree head) whose log key and witnesses the policy under accepts. If there is no
-// such checkpoint, the error has the kind [bus.KindNotReady]. If that policy is no longer
-// the newest, the kind is [bus.KindConflict] instead, because the checkpoint may never
-// come.
+// proveDecision returns the inclusion proof of the decision at index. under is the
+// decision's policy, and must accept the log key and witnesses of the proof's checkpoint (a
+// signed tree head). If there is no such checkpoint, the error has the kind
+// [bus.KindNotReady]. If that policy is no longer the newest, the kind is
+// [bus.KindConflict] instead, because the checkpoint may never come.
 func (c *Coordinator) proveDecision(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error) {
 	proof, err := c.prover.Proof(ctx, index, under)
 	switch {

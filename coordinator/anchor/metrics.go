@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics holds the anchorer's Prometheus metrics.
+// metrics holds the Prometheus metrics of an [Anchorer], which adds decisions to a second
+// transparency log. An anchor is that log's proof for one decision.
 type metrics struct {
 	*metric.Set
 

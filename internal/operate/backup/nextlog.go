@@ -73,12 +73,13 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 }
 
 // beginNextLog ends the log on a coordinator's machine, prepares the next log, and fills in
-// r. It determines what was lost, stores the lost names, withdrawals and revocations for
-// the next log, and signs the next policy. If signatures are missing, the installation
-// stays blocked from starting. A dry run only checks the database and the options.
+// r. It determines what was lost, stores the lost names of signed files, withdrawals and
+// revocations for the next log, and signs the next policy. If signatures are missing, the
+// installation stays blocked from starting. A dry run only checks the database and the
+// options.
 //
-// server is empty, or is a file with the admin's connection string for the server that now
-// has the separate database.
+// server is usually empty. If the database runs on a separate server and was recovered on
+// another one, server is a file with the admin's connection string for the new server.
 func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server string) (err error) {
 	in := r.Existing
 	db, switchToDB, err := openRecovered(ctx, in, server)
@@ -128,7 +129,8 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server st
 	if err := in.Block("this installation waits for the policy of its next log; run " + inPlaceCommand(in.Place)); err != nil {
 		return err
 	}
-	// Store both now, because the next call may lack --database and --trust.
+	// Store the database's address and the policies now, because the next call may lack
+	// --database and --trust.
 	if err := errors.Join(switchToDB(), pin(in.Place, chain)); err != nil {
 		return err
 	}
@@ -151,6 +153,7 @@ func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (
 	}
 	r.Before = chain.Newest()
 	if !o.DryRun {
+		// Since(dbPolicySerial-1) is the database's newest policy and all later ones.
 		if r.Lost, err = o.findLost(ctx, r.Existing, db, chain.Since(dbPolicySerial-1)); err != nil {
 			return nil, err
 		}
@@ -301,8 +304,8 @@ func removeDrafts(p setup.Place) error {
 	return errors.Join(osfile.IgnoreMissing(os.Remove(p.Public(unsignedDraft))), osfile.IgnoreMissing(os.Remove(p.Public(signedDraft))))
 }
 
-// pin makes the newest policy of chain the pinned policy, which the machine's coordinator,
-// signer, rebuilder and command trust from their start.
+// pin makes the newest policy of chain the pinned policy: the root of trust with which the
+// machine's coordinator, signer, rebuilder and reprosign command start.
 func pin(p setup.Place, chain *policy.Chain) error {
 	policies := envelopes(chain)
 	trust, err := evidence.Trust{Policy: chain.Newest().Envelope, History: policies[:len(policies)-1]}.Encode()

@@ -1,5 +1,6 @@
-// Package countersign adds an admin's signature to a policy that another admin has sent, and decides what
-// becomes of that policy. The admin need not know whether it is an ordinary change, a restore or a new log.
+// Package countersign adds an admin's signature to a policy that another admin has sent,
+// and determines the next step. The admin need not know whether the policy is an ordinary
+// change, completes a restore, or switches to a new log.
 package countersign
 
 import (
@@ -29,9 +30,12 @@ type Result struct {
 	Next     Step
 }
 
-// Policy signs the policy in file, and submits it if that is possible. p.Current is the
-// policy to compare it with. isOnline is true if p.Current comes from the coordinator, and
-// false if it comes from a trust file, which may be outdated.
+// Policy signs the policy in file. It also submits the policy if it has enough signatures,
+// keeps the log's key, and isOnline is true.
+//
+// p.Current is the policy to compare it with. isOnline is true if p.Current comes from the
+// coordinator, and false if it comes from a trust file (a local copy of the policies),
+// which may be outdated.
 func Policy(ctx context.Context, file string, p policyedit.Proposal, isOnline bool) (Result, error) {
 	next, err := policyedit.Read(file)
 	if err != nil {

@@ -20,14 +20,16 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// seenCheckpoint is a checkpoint with its source, which is a file or the address of a
-// witness.
+// seenCheckpoint is a checkpoint (the log's signed size and root hash) with its source.
+// where is a file, or the address of a witness: an independent party that cosigns
+// checkpoints.
 type seenCheckpoint struct {
 	translog.Checkpoint
 
 	where string
 }
 
+// twoHistories is the advice for two checkpoints that contradict each other.
 const twoHistories = "the log's key has signed two histories: publish both checkpoints"
 
 // readLastSeen finds the last checkpoint of p's log without relying on the log itself,

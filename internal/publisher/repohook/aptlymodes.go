@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// hashName matches the names of the lists in by-hash.
+// hashName matches the file names in apt's by-hash directories, which hold package lists
+// under their digests.
 var hashName = regexp.MustCompile(`^[0-9a-f]{32,128}$`)
 
 // repairModes tries to make the new index in dir and its packages readable for the web
@@ -25,7 +26,8 @@ func (a *aptly) repairModes(dir string) error {
 	if err != nil {
 		return err
 	}
-	// For stable/updates, clients also pass through the directory stable.
+	// Repair the path to the served symlink too. For a distribution such as stable/updates,
+	// it passes through the directory dists/stable.
 	servedPath, err := filepath.Rel(a.published, a.served)
 	if err != nil {
 		return err
@@ -35,8 +37,8 @@ func (a *aptly) repairModes(dir string) error {
 }
 
 // indexFiles returns the files below dir that clients download, relative to a.published. It
-// recognizes them by their base names. This leaves out the operator's own files, which
-// [aptly.carryOver] may have copied into dir along with a nested distribution.
+// recognizes them by their base names, in order to leave out the operator's own files,
+// which [aptly.carryOver] may have copied into dir.
 func (a *aptly) indexFiles(dir string) ([]string, error) {
 	release, err := readRelease(filepath.Join(dir, "Release"))
 	if err != nil {

@@ -18,7 +18,7 @@ const aptKeyFile = "trusted.gpg"
 // keyringReader finds the OpenPGP keys that apt accepts for its sources. It caches the
 // keyring files.
 //
-// Its results group the keys by owner, because the check attributes a whole
+// Its results group the keys by owner, because package installcheck attributes a whole
 // [installcheck.Keyring] to a repository if it contains one of the repository's keys. A
 // keyring is Chosen if the source's Signed-By option selects it.
 type keyringReader struct {

@@ -19,9 +19,9 @@ import (
 // errAllFound ends the reading of a list early.
 var errAllFound = errors.New("all files are found")
 
-// search looks for package files in the lists of apt's other sources. The check refuses a
-// file that has no valid evidence, but such a file may come from a source that needs none,
-// such as the distribution's archive.
+// search looks for package files in the lists of apt's other sources, those whose packages
+// need no evidence of a rebuild, such as the distribution's archive. A file that would be
+// refused for lack of evidence is acceptable if it comes from such a source.
 type search struct {
 	wanted map[string][]wantedFile // by the name of the package
 	found  func(*installcheck.Package)

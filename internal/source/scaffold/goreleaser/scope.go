@@ -21,7 +21,8 @@ type scope struct {
 // projectScope returns the outermost scope. Values that depend on the released tag or
 // commit are not known yet, so they are placeholders: characters that later become shell
 // variables of the generated script. The arguments of [translator.placeholder] are the
-// variable's name, the shell code that computes it, and two sample values.
+// variable's name, the shell code that computes it (empty if the build's environment
+// provides it), and two sample values.
 func (t *translator) projectScope(p Project) scope {
 	// numbers is the version without its pre-release and build metadata, such as 1.2.3.
 	const numbers = `${REPROSIGN_VERSION%%[-+]*}`
@@ -47,6 +48,7 @@ func (t *translator) projectScope(p Project) scope {
 	}}
 }
 
+// with returns a copy of s that also has the fields in more.
 func (s scope) with(more fields) scope {
 	s.fields = maps.Clone(s.fields)
 	maps.Copy(s.fields, more)
