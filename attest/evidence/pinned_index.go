@@ -55,16 +55,16 @@ func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnes
 // isAtLeastAsLenient reports whether now describes the same index as then, and no setting
 // of now is stricter, apart from the limits on dates. The settings are compared because the
 // evidence lacks the data to evaluate the index itself again.
-func isAtLeastAsLenient(now, then *policy.Index) bool {
+func isAtLeastAsLenient(newer, older *policy.Index) bool {
 	strictness := []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll}
-	within := func(some, all []string) bool {
+	isSubset := func(some, all []string) bool {
 		return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 	}
 	// A stricter rule or the comparison of Relations may not be added. The permissions
 	// KeepExempted and ExemptNames, the suites in Also and the lists in Unchecked may not
 	// be taken away.
-	return now.Format == then.Format && now.PublishedAs == then.PublishedAs && now.Architecture == then.Architecture &&
-		slices.Index(strictness, now.Rule) <= slices.Index(strictness, then.Rule) && (then.Relations || !now.Relations) &&
-		(now.KeepExempted || !then.KeepExempted) && (now.ExemptNames || !then.ExemptNames) &&
-		within(then.Also, now.Also) && within(then.Unchecked, now.Unchecked)
+	return newer.Format == older.Format && newer.PublishedAs == older.PublishedAs && newer.Architecture == older.Architecture &&
+		slices.Index(strictness, newer.Rule) <= slices.Index(strictness, older.Rule) && (older.Relations || !newer.Relations) &&
+		(newer.KeepExempted || !older.KeepExempted) && (newer.ExemptNames || !older.ExemptNames) &&
+		isSubset(older.Also, newer.Also) && isSubset(older.Unchecked, newer.Unchecked)
 }

@@ -100,7 +100,7 @@ func (o *operator) connectWithTimeout(ctx context.Context, s settings.Bus) (*bus
 		URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Logger: c.Log, Identity: bus.Identity{Role: bus.RoleRebuilder, Name: c.Name},
 		Patience: c.Patience,
 		Waiting: func(reason string) {
-			if _, before := logged.LoadOrStore(reason, true); !before {
+			if _, wasLogged := logged.LoadOrStore(reason, true); !wasLogged {
 				c.Log.WarnContext(ctx, "waiting for the bus or the coordinator", slog.String("reason", reason), slog.Duration("limit", c.Patience))
 			}
 		},

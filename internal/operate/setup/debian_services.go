@@ -102,8 +102,8 @@ func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int
 	s = s.resolved()
 	for i := range archives {
 		a := &archives[i]
-		at := slices.IndexFunc(known, func(k debianKey) bool { return slices.Contains(a.Keys, k.fingerprint) })
-		if at < 0 || a.Format != policy.IndexApt {
+		keyIndex := slices.IndexFunc(known, func(k debianKey) bool { return slices.Contains(a.Keys, k.fingerprint) })
+		if keyIndex < 0 || a.Format != policy.IndexApt {
 			continue
 		}
 		n++
@@ -121,7 +121,7 @@ func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int
 			a.SnapshotKeys = nil
 			a.BuiltIn = nil
 		default:
-			addSnapshots(a, s.Snapshots, known[at].directory, known)
+			addSnapshots(a, s.Snapshots, known[keyIndex].directory, known)
 		}
 	}
 	return n, nil
