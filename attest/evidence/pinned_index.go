@@ -18,10 +18,10 @@ func (v *indexVerifier) loggedDecision() loggedDecision {
 }
 
 // checkUnder implements [decidedCase]: it checks the decision about an index again under
-// rules, which may be a newer policy than the decision's own. rules must admit the request,
-// be no stricter for this index than the own policy, accept the index's dates, and list the
-// signing certificates. If there are witnesses, they must have seen the decision while its
-// own policy was in force.
+// rules, which may be newer than v.own, the policy under which it was decided. rules must
+// admit the request, be no stricter for this index than v.own, accept the index's dates,
+// and list the signing certificates. If there are witnesses, they must have seen the
+// decision while v.own was in force.
 //
 // It checks no rebuilder keys, because the evidence of an index has no votes.
 func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
@@ -52,9 +52,9 @@ func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnes
 	return v.own.InForce(at)
 }
 
-// isAtLeastAsLenient reports whether now describes the same index as then, and no setting
-// of now is stricter, apart from the limits on dates. The settings are compared because the
-// evidence lacks the data to evaluate the index itself again.
+// isAtLeastAsLenient reports whether newer describes the same index as older, and no
+// setting of newer is stricter, apart from the limits on dates. The settings are compared
+// because the evidence lacks the data to evaluate the index itself again.
 func isAtLeastAsLenient(newer, older *policy.Index) bool {
 	strictness := []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll}
 	isSubset := func(some, all []string) bool {

@@ -36,7 +36,7 @@ func (w *Writer) NoteReport(ctx context.Context, r health.Report) error {
 			 WHERE (own.role, own.name, own.instance) = ($1, $2, $3) AND (other.role, other.name) = ($1, $2)
 			   AND other.seen_at < now() - $4::interval
 			   AND other.seen_at < GREATEST(own.first_at, (SELECT stored_at FROM policies ORDER BY serial DESC LIMIT 1))`,
-			r.Role, r.Name, r.ID, health.SilentAfter-2*health.ReportPause) // delete it before it counts as missing
+			r.Role, r.Name, r.ID, health.SilentAfter-2*health.ReportPause) // silent, but not yet reported as missing
 		exec(b, `
 			DELETE FROM health_reports WHERE role = $1 AND name = $2
 			   AND instance IN (SELECT instance FROM health_reports WHERE role = $1 AND name = $2 ORDER BY seen_at DESC OFFSET $3)`, r.Role, r.Name, maxInstances)
@@ -46,8 +46,8 @@ func (w *Writer) NoteReport(ctx context.Context, r health.Report) error {
 
 // Reports returns the last health report of each process. The heartbeat of a rebuilder's
 // process counts as a report without findings, if the process has not stopped and sends
-// heartbeats as often as reports (the column frequent). The row [bus.ScheduledAgent] is
-// left out.
+// heartbeats as often as reports (the column frequent). Rebuilders that run as scheduled
+// jobs ([bus.ScheduledAgent]) are left out.
 func (w *Writer) Reports(ctx context.Context) ([]health.Report, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT role, name, instance, host, findings, now() - seen_at FROM health_reports

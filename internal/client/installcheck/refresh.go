@@ -13,12 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Refresh runs after an update of the package lists. It downloads the trust file and the
-// notices (withdrawals and exemptions of files) of each enabled repository, so that the
-// machine learns of a withdrawal or a stolen key even if it installs nothing. It verifies
-// the stored indexes and rolls back those that it refuses, see [survey.verifyIndexes]. It
-// also stores the evidence that an installation without the network is likely to need. It
-// returns one error for each failure.
+// Refresh runs after an update of the package lists. It downloads the trust file (the
+// signed policies) and the notices (withdrawals and exemptions of files) of each enabled
+// repository, so that the machine learns of a withdrawal or a stolen key even if it
+// installs nothing. It verifies the stored indexes and rolls back those that it refuses,
+// see [survey.verifyIndexes]. It also stores the evidence that an installation without the
+// network is likely to need. It returns one error for each failure.
 func (m *Machine) Refresh(ctx context.Context) []error {
 	locked, err := m.lock(ctx)
 	if err != nil {
@@ -49,8 +49,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	var failures []error
 	for _, r := range enabled {
 		err := r.updateFromOwnLocation(ctx, store)
-		// A command that replaces the default sources may leave the repository out on
-		// purpose.
+		// IsUsual is false if options of the package manager may have replaced its default
+		// sources. Such a command may leave the repository out on purpose.
 		isExcludedByOptions := errors.Is(err, ErrNotConfigured) && !store.IsUsual()
 		if err != nil && !isExcludedByOptions {
 			failures = append(failures, fmt.Errorf("%s: %w", r.name, adviseIfMoved(err)))
@@ -109,8 +109,8 @@ func (r *repository) updateFromOwnLocation(ctx context.Context, store Store) err
 	return r.update(ctx, r.Location, mirror)
 }
 
-// addOptionalHooks installs the optional hooks that are missing. Earlier versions of enable did not write
-// them.
+// addOptionalHooks installs the optional hooks that are missing, as on a machine where an
+// older version of this program enabled the check.
 func (m *Machine) addOptionalHooks(ctx context.Context, manager policy.IndexFormat) error {
 	hooks, err := m.hooks(ctx, manager)
 	if err != nil {

@@ -24,7 +24,8 @@ const (
 	requestTimeout = 3 * time.Second
 )
 
-// follower polls for new policies and applies them to the NATS server on this host.
+// follower polls for new policies and applies them to the NATS server on this host. The
+// server has an account for each party that the policy lists, such as a rebuilder.
 type follower struct {
 	trust *policy.Chain
 	// state is the directory in which the policy and the server's accounts are stored.
@@ -112,6 +113,7 @@ func (f *follower) apply(ctx context.Context) error {
 		return err
 	}
 	if f.loaded == nil || !bus.SameParties(&f.loaded.Policy, &newest.Policy) {
+		// If the reload fails, it is unknown which accounts the server has.
 		f.loaded = nil
 		if err := f.reloader.Reload(ctx); err != nil {
 			return err

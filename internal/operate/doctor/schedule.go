@@ -7,10 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// allowForSchedule adjusts the finding in local that no process runs, if the installation
-// is a single rebuilder. Its operator may build in a scheduled job elsewhere. If the
-// coordinator's findings in remote show such a job, the finding becomes a note. Otherwise
-// its advice mentions that possibility.
+// allowForSchedule softens the finding "no process runs" in local, this machine's findings,
+// if the installation is a single rebuilder, because its operator may build in a scheduled
+// job elsewhere. If remote, the coordinator's findings, shows such a job, the finding
+// becomes a note. Otherwise its advice mentions that possibility.
 func (in installation) allowForSchedule(local, remote []health.Finding) {
 	if len(in.parts) != 1 || in.parts[0].kind != rebuilder {
 		return

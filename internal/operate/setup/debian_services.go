@@ -74,9 +74,9 @@ func (s DebianServices) check() error {
 }
 
 // Apply sets the services in each apt archive of p that has one of Debian's keys. With a
-// snapshot service, it also adds the former and later keys that may have signed the
-// snapshots, as far as this machine knows them, and the releases in which Debian builds
-// packages.
+// snapshot service, it also sets SnapshotKeys to Debian's older and newer keys that this
+// machine knows, which may have signed the snapshots, and BuiltIn to the releases in which
+// Debian builds the archive's packages.
 func (s DebianServices) Apply(p *policy.Policy) error {
 	if s.IsZero() {
 		return nil
@@ -137,7 +137,7 @@ func addSnapshots(a *policy.Archive, service, directory string, known []debianKe
 		}
 	}
 	// Packages come to a release such as trixie from unstable, and later from its proposed
-	// updates. An archive such as trixie-updates needs no list, because it is searched
+	// updates. An archive such as trixie-updates needs no BuiltIn, because it is searched
 	// together with its release.
 	if a.BuiltIn == nil && !strings.ContainsAny(a.Release, "-/") && !slices.Contains([]string{"sid", "unstable", "experimental"}, a.Release) {
 		a.BuiltIn = []string{a.Release + "-proposed-updates", "unstable"}

@@ -18,8 +18,9 @@ import (
 // policy.
 type Party string
 
-// The parties, the most trusted first. The key of a witness signs only checkpoints, and monitors
-// and hosts of the bus have no key for statements.
+// The parties, the most trusted first. Other roles count as NoParty, because they have no
+// key to sign statements: a witness signs only checkpoints, and monitors and bus hosts sign
+// nothing.
 const (
 	CoordinatorParty Party = coordinatorName
 	SignerParty      Party = signerName
@@ -37,6 +38,7 @@ func (e Existing) Party() (party Party, keyFile string) {
 		{CoordinatorParty, coordinatorName, "opening_key", "opening.pem"},
 		{SignerParty, signerName, "key", statementFile},
 		{RebuilderParty, rebuilderName, "key", "attestation.pem"},
+		// the settings of the systemd unit reprosign-rebuilder@1
 		{RebuilderParty, rebuilderName + "-1", "key", "attestation.pem"},
 		{PublisherParty, strings.TrimSuffix(commandSettings, settingsSuffix), "key", "publisher.pem"},
 	} {
