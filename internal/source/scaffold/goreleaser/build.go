@@ -163,9 +163,9 @@ func (t *translator) addProgram(p *plan, build *node, s scope) program {
 }
 
 // overrideIn returns the entry of the build's overrides for this target, or nil.
-func (t target) overrideIn(build *node) *node {
+func (p target) overrideIn(build *node) *node {
 	for _, o := range build.Get("overrides").Items() {
-		if newTarget(o.Text("goos"), o.Text("goarch"), o.Text(variants[t.arch].setting)) == t {
+		if newTarget(o.Text("goos"), o.Text("goarch"), o.Text(variants[p.arch].setting)) == p {
 			return o
 		}
 	}
