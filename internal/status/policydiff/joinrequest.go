@@ -119,7 +119,7 @@ func (r JoinRequest) fitsRole() bool {
 	hasRebuilderMembers := r.Admin != nil || r.Architectures != nil
 	// A monitor has a valid name and no key. Any other party has a key and no separate
 	// name.
-	if monitor := r.Role == RoleMonitor; monitor != r.Key.IsZero() || monitor != (r.Name != "") || monitor && attest.CheckName(r.Name) != nil {
+	if isMonitor := r.Role == RoleMonitor; isMonitor != r.Key.IsZero() || isMonitor != (r.Name != "") || isMonitor && attest.CheckName(r.Name) != nil {
 		return false
 	}
 	switch r.Role {
