@@ -54,10 +54,10 @@ func signsIndex(p *policy.Policy, fingerprint string) bool {
 	})
 }
 
-// changedUse reports whether the certificate c of suite has a new use. It looks at the
-// newest policy in before that names c, and returns true if c had only other uses there. If
-// a certificate moves to another index, clients see no difference, but the rules and the
-// history of the former index no longer apply.
+// changedUse reports whether the certificate c of suite has moved. It looks at the newest
+// policy in before that names c, and returns true if c never appears there with the same
+// suite and index. If a certificate moves to another index, clients see no difference, but
+// the rules and the history of the former index no longer apply.
 func changedUse(before []*policy.Version, suite string, c policy.Certificate) bool {
 	for _, old := range slices.Backward(before) {
 		named := false

@@ -18,6 +18,8 @@ import (
 type keyProgram struct {
 	*app
 
+	// secretFile is the file with the token for the service, from --hsm-pin. It may be
+	// empty.
 	secretFile string
 }
 

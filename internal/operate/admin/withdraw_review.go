@@ -74,8 +74,8 @@ func (d *withdrawalDraft) reviewFile(ctx context.Context, file affectedFile) err
 	return d.confirm(ctx, "Stop all these releases?")
 }
 
-// isUndecided reports whether a release was withdrawn, and no attempt at its request has a
-// decision. It returns false if a query fails.
+// isUndecided reports whether the withdrawal is of a release, and no attempt at that
+// release's request has a decision. It returns false if a query fails.
 func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
 	if d.statement.Release.IsZero() {
 		return false
@@ -103,6 +103,7 @@ func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
 		return nil
 	}
 	release := d.statement.Release
+	// For the withdrawal of a file, use a release that contains it.
 	if release.IsZero() && len(d.holders) > 0 {
 		release = d.holders[0].Release
 	}
@@ -122,7 +123,8 @@ func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
 	return nil
 }
 
-// findPackageIn returns NAME=VERSION if a path, which may be empty, names a package file.
+// findPackageIn returns the argument NAME=VERSION for the package file at path. It returns
+// nil if path is empty or is not a readable package.
 func findPackageIn(path string) []string {
 	format := formatOfPackage(path)
 	if format == nil {

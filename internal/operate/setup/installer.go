@@ -33,8 +33,9 @@ type Installer struct {
 	Output io.Writer
 }
 
-// Outcome is a [Plan], the list of an installation's files, with those that were missing
-// before the call. If the call succeeded and was not a dry run, it has created them.
+// Outcome is the result of an installation step: the [Plan], which lists all files of the
+// installation, and the files that were missing before the step. If the step succeeded and
+// was not a dry run, it has created the missing files.
 type Outcome struct {
 	Plan
 

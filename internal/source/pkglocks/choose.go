@@ -117,8 +117,10 @@ func (s *Sources) chooseFor(t tool, b Build, c *Choice) error {
 	switch {
 	case vendored:
 		faults = slices.DeleteFunc(faults, isForeignCrate) // The build has these crates.
+	// The build cannot work without a lock file, and there is none.
 	case candidates == nil && b.matches(t.requiresLock):
 		return fmt.Errorf("the PKGBUILD uses %s to download dependencies, but no source has a %s; add one to the sources", t.name, lockOf(t.files[0]))
+	// The build runs the tool, and every lock file is unusable.
 	case faults != nil && len(faults) == len(candidates) && b.matches(t.runs):
 		if isForeignCrate(faults[0]) {
 			return fmt.Errorf("%w: %s", faults[0], vendorAdvice)

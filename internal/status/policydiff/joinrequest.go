@@ -48,6 +48,8 @@ type JoinRequest struct {
 // RequestedHSM specifies how a signer reaches and authenticates its NetHSM. A relay posing
 // as the device would have seen all passphrases, so the admins confirm both values.
 type RequestedHSM struct {
+	// Trust says how the device's TLS certificate is checked, such as "sha256:FINGERPRINT"
+	// or "system".
 	Trust string `json:"trust"`
 	URL   string `json:"url"`
 }
@@ -92,8 +94,9 @@ func InstallationOf(p *policy.Policy) []string {
 }
 
 // To returns a copy of r that is addressed to p's installation. If p has an old format, the
-// admins' program may be old too and reject unknown members. To then drops HSM, and does
-// not set Installation for a rebuilder or witness.
+// admins' program may be old too and reject unknown JSON members. The copy then omits the
+// members that are newer than that format: HSM, and for a rebuilder or witness also
+// Installation.
 func (r JoinRequest) To(p *policy.Policy) JoinRequest {
 	const knowsInstallation, knowsHSM = 4, 5 // the policy formats introduced with these members
 	if p.Format() < knowsHSM {
@@ -209,8 +212,9 @@ func checksum(data []byte) string {
 	return strings.Join(parts, " ")
 }
 
-// checksumsForKeyChange returns [comparison.joinChecksums] for group, a struct of the later
-// policy, if its changed member m is Key or a monitor's NATS key. Otherwise it returns nil.
+// checksumsForKeyChange returns [comparison.joinChecksums] for group, a struct in the newer
+// of two compared policies. m is the member of group that has changed. The result is nil
+// unless m is a field named Key, or a monitor's NATS key.
 func (c *comparison) checksumsForKeyChange(group reflect.Value, m member) []string {
 	if m.Name != "Key" && m.id != "Monitor.NATS" {
 		return nil

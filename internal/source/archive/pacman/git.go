@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// GitPin is the suffix that turns a repository's name into the name of the recipe source
-// with its pin.
+// GitPin is the suffix that turns a repository's name into the file name of its pin among a
+// recipe's sources.
 //
 // A PKGBUILD's Git source reaches the rebuilders in one of two forms. The user may put a
 // Git bundle beside the PKGBUILD. Otherwise the recipe gets a pin ([gitsource.Pin]), which
@@ -77,7 +77,8 @@ func (p *planner) pinRepositories(ctx context.Context, plan *archive.Plan, sourc
 	if err != nil {
 		return nil, err
 	}
-	// A bundle is not opened here, and it may hold the submodules.
+	// Check the submodules only if there is no bundle, because a bundle may hold them and
+	// is not opened here.
 	hasBundle := slices.ContainsFunc(sources, func(s source) bool { return s.git && !s.needsPin(dir) })
 	if names != nil && !hasBundle {
 		if err := p.refuseOrWarn(checkSubmodules(ctx, string(script), mirrors[names[0]], mirrors)); err != nil {
@@ -124,6 +125,7 @@ func (s source) checkCommit(ctx context.Context, m *gitsource.Mirror) error {
 	}
 	tree := source{name: s.repository(), sums: s.treeSums}
 	var err error
+	// Export applies the attributes, and Archive does not.
 	for _, write := range []func(context.Context, io.Writer) error{m.Export, m.Archive} {
 		r, w := io.Pipe()
 		go func() { w.CloseWithError(write(ctx, w)) }()
@@ -191,6 +193,7 @@ func wordsOf(script string) []string {
 	return slices.Compact(words)
 }
 
+// addPin adds the pin of m, the clone of repository, to the sources of plan.
 func (p *planner) addPin(ctx context.Context, plan *archive.Plan, repository string, m *gitsource.Mirror) error {
 	pin, err := m.Pin(ctx)
 	if err != nil {

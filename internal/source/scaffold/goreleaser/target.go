@@ -28,8 +28,9 @@ func IsPort(os, arch string) bool { return slices.Contains(strings.Fields(ports[
 // for.
 var firstClass = []string{"darwin_amd64", "darwin_arm64", "linux_386", "linux_amd64", "linux_arm", "linux_arm64", "windows_386", "windows_amd64"}
 
-// variants gives for each architecture the names of its variant in the configuration, in
-// templates and in the environment, and goreleaser's default value.
+// variants describes the variant of each architecture: its name in the configuration
+// (setting), in templates (field) and in the environment (variable), and goreleaser's
+// default value (fallback).
 var variants = map[string]struct{ setting, field, variable, fallback string }{
 	"386":      {"go386", "I386", "GO386", "sse2"},
 	"amd64":    {"goamd64", "Amd64", "GOAMD64", "v1"},
@@ -105,6 +106,7 @@ func (p target) fields() fields {
 		f[v.field] = ""
 	}
 	f[variants[p.arch].field] = p.variant
+	// An arm variant may have a suffix for floating point, as in "7,softfloat".
 	f["Arm"], f["Abi"], _ = strings.Cut(f["Arm"], ",")
 	return f
 }
@@ -127,7 +129,8 @@ func newTarget(os, arch, variant string) target {
 
 var targetName = regexp.MustCompile(`\A([a-z0-9]+)_([a-z0-9]+)(?:_([a-z0-9.,]+))?\z`)
 
-// targetsOf returns the targets of a build. Their parts need no quoting.
+// targetsOf returns the targets of a build. Their system, architecture and variant need no
+// quoting in a shell.
 func (t *translator) targetsOf(build *node) []target {
 	names := build.Get("targets").Texts()
 	if names == nil {
@@ -151,8 +154,9 @@ func (t *translator) targetsOf(build *node) []target {
 	return slices.Compact(all)
 }
 
-// matrixOf returns the names of the targets that the settings goos, goarch and the variants
-// of a build combine to, without those that are not ports or that the build ignores.
+// matrixOf returns the target names for all combinations of a build's settings goos, goarch
+// and variant. It skips the combinations that goreleaser does not accept, or that the build
+// ignores.
 func (t *translator) matrixOf(build *node) []string {
 	var names []string
 	ignored := build.Get("ignore").Items()
