@@ -13,6 +13,7 @@ import (
 
 // Agreement records whose votes formed the quorum of a logged decision.
 type Agreement struct {
+	// Threshold is the number of operators who had to agree.
 	Threshold  int
 	Rebuilders []string // the rebuilders whose votes for the decided files counted
 }
