@@ -45,8 +45,9 @@ func KeyOfPackage(name, architecture string) Key {
 
 // Removed identifies a package file that left the index without a successor. The file may
 // return as long as no other version of the package has been listed. That other version can
-// be for a specific architecture or for all architectures, so a file is recorded twice,
-// with two values of Package.
+// be for a specific architecture or for all architectures, so a file is recorded twice. For
+// example, a file of hello for amd64 has one record for hello on amd64, and one for hello
+// on "all".
 type Removed struct {
 	Package Key
 	File    Key // key of the file's SHA-256

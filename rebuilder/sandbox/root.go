@@ -178,8 +178,8 @@ func (b *Sandbox) CheckRoots(ctx context.Context) error {
 		}
 		return fmt.Errorf("%w (%w)", errNoNamespaces, b.report.summary())
 	}
-	// tar and xz unpack the first packages, find and xargs help to share files, and unshare
-	// enters an image.
+	// tar and xz unpack the first packages, find and xargs hard-link files between root
+	// directories, and unshare enters an image.
 	for program, pkg := range map[string]string{"tar": "tar", "xz": "xz-utils", "find": "findutils", "xargs": "findutils", "unshare": "util-linux"} {
 		if err := requireTool(program, pkg); err != nil {
 			return fmt.Errorf("%w: %w", ErrNoRoots, err)
