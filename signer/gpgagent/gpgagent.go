@@ -189,10 +189,10 @@ func (d *Device) Close() error {
 // must enter it. A key in a file has no limit on wrong tries, so for such a key others
 // holds further candidates, such as the configured text with and without surrounding white
 // space.
-func (d *Device) readPIN(h keyStorage) (secret []byte, others [][]byte, err error) {
+func (d *Device) readPIN(storage keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
 	all := secrettext.Passphrases(saved)
-	if err == nil && h.token {
+	if err == nil && storage.token {
 		secret, err = secrettext.PIN(saved)
 		all = [][]byte{secret}
 	}
@@ -222,9 +222,9 @@ func (d *Device) withSession(ctx context.Context, f func(context.Context, *sessi
 	if d.closed.Load() {
 		return key.ErrClosed
 	}
-	within, cancel := context.WithTimeout(ctx, d.config.Patience)
+	callCtx, cancel := context.WithTimeout(ctx, d.config.Patience)
 	defer cancel()
-	err := d.connect(within, f)
+	err := d.connect(callCtx, f)
 	const causes = "it may wait for a touch of the card, or for a PIN in a pinentry"
 	switch kinds := []error{key.ErrUnavailable, key.ErrLocked, key.ErrUnauthorized, key.ErrMisconfigured, key.ErrWrongSignature, key.ErrNoCount}; {
 	case err == nil:
@@ -235,7 +235,7 @@ func (d *Device) withSession(ctx context.Context, f func(context.Context, *sessi
 		return fmt.Errorf("gpg-agent has not answered; %s: %w", causes, ctx.Err())
 	case slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }):
 		return err
-	case within.Err() != nil:
+	case callCtx.Err() != nil:
 		return fmt.Errorf("%w: gpg-agent has not answered in %v; %s", key.ErrUnavailable, d.config.Patience, causes)
 	case agentErrorIn(err).code != 0, errors.Is(err, errProtocol):
 		return fmt.Errorf("%w: %w", key.ErrUnavailable, err)

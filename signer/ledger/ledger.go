@@ -160,22 +160,22 @@ func (l *Ledger) loadState(begun bool) error {
 // an entry, loadFile empties the file, so that the ledger reads the log again.
 func (l *Ledger) loadFile() error {
 	began := time.Now()
-	var rejectedPolicy, foreign, mayLackApproval bool
-	cut, err := l.file.load(func(n line) error {
+	var rejectedPolicy, hasForeign, mayLackApproval bool
+	tornBytes, err := l.file.load(func(record line) error {
 		switch {
-		case n.Head != nil:
-			l.head = *n.Head
+		case record.Head != nil:
+			l.head = *record.Head
 			if l.head.Form < oldestKeptForm || l.head.Form > fileForm {
 				return fmt.Errorf("it is of form %d, expected form %d", l.head.Form, fileForm)
 			}
 			return nil
-		case n.Fact != nil:
-			rejectedPolicy = rejectedPolicy || n.Fact.MayBePolicy()
-			foreign = foreign || n.Fact.Kind == translog.KindForeign
-			mayLackApproval = mayLackApproval || n.Fact.MayBeNewerApproval()
-			return l.follower.Learn(*n.Fact)
-		case n.Proof != nil:
-			return l.loadCheckpoint(n.Proof.Checkpoint)
+		case record.Fact != nil:
+			rejectedPolicy = rejectedPolicy || record.Fact.MayBePolicy()
+			hasForeign = hasForeign || record.Fact.Kind == translog.KindForeign
+			mayLackApproval = mayLackApproval || record.Fact.MayBeNewerApproval()
+			return l.follower.Learn(*record.Fact)
+		case record.Proof != nil:
+			return l.loadCheckpoint(record.Proof.Checkpoint)
 		}
 		return errors.New("empty record")
 	})
@@ -185,7 +185,7 @@ func (l *Ledger) loadFile() error {
 	// A foreign entry is one that could not be authenticated as a party's statement. An
 	// earlier version of this program knew fewer kinds of entries, and may have taken a
 	// revocation for one.
-	mayLackEntry := foreign && l.head.Form < fileForm
+	mayLackEntry := hasForeign && l.head.Form < fileForm
 	// An entry that was rejected under another pinned policy may be the policy that is pinned now.
 	mayLackPin := rejectedPolicy && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
 	if mayLackEntry || mayLackApproval || mayLackPin {
@@ -197,7 +197,7 @@ func (l *Ledger) loadFile() error {
 	c := l.follower.Confirmed()
 	l.metrics.size.Set(float64(c.Size))
 	l.metrics.seen.Set(float64(l.seen))
-	l.log.Info("ledger read", slog.Int64("size", c.Size), slog.Int64("torn_bytes", cut), slog.Duration("took", time.Since(began)))
+	l.log.Info("ledger read", slog.Int64("size", c.Size), slog.Int64("torn_bytes", tornBytes), slog.Duration("took", time.Since(began)))
 	return nil
 }
 
