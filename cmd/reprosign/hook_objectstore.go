@@ -12,7 +12,7 @@ import (
 
 // hookObjectStoreCommand returns the commands that copy a package repository from and to
 // remote storage, such as a bucket. They are hidden, because users run them through the
-// script object-store.
+// script deploy/hooks/object-store.
 func (a *app) hookObjectStoreCommand() *cobra.Command {
 	download := &cobra.Command{
 		Use:     "download REMOTE DIRECTORY",

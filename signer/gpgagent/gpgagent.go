@@ -34,6 +34,8 @@ const (
 	// a touch, and shorter than the coordinator waits for the signer.
 	DefaultPatience = 40 * time.Second
 
+	// keygripLength is the number of hex digits in a keygrip, the id by which gpg-agent
+	// names a key.
 	keygripLength = 40
 )
 
@@ -185,10 +187,10 @@ func (d *Device) Close() error {
 	return nil
 }
 
-// readPIN returns the configured PIN for a key stored in h. secret is empty if a person
-// must enter it. A key in a file has no limit on wrong tries, so for such a key others
-// holds further candidates, such as the configured text with and without surrounding white
-// space.
+// readPIN returns the configured PIN for a key in storage. secret is empty if a person must
+// enter it. A key in a file has no limit on wrong tries, so for such a key the result
+// others holds further candidates, such as the configured text with and without surrounding
+// white space.
 func (d *Device) readPIN(storage keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
 	all := secrettext.Passphrases(saved)

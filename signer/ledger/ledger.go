@@ -24,7 +24,7 @@ const (
 	// firstPause and longPause bound the pauses after a failed request.
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
-	// maxOwn is the maximum number of leaves that [Ledger.Own] records.
+	// maxOwn is the maximum number of log leaves that [Ledger.Own] records.
 	maxOwn = 1 << 16
 
 	directoryMode = 0o700
@@ -65,10 +65,10 @@ type Ledger struct {
 	head     head // the file's first line; zero while the file is empty
 	follower *translog.Follower
 	file     *file
-	note     []byte      // the newest verified checkpoint
+	note     []byte      // the newest verified checkpoint, as a signed note
 	seen     attest.Time // when its witnesses saw it; zero without witnesses
-	awaited  awaited     // must appear in the log before Ask provides a view
-	lost     *lost       // what earlier logs had and this one lacks; nil until it is read to its end
+	awaited  awaited     // what the log must show again before Ask provides a view
+	lost     *lost       // what earlier logs had and this one lacks; nil until the log is read to its end
 
 	haltedMu sync.Mutex
 	halted   error // why the ledger has halted, or nil
@@ -183,12 +183,14 @@ func (l *Ledger) loadFile() error {
 		return err
 	}
 	// A foreign entry is one that could not be authenticated as a party's statement. An
-	// earlier version of this program knew fewer kinds of entries, and may have taken a
-	// revocation for one.
+	// earlier version of this program, which wrote a lower format version (Form), knew
+	// fewer kinds of entries, and may have recorded a valid revocation as foreign.
 	mayLackEntry := hasForeign && l.head.Form < fileForm
-	// An entry that was rejected under another pinned policy may be the policy that is pinned now.
+	// An entry that was rejected under another pinned policy may be the policy that is
+	// pinned now, if the follower has not yet found that policy in the log.
 	mayLackPin := rejectedPolicy && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
 	if mayLackEntry || mayLackApproval || mayLackPin {
+		// Read the log again, and provide no view until it has reached the old checkpoint.
 		if err := l.awaitAgain(l.note); err != nil {
 			return err
 		}
@@ -348,8 +350,7 @@ func (l *Ledger) Ready(context.Context) error {
 	return l.halted
 }
 
-// setHalted records why the ledger has halted, for Ready and the metrics. A nil err ends
-// the halt.
+// setHalted records why the ledger has halted, for Ready and the metrics.
 func (l *Ledger) setHalted(err error) {
 	l.haltedMu.Lock()
 	defer l.haltedMu.Unlock()

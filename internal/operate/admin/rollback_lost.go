@@ -12,10 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// checkNoReleaseIsLost refuses a rollback if the repository lists files of the packages
-// concerned that the server has forgotten, because it was restored from an older backup.
-// The server's record, its history of the files that each index has listed, then lacks the
-// last release. The release before it would wrongly be taken for the bad release.
+// checkNoReleaseIsLost refuses a rollback if the repository lists files of the affected
+// packages that the server has forgotten, because it was restored from an older backup. The
+// server's record of the files that each index has listed then lacks the last release, and
+// the rollback would mistake the release before it for the bad one.
 func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
@@ -41,16 +41,17 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 		return nil
 	}
 
-	// The signer knows nothing of the lost files, so the files of the backup can return without a permission.
+	// The signer knows nothing of the lost files, so an ordinary publish can return to the
+	// files of the backup, without the admins' permission for a rollback.
 	undo := r.publishCommand(append(removeFlags(lost), displaced...)...)
 	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.repositoryName(), listFiles(lost))
 	err = failure.Advise(err, "if the signer refuses these files, withdraw them, and go back to the versions of the backup with `%s`", undo)
 	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.publishCommand())
 }
 
-// findLost returns the files of the rollback's sources that the record lacks because only
-// an index that was lost in a restore has listed them. It omits the files that the user has
-// passed.
+// findLost returns the files of the affected packages that the repository's index lists and
+// the server's record lacks, if the server has lost that index in a restore. It omits the
+// files that the user has passed.
 func (x *indexRollback) findLost(ctx context.Context) ([]offer.File, error) {
 	var lost []offer.File
 	err := x.publisher.ReadLost(ctx, x.index, x.site.Dir, func(e repoindex.Entry) error {
@@ -65,9 +66,9 @@ func (x *indexRollback) findLost(ctx context.Context) ([]offer.File, error) {
 	return lost, err
 }
 
-// findDisplaced returns the paths of the files of the rollback's sources that the backup's
-// index lists and the repository does not. A file that is not on this machine gets a path
-// in the working directory.
+// findDisplaced returns the paths of the files of the affected packages that the restored
+// server believes to be listed, but that the repository no longer lists. A file that is not
+// on this machine gets a path in the working directory.
 func (x *indexRollback) findDisplaced(ctx context.Context) ([]string, error) {
 	served, _, err := x.site.Listing(ctx, x.index)
 	if err != nil {
