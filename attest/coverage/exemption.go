@@ -98,7 +98,8 @@ func (e *evaluation) enteredByExemption(x exemption, p *listedFile) bool {
 	if e.log.ReportedAt(e.q.Previous) >= x.until {
 		return false
 	}
-	// The file may have entered through a decision that rests on a stolen key.
+	// The file may instead have entered through a decision that is now stopped, for example
+	// because it rests on a stolen key.
 	return !e.hasStoppedDecision(p)
 }
 

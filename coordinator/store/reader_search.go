@@ -79,6 +79,8 @@ func (r *Reader) queryMatches(ctx context.Context, sql string, args ...any) ([]s
 	if err := r.describeMatches(ctx, found); err != nil {
 		return nil, wrap(doing, err)
 	}
+	// Show the state "stolen" for releases that needed a key which was later declared
+	// stolen.
 	return found, wrap(doing, markStolen(ctx, r, found, func(m *search.Row) (attest.Digest, *string) { return m.Release, &m.State }))
 }
 
