@@ -25,8 +25,8 @@ func (r WaitResult) Agreement() string {
 	}
 	text := fmt.Sprintf("%d of %s %s: %s", len(names), words.Count(r.Report.Verdict.Operators, "operator"), verb, words.And(names))
 
-	unbuilt := r.operatorsWith(policy.ViewPending, policy.ViewBuildFailed, policy.ViewInfraError)
-	if absent := without(unbuilt, slices.Concat(counted, late, r.Dissenters())); len(absent) > 0 {
+	withoutResult := r.operatorsWith(policy.ViewPending, policy.ViewBuildFailed, policy.ViewInfraError)
+	if absent := without(withoutResult, slices.Concat(counted, late, r.Dissenters())); len(absent) > 0 {
 		text += "; no result from " + words.And(absent)
 	}
 	return text

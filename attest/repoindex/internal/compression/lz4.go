@@ -62,8 +62,8 @@ func (f *lz4Frames) readHeader() (io.Reader, error) {
 		return nil, err
 	}
 	f.flags = head[4]
-	const reserved = 0x8f // the other bits of that byte give the size of blocks
-	isFrame := string(head[:4]) == "\x04\x22\x4d\x18" && head[5]&reserved == 0
+	const reservedBits = 0x8f // the other bits of that byte give the size of blocks
+	isFrame := string(head[:4]) == "\x04\x22\x4d\x18" && head[5]&reservedBits == 0
 	isIndependent := f.flags&lz4Fixed == lz4Independent
 	if !isFrame || !isIndependent {
 		return nil, damaged("lz4", "not a frame of independent blocks")
