@@ -8,10 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// recoverPanic calls do, and logs a panic and returns it as a refusal. The bus recovers
-// panics only in the goroutine that handles a request, so every other goroutine needs this
-// function. Otherwise one bad message would crash the signer, and the coordinator's retry
-// would crash it again after each start.
+// recoverPanic calls do. If do panics, it logs the panic and returns it as a refusal.
+// Package bus recovers panics only in the goroutine that handles a request, so every other
+// goroutine needs this function. Otherwise one bad message would crash the signer, and the
+// coordinator's retry would crash it again after each start.
 func (s *Signer) recoverPanic(ctx context.Context, do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

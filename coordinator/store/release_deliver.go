@@ -30,6 +30,7 @@ const (
 func (w *Writer) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (d coordinator.DeliveryState, err error) {
 	err = w.txAsync(ctx, "requesting the artifacts of release "+q.Release.Short(), func(tx pgx.Tx) error {
 		d = coordinator.DeliveryState{}
+		// The view covered_artifacts lists the artifacts that a withdrawal covers.
 		err := tx.QueryRow(ctx, `
 			SELECT r.state,
 			       COALESCE((SELECT min(name) FROM covered_artifacts WHERE release = r.id), ''),
@@ -130,9 +131,9 @@ func (w *Writer) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) (data [
 // rebuilders' copies.
 func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 	const what = "removing copies of artifacts"
-	// The CTE first has one complete copy of each agreed artifact. kept has the most
+	// The CTE "first" has one complete copy of each agreed artifact. "kept" has the most
 	// recently used of these: up to limit bytes from Git releases, and as many from the
-	// rest. Unless it is in kept, a copy is deleted if it is complete and the embargo is
+	// rest. Unless it is in "kept", a copy is deleted if it is complete and the embargo is
 	// over, if it is an old failed or partial upload, or if it is partial and a complete
 	// copy exists. An expired copy is deleted in any case.
 	rows, err := w.pool.Query(ctx, `

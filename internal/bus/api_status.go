@@ -154,7 +154,8 @@ func (c *Conn) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte
 	return r.Evidence, err
 }
 
-// UsualSigning is how long the signer and the log may take for a step before a user needs to know the reason.
+// UsualSigning is how long a client waits for the signer and the log before it tells the
+// user the reason for the delay.
 const UsualSigning = 5 * time.Second
 
 // AwaitIndex polls the status of a requested index until it is signed or refused, or ctx

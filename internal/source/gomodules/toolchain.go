@@ -18,7 +18,7 @@ const (
 	// requests of older publishers.
 	oldestDefault = "go1.27.5"
 	// oldestMaintained is the oldest series of Go that still gets security fixes. Go fixes
-	// only its two newest series, so it is the one before that of defaultToolchain.
+	// only its two newest series, so this is the series before that of defaultToolchain.
 	oldestMaintained = "go1.26"
 	// oldestToolchain is the first release that was published as a module and produces the
 	// same bytes on every system.
@@ -58,7 +58,9 @@ func (m *Module) setToolchain(w *workspace, o Options) error {
 		return fmt.Errorf("go.toolchain is %s, but the module requires go %s", o.Toolchain, w.goLine.Version)
 	case o.Toolchain != "":
 		m.namedToolchain = o.Toolchain
+	// The source names no toolchain.
 	case w.toolchain == nil || w.toolchain.Name == "default":
+	// The toolchain line is newer than the go line.
 	case version.IsValid(w.toolchain.Name) && !atLeast(w.goLine, w.toolchain.Name):
 		m.namedToolchain = w.toolchain.Name
 		if o.SeriesAsToolchain && m.namedToolchain == version.Lang(m.namedToolchain) {

@@ -45,7 +45,7 @@ func (f *lz4Frames) nextPart() (io.Reader, error) {
 	word := binary.LittleEndian.Uint32(head)
 	size := int64(word&^stored) + f.sizeIf(lz4BlockChecksum, 4)
 	// A zero word ends the frame. Only the optional checksum of the content follows.
-	if word == 0 { // the end of the frame
+	if word == 0 {
 		size = f.sizeIf(lz4Checksum, 4)
 		f.flags = 0
 	}
@@ -62,7 +62,7 @@ func (f *lz4Frames) readHeader() (io.Reader, error) {
 		return nil, err
 	}
 	f.flags = head[4]
-	const reservedBits = 0x8f // the other bits of that byte give the size of blocks
+	const reservedBits = 0x8f // in the sixth byte, whose other bits give the size of blocks
 	isFrame := string(head[:4]) == "\x04\x22\x4d\x18" && head[5]&reservedBits == 0
 	isIndependent := f.flags&lz4Fixed == lz4Independent
 	if !isFrame || !isIndependent {
