@@ -199,8 +199,8 @@ func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, err
 	architectures := listing.Architectures()
 	// Exclude the indexes whose published name or architecture, if set, contradicts x.
 	possible := all.filter(func(t IndexTarget) bool {
-		want := t.Index.Architecture
-		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(want, a) })
+		architecture := t.Index.Architecture
+		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(architecture, a) })
 	})
 	description := strings.Join(append([]string{"database " + name}, architectures...), " for ")
 	if len(possible) == 0 {

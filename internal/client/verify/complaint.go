@@ -38,24 +38,24 @@ func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error
 	if err != nil {
 		return Justified{}, err
 	}
-	q, err := readComplaint(complaint)
+	file, err := readComplaint(complaint)
 	if err != nil {
 		return Justified{}, err
 	}
-	c, err := policy.Dispute{
+	judged, err := policy.Dispute{
 		Policy: report.Policy, Opening: b.Opening, Request: b.Request, Decision: b.Decision.Envelope,
-		Complaint: q.Complaint, Receipt: q.Receipt, Statement: q.Statement, Listed: b.Votes,
+		Complaint: file.Complaint, Receipt: file.Receipt, Statement: file.Statement, Listed: b.Votes,
 	}.Judge()
 	if err != nil {
 		return Justified{}, invalid(complaint, err)
 	}
-	s, err := attest.ParseRebuild(q.Statement.Payload)
+	statement, err := attest.ParseRebuild(file.Statement.Payload)
 	if err != nil {
 		return Justified{}, err
 	}
 	j := Justified{
-		Release: c.Release, Rebuilder: c.Rebuilder, Statement: c.Statement,
-		Outcome: s.Outcome, Dissents: s.Outcome == attest.Built && s.Set != report.Decision.Set,
+		Release: judged.Release, Rebuilder: judged.Rebuilder, Statement: judged.Statement,
+		Outcome: statement.Outcome, Dissents: statement.Outcome == attest.Built && statement.Set != report.Decision.Set,
 	}
 	if report.TooLate != nil {
 		j.TooLate = true

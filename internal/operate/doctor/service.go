@@ -48,14 +48,14 @@ func (a answer) listens() bool { return !a.notStarted && !errors.Is(a.err, sysca
 // the same order. It sends no request to a service that was not started.
 func queryAll(ctx context.Context, services []service) []answer {
 	answers := make([]answer, len(services))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, s := range services {
 		answers[i].service = s
 		if !s.notStarted {
-			all.Go(func() { answers[i].state, answers[i].err = observe.FetchState(ctx, s.address) })
+			wg.Go(func() { answers[i].state, answers[i].err = observe.FetchState(ctx, s.address) })
 		}
 	}
-	all.Wait()
+	wg.Wait()
 	return answers
 }
 
