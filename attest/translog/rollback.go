@@ -5,14 +5,14 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Rollback is a logged permission from the admins for an index to offer an earlier version
-// again.
+// Rollback is a logged permission from the admins for a repository index to offer an
+// earlier version of a package again.
 type Rollback struct {
 	attest.Rollback
 
 	Approval attest.Digest // digest of the statement
-	// Stolen is true if the rollback falls below the admins' threshold without the keys
-	// that a later policy declares stolen. It then permits nothing, even if a further
+	// Stolen is true if too few admins signed the rollback once the keys that a later
+	// policy declares stolen are discounted. It then permits nothing, even if a further
 	// policy drops the declaration.
 	Stolen bool
 }
@@ -67,8 +67,8 @@ func (x *followerState) learnRollback(approval loggedApproval) error {
 	return nil
 }
 
-// voidStolenRollbacks marks as stolen each rollback that falls below the admins' threshold
-// without the keys that newest declares stolen.
+// voidStolenRollbacks marks as stolen each rollback that has too few admin signatures once
+// the keys that newest declares stolen are discounted.
 func (x *followerState) voidStolenRollbacks(newest *policy.Version) {
 	for _, rollbacks := range x.rollbacks {
 		for i := range rollbacks {

@@ -141,10 +141,10 @@ func (c *Client) allowedIndexes(format policy.IndexFormat, n IndexName) (indexTa
 		"%s", c.missingIndexAdvice(format, n))
 }
 
-// ChooseIndex returns the index of the policy as which x is to be signed. It considers the
-// indexes that match n and that the publisher may request. It narrows them down by the name
-// of x (the Codename or Suite of a Release file, or the file name of a database), and by
-// the evidence of an earlier signature beside x.
+// ChooseIndex returns the policy's entry for the index file x. It considers the indexes
+// that match n and that the publisher may request. It narrows them down by the name of x
+// (the Codename or Suite of a Release file, or the file name of a database), and by the
+// evidence of an earlier signature beside x.
 //
 // It returns an error if no index fits, or more than one. That error does not contain the
 // path of x, because hooks pass the path of a temporary copy.
@@ -153,10 +153,12 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	if err != nil {
 		return IndexTarget{}, err
 	}
-	// An rpm index has no name, so only earlier evidence can tell.
+	// Only rpm sets SignerReadsPackages. Its index has no name, so only earlier evidence
+	// can tell which index x is.
 	if x.format.SignerReadsPackages {
 		return all.prefer(x.wasSignedAs()).single("repomd.xml")
 	}
+	// A pacman database does not contain its name.
 	if x.format.Unnamed {
 		return chooseForDatabase(x, all, n.Index != "")
 	}

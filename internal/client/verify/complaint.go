@@ -26,9 +26,11 @@ type Justified struct {
 }
 
 // Complaint checks the file at the path complaint, which comes from a rebuilder's spool
-// directory, against the evidence at the path bundle. It also accepts evidence without
-// signatures of a decision that witnesses saw too late. An unjustified complaint yields a
+// directory, against the evidence at the path bundle. An unjustified complaint yields a
 // [failure.Unverified] error.
+//
+// The evidence may be of a decision that the log's witnesses saw too late, provided that it
+// has no signatures; see [evidence.Reevaluate].
 func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error) {
 	b, err := ReadBundle(bundle)
 	if err != nil {

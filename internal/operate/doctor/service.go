@@ -18,7 +18,7 @@ type service struct {
 	party       string // its name in the policy, if known
 	address     string // of its health checks
 	startAdvice string // advice for the case that it does not run
-	notStarted  bool   // the process is known not to run, so another program would reply at its address
+	notStarted  bool   // the process is known not to run, so any reply at its address would be from another program
 }
 
 // vital reports whether the service is a coordinator or a signer, the roles without which
@@ -65,6 +65,8 @@ func (a answer) findings() []health.Finding {
 	if a.vital() {
 		f.Level = health.Stopped
 	}
+	// If one of the service's own findings explains why it is not ready, do not report that
+	// a second time.
 	hasKnownCause := slices.ContainsFunc(a.state.Findings, func(f health.Finding) bool { return f.Level == health.Stopped && f.Topic != health.Process })
 	switch {
 	case a.notStarted:

@@ -55,9 +55,10 @@ func endedLogs(policies []*policy.Version) (keys []attest.VerifierKey) {
 
 // checkDescent checks that the offered policies descend from pinned, the older policy that
 // the witness trusts. After the restore of an older backup they may not, and signatures
-// alone do not reveal this, because serials may be skipped. If offered does not reach back
-// to pinned, the gap is accepted, unless pinned belongs to a restored log and another
-// restore has happened since.
+// alone do not reveal this, because serials may be skipped.
+//
+// If all offered policies are newer than pinned and none links to it, the gap is accepted,
+// unless pinned belongs to a restored log and another restore has happened since.
 func (w witnessInstall) checkDescent(pinned *policy.Version, offered *policy.Chain) error {
 	oldest := offered.Oldest()
 	newest := offered.Newest()
