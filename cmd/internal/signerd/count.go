@@ -116,7 +116,7 @@ func (d *deviceCounts) Describe(descs chan<- *prometheus.Desc) {
 func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(d.ctx, countTimeout)
 	defer cancel()
-	before, errBefore := d.state.Restore()
+	restoreBefore, errBefore := d.state.Restore()
 	all := d.collectCounts(ctx)
 	// Read after the counts, because a signature or a restore is recorded before it is made. Counts
 	// without the record would look like secret signatures.
@@ -130,7 +130,7 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	// or if the signer has not been restarted for the new device. Export the restore as
 	// still in progress, so that monitors do not mistake them for the restored device's
 	// counts.
-	if !restore.Finished.Equal(before.Finished) || !restore.Finished.IsZero() && d.deviceReplaced() {
+	if !restore.Finished.Equal(restoreBefore.Finished) || !restore.Finished.IsZero() && d.deviceReplaced() {
 		restore.Begun = restore.Finished
 	}
 	for id, n := range recorded {

@@ -15,14 +15,14 @@ import (
 // admins if r has an admin key. A new operator takes part in all suites. An additional
 // rebuilder of an existing operator joins the suites of that operator.
 func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
-	others := fleet.Of(p, r.Operator)
-	if err := checkOperator(p, r, others); err != nil {
+	existing := fleet.Of(p, r.Operator)
+	if err := checkOperator(p, r, existing); err != nil {
 		return err
 	}
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		inSuite := func(other *policy.Rebuilder) bool { return slices.Contains(s.Rebuilders, other.Key.Name()) }
-		if others == nil || slices.ContainsFunc(others, inSuite) {
+		if existing == nil || slices.ContainsFunc(existing, inSuite) {
 			s.Rebuilders = append(s.Rebuilders, r.Party())
 		}
 	}
@@ -39,8 +39,8 @@ func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
 // operator) if the operator is unknown or the request has an admin key. It also rejects a
 // second rebuilder of an operator for the same architecture, because two different votes
 // would cancel that operator's vote. others are the operator's existing rebuilders.
-func checkOperator(p *policy.Policy, r policydiff.JoinRequest, others []*policy.Rebuilder) error {
-	if r.IsFurtherRebuilder() && others == nil {
+func checkOperator(p *policy.Policy, r policydiff.JoinRequest, existing []*policy.Rebuilder) error {
+	if r.IsFurtherRebuilder() && existing == nil {
 		return failure.Advise(
 			failure.Usagef("%s asks to be a rebuilder of operator %s, but the policy has the operators %s", r.Party(), r.Operator, strings.Join(fleet.Operators(p), ", ")),
 			"nothing was changed; add the request of that operator first, or ask for a request with the right --operator")
@@ -49,7 +49,7 @@ func checkOperator(p *policy.Policy, r policydiff.JoinRequest, others []*policy.
 		return failure.Advise(failure.Usagef("%s is a further rebuilder of operator %s, and cannot bring an admin key", r.Party(), r.Operator),
 			"nothing was changed; ask for a request without --admin")
 	}
-	for _, other := range others {
+	for _, other := range existing {
 		for _, architecture := range r.Architectures {
 			if !slices.Contains(other.Architectures, architecture) {
 				continue
@@ -86,8 +86,8 @@ func replaceRebuilder(p *policy.Policy, old *policy.Rebuilder, r policydiff.Join
 // duplicateRebuilderWarnings returns a warning for each operator whose rebuilders build the same releases.
 func duplicateRebuilderWarnings(p *policy.Policy) (warnings []string) {
 	for _, operator := range fleet.Operators(p) {
-		if doubling := fleet.DescribeDuplicates(p, operator); doubling != "" {
-			warnings = append(warnings, doubling+"; "+fleet.DuplicatesAdvice)
+		if description := fleet.DescribeDuplicates(p, operator); description != "" {
+			warnings = append(warnings, description+"; "+fleet.DuplicatesAdvice)
 		}
 	}
 	return warnings

@@ -110,12 +110,12 @@ func (h *history) fakeroot() []*binary {
 	}
 	bestFirst := func(a, b *findings) int { return cmp.Or(archive.TrueFirst(a.used, b.used), b.recorded-a.recorded) }
 	for _, f := range slices.SortedStableFunc(slices.Values(h.read), bestFirst) {
-		more := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
+		added := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
 		// Use a pool of just these packages to check that they satisfy fakeroot's
 		// dependencies.
-		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, more)}})
-		if err == nil && has(more, fakerootPackages[0]) && !slices.ContainsFunc(more, p.lacksDependencyOf) {
-			return slices.DeleteFunc(more, func(b *binary) bool { return p.packages[b.name] != b })
+		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, added)}})
+		if err == nil && has(added, fakerootPackages[0]) && !slices.ContainsFunc(added, p.lacksDependencyOf) {
+			return slices.DeleteFunc(added, func(b *binary) bool { return p.packages[b.name] != b })
 		}
 	}
 	h.catalog.config.Warnf("no archive has a fakeroot for the recorded packages of %s %s; the build fails if it requires root", h.info.Source, h.info.Version)
