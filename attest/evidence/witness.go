@@ -23,9 +23,9 @@ func describeCosigners(by []translog.Cosignature) string {
 }
 
 // checkWitnessTime checks the decision again with the times at which the witnesses cosigned
-// the log, because the coordinator and the signer could lie about their clocks. With
-// allowTooLate, a late decision without signatures is recorded in the report and is not an
-// error.
+// the log, because the coordinator and the signer could lie about their clocks. It returns
+// a description of the result. If v.allowTooLate is set and the bundle has no signatures, a
+// decision that the witnesses saw too late is recorded in the report and is not an error.
 func (v *verifier) checkWitnessTime() (string, error) {
 	if v.witnesses.IsZero() {
 		return "there are no witnesses: only coordinator and signer vouch for the time", nil

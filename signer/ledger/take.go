@@ -182,9 +182,9 @@ func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done b
 }
 
 // appendEntries passes the entries whose index is below size to the follower, and writes
-// their facts to the file. If the ledger is reading the log again after a restart of its
-// file, it stops at the size that it had verified before, and reports a fork if the root at
-// that size has changed.
+// their facts to the file. If the ledger has emptied its file and is reading the log again,
+// it stops at the size that it had verified before, and reports a fork if the root at that
+// size has changed.
 func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []translog.Entry) error {
 	first := l.follower.Size()
 	reached := l.awaited.reached

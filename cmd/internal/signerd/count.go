@@ -42,9 +42,10 @@ var (
 
 // deviceCounts is a Prometheus collector that exports how often each certificate's key was
 // used, by the device's own count. To detect secret signatures, `reprosign log monitor`
-// compares the counts with the log and with the recorded signatures, which commands made
-// outside the log and noted in the signer's state (docs/design/invariants.md, 11).
-// Restoring the device from a backup changes its counts, so restores are exported too.
+// compares the counts with the signatures in the log plus the recorded signatures. The
+// latter are made by commands outside the log, and noted in the signer's state
+// (docs/design/invariants.md, 11). Restoring the device from a backup changes its counts,
+// so restores are exported too.
 type deviceCounts struct {
 	ctx    context.Context // lifetime of the program; Collect receives no context
 	device key.Device
@@ -79,7 +80,7 @@ func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.St
 func (d *deviceCounts) markUncounted(u signingkey.Uses) {
 	d.neverCounts = true
 	for _, entry := range slices.Concat(u.OpenPGP, u.SecureBoot) {
-		if fingerprint, err := signingkey.Fingerprint(entry.File); err == nil { // else the loader reports it
+		if fingerprint, err := signingkey.Fingerprint(entry.File); err == nil { // an unreadable certificate is reported when it is loaded
 			d.configured[fingerprint] = entry.ID
 		}
 	}
@@ -118,8 +119,8 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	defer cancel()
 	restoreBefore, errBefore := d.state.Restore()
 	all := d.collectCounts(ctx)
-	// Read after the counts, because a signature or a restore is recorded before it is made. Counts
-	// without the record would look like secret signatures.
+	// Read the records after the counts, because a signature or a restore is recorded
+	// before it is made. A count without its record would look like a secret signature.
 	recorded, errRecorded := d.state.Recorded()
 	restore, errRestore := d.state.Restore()
 	if err := errors.Join(errBefore, errRecorded, errRestore); err != nil {

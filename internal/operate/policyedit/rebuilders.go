@@ -38,7 +38,7 @@ func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
 // checkOperator rejects a request for a further rebuilder (one that is not named like its
 // operator) if the operator is unknown or the request has an admin key. It also rejects a
 // second rebuilder of an operator for the same architecture, because two different votes
-// would cancel that operator's vote. others are the operator's existing rebuilders.
+// would cancel that operator's vote. existing holds the operator's rebuilders in p.
 func checkOperator(p *policy.Policy, r policydiff.JoinRequest, existing []*policy.Rebuilder) error {
 	if r.IsFurtherRebuilder() && existing == nil {
 		return failure.Advise(
@@ -63,9 +63,10 @@ func checkOperator(p *policy.Policy, r policydiff.JoinRequest, existing []*polic
 	return nil
 }
 
-// replaceRebuilder gives a rebuilder the keys of a request. Its operator stays.
+// replaceRebuilder gives the rebuilder old the keys of the join request r. The rebuilder
+// keeps its operator.
 func replaceRebuilder(p *policy.Policy, old *policy.Rebuilder, r policydiff.JoinRequest) error {
-	// The admin confirms a request with the operator that it names, so that must be the
+	// The admin asks the operator that a request names to confirm it, so that must be the
 	// rebuilder's real operator.
 	if r.IsFurtherRebuilder() && r.Operator != old.Operator {
 		return failure.Advise(failure.Usagef("rebuilder %s belongs to operator %s, but the request names operator %s", r.Party(), old.Operator, r.Operator),

@@ -25,7 +25,7 @@ type workspace struct {
 	goLine    *modfile.Go
 	toolchain *modfile.Toolchain
 	strict    bool // reject invalid lines in checksum files instead of skipping them
-	everyZip  bool // also lists the zip files that no build uses
+	everyZip  bool // make dependencies list even the zip files that no build uses
 }
 
 // readWorkspace reads the module in a directory, and the go.work beside or above it.
@@ -51,7 +51,7 @@ func readModule(tree fs.FS, name string, b *budget) (*workspace, error) {
 	return &workspace{dir: path.Dir(name), modules: map[string]*modfile.File{path.Dir(name): f}, goLine: f.Go, toolchain: f.Toolchain}, nil
 }
 
-// readWork adds a go.work file and the modules that it uses.
+// readWork reads the go.work file name, and adds it and the modules that it uses to w.
 func (w *workspace) readWork(tree fs.FS, name string, b *budget) error {
 	data, err := b.read(tree, name)
 	if err != nil {
@@ -136,8 +136,8 @@ func atLeast(line *modfile.Go, least string) bool {
 func (w *workspace) vendored(tree fs.FS) bool {
 	const mark = "## workspace"
 	start, err := modBudget().readStart(tree, path.Join(w.dir, "vendor/modules.txt"), len(mark))
-	// Go vendors by default since 1.14. It ignores a vendor directory that was made for a
-	// workspace, which the mark shows, unless there is a go.work, and vice versa.
+	// Go uses the vendor directory by default since 1.14, but only if it fits the mode:
+	// modules.txt must begin with mark if there is a go.work, and must not otherwise.
 	return err == nil && atLeast(w.goLine, "go1.14") && (string(start) == mark) == (w.work != nil)
 }
 

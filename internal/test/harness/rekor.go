@@ -22,11 +22,11 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// RekorOrigin is the name of the log of a [Rekor].
+// RekorOrigin is the name of the log of a [Rekor] server.
 const RekorOrigin = "rekor.example.org"
 
-// Rekor is a real Rekor v2 server. Its log is stored in a directory, and survives a
-// restart.
+// Rekor is a running instance of Rekor v2, Sigstore's transparency log server. Its log is
+// stored in a directory, and survives a restart.
 type Rekor struct {
 	dir     string
 	program string

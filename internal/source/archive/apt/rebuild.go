@@ -97,10 +97,11 @@ func (h *history) replaced() bool {
 // .buildinfo does not list them.
 var fakerootPackages = []string{"fakeroot", "libfakeroot"}
 
-// fakeroot returns the fakeroot packages to add to the recorded packages, in a version
-// whose dependencies these satisfy. It prefers indexes that the environment uses anyway,
-// and then those with the most recorded packages. It returns nil if fakeroot is recorded
-// already, or, with a warning, if no version fits.
+// fakeroot returns the fakeroot packages to install in addition to the packages that the
+// .buildinfo records, in a version whose dependencies those packages satisfy. It prefers
+// indexes that the environment uses anyway, and then those with the most recorded packages.
+// It returns nil if fakeroot is recorded already. If no version fits, it warns and returns
+// nil.
 func (h *history) fakeroot() []*binary {
 	has := func(some []*binary, name string) bool {
 		return slices.ContainsFunc(some, func(b *binary) bool { return b.name == name })

@@ -12,7 +12,8 @@ const tools = `make|ronn|scdoc|pandoc|asciidoctor|go-md2man|help2man`
 
 var (
 	toolCall = regexp.MustCompile(`(?:\A|[\s"'])(` + tools + `)(?:\s|\z)`)
-	// idleHook matches commands that change nothing in a tree that is fit for a release.
+	// idleHook matches commands that can be skipped, because they change nothing in a tree
+	// that is fit for a release.
 	idleHook = regexp.MustCompile(`\A(go (mod (tidy|download|verify)|test|vet|version|env)|make (test|lint))( |\z)`)
 	// localHook matches commands whose program is expected in a build: a common tool, or a
 	// relative path such as ./gen.sh. onlineHook matches common commands that download.
