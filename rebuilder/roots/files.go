@@ -80,8 +80,8 @@ func (f *files) path(d attest.Digest) string { return filepath.Join(f.dir, d.Str
 func (f *files) open(want buildenv.File) (*os.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	k := f.known[want.SHA256]
-	if k == nil || k.size != want.Size {
+	cached := f.known[want.SHA256]
+	if cached == nil || cached.size != want.Size {
 		return nil, fs.ErrNotExist
 	}
 	return os.Open(f.path(want.SHA256))
@@ -124,15 +124,15 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 	defer part.Close()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	k := cmp.Or(f.known[want.SHA256], &cachedFile{})
-	if err := os.Chtimes(part.Name(), time.Time{}, cmp.Or(k.until, unvouchedModTime)); err != nil {
+	cached := cmp.Or(f.known[want.SHA256], &cachedFile{})
+	if err := os.Chtimes(part.Name(), time.Time{}, cmp.Or(cached.until, unvouchedModTime)); err != nil {
 		return err
 	}
 	if err := part.Commit(); err != nil {
 		return err
 	}
-	f.total += want.Size - k.size // it may replace a damaged file
-	k.size, f.known[want.SHA256] = want.Size, k
+	f.total += want.Size - cached.size // it may replace a damaged file
+	cached.size, f.known[want.SHA256] = want.Size, cached
 	return nil
 }
 

@@ -118,6 +118,6 @@ func ApprovedVerdict(a *verify.Approval, unwitnessed bool) string {
 	return "verified as " + a.Summary
 }
 
-func (p Program) printReason(of *verify.Approval) {
-	p.PrintStep("note", fmt.Sprintf("the approvers' reason: %q", of.Reason))
+func (p Program) printReason(approval *verify.Approval) {
+	p.PrintStep("note", fmt.Sprintf("the approvers' reason: %q", approval.Reason))
 }

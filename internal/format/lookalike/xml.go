@@ -16,16 +16,16 @@ import (
 //   - Each run of separators (see isXMLSeparator) becomes one space, or nothing at the
 //     beginning.
 func xmlText(r *bufio.Reader) *bufio.Reader {
-	narrow := withoutZeros(r)
+	input := withoutZeros(r)
 	last := byte(' ')
 	return bufio.NewReader(readFunc(func(p []byte) (n int, err error) {
 		for n < len(p) {
-			c, err := narrow.ReadByte()
+			c, err := input.ReadByte()
 			if err != nil {
 				return n, err
 			}
-			if c == '&' && skipPrefix(narrow, "#") {
-				c = readReference(narrow)
+			if c == '&' && skipPrefix(input, "#") {
+				c = readReference(input)
 			}
 			if isXMLSeparator(c) {
 				c = ' '

@@ -45,14 +45,14 @@ func (r Rotation) Apply(p *policy.Policy) error {
 		if err != nil {
 			return err
 		}
-		refused := refusedWithout(p, old)
+		refusedText := refusedWithout(p, old)
 		if err := policyedit.RemoveCertificate(p, old, canSign); err != nil {
 			return err
 		}
 		if err := r.removeTagKeys(p, old); err != nil {
 			return err
 		}
-		r.Warn("clients that trust only %s will refuse %s; make sure that they have its successor", old, refused)
+		r.Warn("clients that trust only %s will refuse %s; make sure that they have its successor", old, refusedText)
 	}
 	return nil
 }
@@ -128,15 +128,15 @@ func (r Rotation) removeTagKeys(p *policy.Policy, old string) error {
 // that certificate is not valid at the time at. If the signer's files are not accessible
 // from here, it only warns.
 func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
-	here := false
+	isLocal := false
 	s, err := ReadSigner(r.Signer)
 	if err == nil {
-		here, err = s.isOnThisMachine()
+		isLocal, err = s.isOnThisMachine()
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
-	if !here {
+	if !isLocal {
 		r.Warn("the signer's keys cannot be checked from here; before you sign, make sure that it has %s, and that this certificate is valid", fingerprint)
 		return nil
 	}
