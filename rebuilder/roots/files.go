@@ -18,8 +18,9 @@ import (
 )
 
 // files is a disk cache of packages and indexes, named by digest. A file's modification
-// time records until when it should be retained. Among the files that are not pinned, the
-// one with the earliest time is evicted first.
+// time records until when it should be retained. Files are pinned while a build environment
+// that needs them is being installed. Among the other files, the one with the earliest time
+// is evicted first.
 //
 // A file is vouched for once a package list that contains it has been verified against the
 // signatures of a distribution's archive. Until then it has no retention time, and is not
@@ -116,7 +117,8 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 		_, err := io.Copy(to, fetch.Verified(r, want))
 		return err
 	}
-	// The file must be world-readable, because installations run under other uids.
+	// The file must be world-readable, because build environments are installed under other
+	// uids.
 	part, err := durable.File{Path: f.path(want.SHA256), Fill: fill, Mode: 0o644, IgnoreUmask: true}.Prepare()
 	if err != nil {
 		return err

@@ -15,11 +15,11 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// Rotation is a change of the certificates in a policy. An old certificate is named by its file
-// or by the fingerprint of its signing key.
+// Rotation is a change of the certificates in a policy. Beside and Remove name an old
+// certificate by its file or by the fingerprint of its signing key.
 type Rotation struct {
 	Add    string // file with a new certificate
-	Beside string // the old certificate whose uses Add gets
+	Beside string // an old certificate; the new one will sign the same things
 	Remove []string
 
 	// Signer is the file with the signer's settings. If the signer is on this machine, it
