@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// findingsFresh is how long findings are cached before they are read again. A finding is a
-// problem that a coordinator's health check has detected and stored. Pages show it as a
+// findingsFresh is how long findings are cached before they are read again. A finding is
+// the stored result of one of a coordinator's health checks. Pages show a problem as a
 // [Notice], a warning with a link and advice.
 const findingsFresh = 2 * time.Second
 
@@ -60,8 +60,9 @@ func stoppedNotices(findings []health.Finding) []Notice {
 // passes 0.
 func noticeOf(f health.Finding, serial uint64) Notice {
 	if releases := f.SuspectReleases(); len(releases) > 0 {
-		// The notice has no advice, because `explain --dashboard` would print it if it had
-		// some. Its text is not capitalized, because it begins with the name of a package.
+		// A machine has built different files for these releases. The notice has no advice,
+		// so that `explain --dashboard` does not print it. Its text is not capitalized,
+		// because it begins with the name of a package.
 		return Notice{What: "Suspected machine", Text: f.Text + ".", Link: "/releases/" + releases[0].String()}
 	}
 	n := Notice{What: capitalize(strings.ReplaceAll(string(f.Topic), "-", " ")), Text: capitalize(f.Text) + ".", Link: "/log"}

@@ -35,7 +35,9 @@ func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptio
 	if !errors.Is(err, fs.ErrNotExist) {
 		return a, err
 	}
-	if osfile.NameExists(place.requestOf(rebuilderName)) { // init would take over its keys and its policy
+	// A rebuilder in this directory has joined another installation, and init would take
+	// over that rebuilder's keys and policy.
+	if osfile.NameExists(place.requestOf(rebuilderName)) {
 		return a, failure.Advise(failure.Usagef("%s has the rebuilder for %s", place.Public(""), place.InstallationName()),
 			"nothing was changed; choose another directory with --dir, or leave that installation and join it again after init")
 	}
@@ -149,8 +151,8 @@ func (a Answers) checkSuiteFlags(given Answers) error {
 	return nil
 }
 
-// ask prompts for *value if it is empty. The prompt shows usual as the default, but an
-// empty reply leaves *value empty.
+// ask prompts for *value if it is empty. The prompt shows defaultValue, but an empty reply
+// leaves *value empty.
 func (i Installer) ask(ctx context.Context, value *string, question, defaultValue string) (err error) {
 	if *value == "" {
 		*value, err = i.Ask(ctx, fmt.Sprintf("%s [%s]", question, defaultValue))

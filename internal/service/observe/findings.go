@@ -24,7 +24,8 @@ type State struct {
 	Started bool `json:"started"`
 	// Failing are the readiness checks that fail, each as "name: reason".
 	Failing []string `json:"failing"`
-	// Findings describe what is wrong with the installation or expires soon.
+	// Findings are the results of health checks, such as problems of the installation and
+	// upcoming expiries.
 	Findings []health.Finding `json:"findings"`
 }
 
