@@ -128,12 +128,12 @@ func (w *httpSource) Get(ctx context.Context, path string, limit int64) ([]byte,
 	}
 }
 
-func (w *httpSource) get(ctx context.Context, at string, limit int64) ([]byte, error) {
+func (w *httpSource) get(ctx context.Context, fileURL string, limit int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at, http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fileURL, http.NoBody)
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", at, err)
+		return nil, fmt.Errorf("reading %s: %w", fileURL, err)
 	}
 	req.Header.Set("Accept-Encoding", "gzip")
 	res, err := w.client.Do(req)
@@ -144,13 +144,13 @@ func (w *httpSource) get(ctx context.Context, at string, limit int64) ([]byte, e
 	switch {
 	case res.StatusCode == http.StatusOK:
 	case res.StatusCode == http.StatusNotFound, res.StatusCode == http.StatusGone:
-		return nil, fmt.Errorf("reading %s: %w", at, ErrMissing)
+		return nil, fmt.Errorf("reading %s: %w", fileURL, ErrMissing)
 	default:
-		return nil, fmt.Errorf("reading %s: %w: status %d", at, ErrUnreachable, res.StatusCode)
+		return nil, fmt.Errorf("reading %s: %w: status %d", fileURL, ErrUnreachable, res.StatusCode)
 	}
 	data, err := readBody(res, limit)
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", at, err)
+		return nil, fmt.Errorf("reading %s: %w", fileURL, err)
 	}
 	return data, nil
 }

@@ -61,10 +61,10 @@ func sourcesOfArchives(catalogs archive.Catalogs, archives []policy.Archive, nam
 		return available, nil
 	}
 	var sources []source
-	for _, t := range names {
-		name, component, _ := strings.Cut(t, ":")
+	for _, withComponent := range names {
+		name, component, _ := strings.Cut(withComponent, ":")
 		if err := checkArchive(catalogs, archives, name, component); err != nil {
-			return nil, fmt.Errorf("%s: %w", t, err)
+			return nil, fmt.Errorf("%s: %w", withComponent, err)
 		}
 		for _, s := range available {
 			if s.Archive == name && (component == "" || s.Component == component) {
@@ -157,14 +157,14 @@ const maxList = 64 << 20
 
 // eachURL calls visit with the package URL of each line of a list.
 func eachURL(list io.Reader, visit func(url string) error) error {
-	saved, err := io.ReadAll(io.LimitReader(list, maxList+1))
+	data, err := io.ReadAll(io.LimitReader(list, maxList+1))
 	if err != nil {
 		return fmt.Errorf("reading package URLs: %w", err)
 	}
-	if len(saved) > maxList {
+	if len(data) > maxList {
 		return failure.Usagef("the list has more than %d bytes; expected one package URL on each line", maxList)
 	}
-	for i, line := range strings.Split(string(savedtext.Normalize(saved)), "\n") {
+	for i, line := range strings.Split(string(savedtext.Normalize(data)), "\n") {
 		if len(line) > maxLine {
 			return failure.Usagef("line %d has more than %d bytes; expected one package URL on each line", i+1, maxLine)
 		}
