@@ -18,9 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// restoreReview compares the last signed index with the index in the repository's
-// directory, before a restore replaces the directory's index with it. There is one review
-// for each run ([publishRun]), which publishes one index.
+// restoreReview compares the index in the repository's directory with the last signed
+// index, before a restore resets the directory to the last signed index. There is one
+// review for each run ([publishRun]), which publishes one index.
 type restoreReview struct {
 	restoreComparison
 
