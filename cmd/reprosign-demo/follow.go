@@ -39,7 +39,7 @@ func (d *demo) releaseAll(ctx context.Context) error {
 		d.screen.explain("%s", r.story)
 		err := d.release(ctx, r)
 		// A release that cannot be built here is skipped, except for the irreproducible
-		// release stampedName, whose votes the attacks need.
+		// release stampedName, because the demo's simulated attacks need its votes.
 		if _, ok := errors.AsType[unavailableError](err); ok && ctx.Err() == nil && r.name != stampedName {
 			what := r.title()
 			if r.name == debianName {

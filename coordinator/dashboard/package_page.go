@@ -171,6 +171,8 @@ func (b *Board) filesOf(ctx context.Context, name string, isSource bool) ([]coor
 func (p PackagePage) newestBuilds() []PackageBuild {
 	var newest []PackageBuild
 	for _, build := range p.Releases {
+		// An entry l of newest replaces build if l has a higher version, or is a later
+		// release of the same part.
 		replaces := func(l PackageBuild) bool {
 			return l.Suite == build.Suite && l.Architecture == build.Architecture && (l.Version != build.Version || l.Part == build.Part)
 		}
@@ -315,8 +317,9 @@ func (p PackagePage) Tries(build *PackageBuild) int {
 	return n
 }
 
-// Strip returns the first 60 releases in the cells of [PackagePage.Rows], in reverse order,
-// so that the highest version comes last.
+// Strip returns the releases for the strip of results above the table of versions: the
+// first 60 in the cells of [PackagePage.Rows], in reverse order, so that the highest
+// version comes last.
 func (p PackagePage) Strip() []PackageBuild {
 	var strip []PackageBuild
 	for _, row := range p.Rows() {

@@ -146,6 +146,7 @@ func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Di
 	return found, nil
 }
 
+// differences loads the page that says why the builds of a release differ.
 func (b *Board) differences(r *http.Request) (any, error) {
 	v, err := b.disclosedRelease(r)
 	if err != nil {

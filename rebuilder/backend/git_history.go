@@ -9,8 +9,8 @@ import (
 )
 
 // oldFilesMarker is the file that shows that a build needed more Git history than it got.
-// By default, a checkout lacks the files of earlier commits. It is set up so that git
-// creates this file in the build's scratch directory when it needs a missing object.
+// By default, a checkout lacks the files of earlier commits. The checkout is set up so that
+// git creates the marker in the build's scratch directory when git needs a missing object.
 const oldFilesMarker = ".git-missed-objects"
 
 // checkHistorySufficed returns a failure if git needed objects during the build that the

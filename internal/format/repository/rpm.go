@@ -36,9 +36,9 @@ const keepRPMLists = 3 * 24 * time.Hour
 // rpmList matches the names of the lists beside repomd.xml.
 var rpmList = regexp.MustCompile(`^[0-9a-f]{64}-(primary|filelists|other)\.xml\.gz$`)
 
-// rpm writes an index for dnf and zypper: repomd.xml, and the three lists primary,
-// filelists and other. A package has one line in each list. The text of its indexEntry is
-// these [rpmindex.Lines], joined by line feeds.
+// rpm is the [writer] of an index for dnf and zypper: repomd.xml, and the three lists
+// primary, filelists and other. A package has one line in each list. The text of its
+// indexEntry is these [rpmindex.Lines], joined by line feeds.
 type rpm struct{}
 
 func (rpm) pool() string { return rpmname.Pool }
