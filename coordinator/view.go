@@ -64,6 +64,7 @@ const Reported policy.View = "reported"
 type VoteView struct {
 	Rebuilder string
 	Operator  string
+	// View is the status, such as pending, agrees or [Reported].
 	View      policy.View
 	Statement attest.Digest // digest of the rebuilder's statement; zero during the embargo
 	Set       attest.Digest // digest of the built files; zero during the embargo, or without a vote
@@ -95,8 +96,9 @@ type Filter struct {
 	State                                State
 	Rebuilder                            string // an invited rebuilder
 	// LastTries leaves out each undecided release that was followed by another try, a later
-	// release of the same source, version, architecture and part. It has no effect together
-	// with Result or Published.
+	// release of the same source, version, architecture and part (a Debian source's
+	// architecture-dependent or -independent packages). It has no effect together with
+	// Result or Published.
 	LastTries bool
 	// Result selects the sources whose newest version has this result (see [Standing]), and
 	// lists the release that determines each result.

@@ -113,7 +113,8 @@ func (run *publishRun) prune() error {
 	}
 	deleted, waiting, err := run.repo.Prune(listed, time.Now(), *run.request.Prune)
 	run.reportDeleted(deleted)
-	// A run that adds packages usually leaves such files, so only a run for pruning explains them.
+	// A run that adds packages usually leaves unlisted files that are not due yet, so
+	// mention these only if the run adds nothing.
 	if waiting > 0 && len(deleted) == 0 && len(run.request.Add) == 0 {
 		run.Progress.Notef("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
 	}

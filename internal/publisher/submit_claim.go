@@ -18,12 +18,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// A claim holds the digest of the files that the publisher expects a release to have,
-// usually those of its own build. The request contains only a salted digest of the claim,
-// so that rebuilders cannot copy the result.
-//
 // saltDomain is the domain separation prefix of the message that [saltOf] signs. It cannot
 // collide with a statement, whose signed bytes begin with "DSSEv1".
+//
+// The salt hides a claim, which holds the digest of the files that the publisher expects a
+// release to have, usually those of its own build. The request contains only a salted
+// digest of the claim, so that rebuilders cannot copy the result.
 const saltDomain = "reprosign claim salt v1"
 
 // claimFiles hashes files, and returns a partial claim on them: the rebuilders may build

@@ -13,6 +13,8 @@ import (
 
 func autoconfFile(t *tree) string { return t.first("configure.ac", "configure.in") }
 
+// describeIgnoredAutotools returns a note that the source tarball is built without the
+// tree's Autoconf file, or "" if the tree has no such file.
 func describeIgnoredAutotools(t *tree) string {
 	switch file := autoconfFile(t); {
 	case file == "":
@@ -64,11 +66,16 @@ var autotoolsTools = []tool{
 }
 
 var (
-	definedVersion    = regexp.MustCompile(`m4_define\(\[?\w*(?i:version)\]?,\s*\[?\d+\.\d`)
-	distTarget        = regexp.MustCompile(`(?m)^dist\s*:`)
+	// definedVersion matches an m4 macro that defines a literal version.
+	definedVersion = regexp.MustCompile(`m4_define\(\[?\w*(?i:version)\]?,\s*\[?\d+\.\d`)
+	// distTarget matches the target dist in a Makefile.
+	distTarget = regexp.MustCompile(`(?m)^dist\s*:`)
+	// distributedManual matches a dist-hook that depends on generated documentation.
 	distributedManual = regexp.MustCompile(`(?m)^dist-hook\s*:.*(html|doc|doxy)`)
-	archiveMacro      = regexp.MustCompile(`(?m)(?:^|[\s\[])(AX_\w+)`)
-	automakeOptions   = regexp.MustCompile(`AM_INIT_AUTOMAKE(\([^)]*)?|AUTOMAKE_OPTIONS(\\\n|.)*`)
+	// archiveMacro captures the name of a macro of the Autoconf Archive.
+	archiveMacro = regexp.MustCompile(`(?m)(?:^|[\s\[])(AX_\w+)`)
+	// automakeOptions matches the places that set Automake's options, such as dist-xz.
+	automakeOptions = regexp.MustCompile(`AM_INIT_AUTOMAKE(\([^)]*)?|AUTOMAKE_OPTIONS(\\\n|.)*`)
 )
 
 // draftAutotools is the template for Autoconf projects. It drafts a build file whose
@@ -94,6 +101,7 @@ func draftAutotools(t *tree) (*draft, error) {
 		d.install("autoconf-archive")
 	}
 	hasDist := t.first("Makefile.am", "GNUmakefile.am") != "" || distTarget.MatchString(t.text("Makefile.in"))
+	// Both make dist and building debs or rpms (needsPackages) require running configure.
 	if hasDist || t.needsPackages() {
 		// Macros that were copied from elsewhere try the libraries of many systems.
 		own := slices.DeleteFunc(macros, copiedMacros.MatchString)
@@ -199,7 +207,8 @@ func lacksArchiveMacro(configure string, macroFiles []string) bool {
 func (d *draft) bootstrap(t *tree, script string) {
 	info, err := fs.Stat(t.Tree, script)
 	if err != nil {
-		// Both flags at once would replace committed files, and make the version -dirty.
+		// The project has no script. Passing both flags at once would replace committed
+		// files, and add -dirty to the version.
 		d.addCommands("autoreconf --install", "autoreconf --force  # what the first run updates depends on time stamps")
 		return
 	}
@@ -231,6 +240,7 @@ func (d *draft) bootstrap(t *tree, script string) {
 func (d *draft) addConfigureToArchive(t *tree, script string) {
 	d.notef("the Makefile has no target dist, so the tarball has the files of git archive, and configure")
 	if t.has("configure") {
+		// Without a payload, the build installs no files for a deb or rpm.
 		if d.payload == nil {
 			d.packages = nil // nothing runs Autoconf
 		}
@@ -249,6 +259,7 @@ func (d *draft) addConfigureToArchive(t *tree, script string) {
 	d.warnOfOtherFormats(t)
 }
 
+// autoconfError matches the code with which a configure script fails.
 var autoconfError = regexp.MustCompile(`AC_MSG_(ERROR|FAILURE)|A[CS]_ERROR|\bexit 1`)
 
 // needAutoconfChecks records as needs of the build the pkg-config modules that the text
