@@ -54,7 +54,7 @@ func Build(in Parts) (*Bundle, error) {
 }
 
 func build(in Parts) (*Bundle, error) {
-	rules, err := readPolicies(in.Policies)
+	keys, err := readPolicies(in.Policies)
 	if err != nil {
 		return nil, err
 	}
@@ -65,12 +65,12 @@ func build(in Parts) (*Bundle, error) {
 		Signatures: slices.SortedFunc(slices.Values(in.Signatures), compareSignatures),
 		Votes:      slices.SortedFunc(slices.Values(in.Votes), compareEnvelopes),
 	}
-	if b.Decision, err = rules.releaseSigstore(in.Decision); err != nil {
+	if b.Decision, err = keys.releaseSigstore(in.Decision); err != nil {
 		return nil, fmt.Errorf("decision: %w", err)
 	}
 	earlier := slices.SortedFunc(slices.Values(in.Earlier), func(a, b Logged) int { return cmp.Compare(a.Proof.Index, b.Proof.Index) })
 	for _, l := range earlier {
-		s, err := rules.releaseSigstore(l)
+		s, err := keys.releaseSigstore(l)
 		if err != nil {
 			return nil, fmt.Errorf("earlier decision: %w", err)
 		}
