@@ -19,7 +19,8 @@ type metrics struct {
 	// made and that verified.
 	asked      prometheus.Counter
 	signatures prometheus.Counter
-	// repeated counts signatures that can explain why the device's count exceeds the log's.
+	// repeated counts signatures that were discarded or may have been made twice. They can
+	// explain why the device's count exceeds the log's.
 	repeated prometheus.Counter
 	failed   prometheus.Counter
 }

@@ -58,6 +58,7 @@ func build(in Parts) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Beside leaves out the claim's list of files if it equals the decided set.
 	b := &Bundle{
 		Artifacts: in.Artifacts, Claim: in.Claim.Beside(in.Artifacts), MediaType: MediaType,
 		Opening: in.Opening, OpeningProof: string(in.OpeningProof.MarshalTLogProof()),

@@ -89,8 +89,9 @@ func (v *inventory) recordOperators(files []attest.Digest, belowThreshold bool) 
 	}
 }
 
-// replace records next as the listing of the index name. Files of the previous listing that
-// have evidence, and that no index needs any more, become unlisted at now.
+// replace records next as the listing of the index name. present holds the files that have
+// evidence. Those of them that were in the previous listing, and that no index needs any
+// more, become unlisted at now.
 func (v *inventory) replace(name string, next *listing, present set, now time.Time) {
 	before := v.Indexes[name]
 	v.Indexes[name] = next
