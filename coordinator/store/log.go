@@ -114,7 +114,9 @@ func (w *Writer) Committed(ctx context.Context) (tree coordinator.Tree, publishe
 		err := tx.QueryRow(ctx, `
 			SELECT s.size, s.root, EXISTS (SELECT FROM log_checkpoints c WHERE c.size = s.size) FROM log_state s WHERE s.id = 1`).
 			Scan(&tree.Size, digest{(*attest.Digest)(&tree.Root)}, &published)
-		return !published, err // a published tree was replicated before it was signed
+		// Wait for the standbys only if the tree is not published, because a published tree
+		// was replicated before it was signed.
+		return !published, err
 	})
 	return tree, published, err
 }

@@ -38,7 +38,7 @@ type rollbackFacts struct {
 	index  bus.IndexName
 	suites []string     // the suites whose decisions count for the index
 	listed []offer.Span // the entries of the last signed index, which is verified
-	twin   string       // a component that lists the same packages as main, or ""
+	twin   string       // an apt component that lists the same packages as main, or ""
 
 	isSigned    bool                            // the index has been signed at least once
 	sources     []string                        // the names for which the history is complete
@@ -68,9 +68,9 @@ func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexform
 	return f
 }
 
-// read collects the history of names and given, and of all packages that were built with
-// them. A package leads to its source, and a source to further packages, so read repeats
-// until it finds no new name.
+// read collects the history of the sources in names, of the files that the user has given,
+// and of all packages that were built with them. A package leads to its source, and a
+// source to further packages, so read repeats until it finds no new name.
 func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.File) error {
 	sources := appendNew(f.sources, names...)
 	var packages []string
@@ -181,6 +181,7 @@ func (f *rollbackFacts) listReleases(ctx context.Context, source string) ([]atte
 				return nil, err
 			}
 			for _, listed := range page {
+				// The next page continues after the last listed release.
 				q.Opened = listed.Opened
 				q.Release = listed.Release
 				ids = append(ids, listed.Release)

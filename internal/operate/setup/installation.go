@@ -138,6 +138,8 @@ func (p Place) coordinatorKeys(logKey func(context.Context) ([]byte, error)) []F
 	}
 }
 
+// busFiles returns the TLS files of the bus, if it uses TLS: its key and certificate if the
+// coordinator runs the bus, and otherwise the certificate of its authority.
 func (in Installation) busFiles() []File {
 	switch {
 	case !in.busTLS():
@@ -157,6 +159,8 @@ func (in Installation) busFiles() []File {
 	}
 }
 
+// databaseFiles returns the files for access to a separate database server. It returns none
+// if the coordinator runs its own.
 func (in Installation) databaseFiles() []File {
 	if in.OwnDatabase() {
 		return nil
@@ -177,7 +181,7 @@ func (in Installation) directories() []Directory {
 	if !in.OwnDatabase() {
 		list = append(list, in.databaseDirectories()...)
 	}
-	if in.System() { // systemd makes the others
+	if in.System() { // systemd creates the state directories
 		list = append(list, in.unitDirectories()...)
 	} else {
 		list = append(list, Directory{in.state(""), passableDir}, Directory{in.state(coordinatorName), passableDir})
