@@ -24,6 +24,7 @@ func (s *Sequencer) Findings() []health.Finding {
 	if last := s.findings.Load(); last != nil {
 		findings = *last
 	}
+	// A disproof is another party's checkpoint that contradicts the database.
 	if d := s.disproof.Load(); d != nil {
 		return health.Merge([]health.Finding{health.Forked(d.why)}, findings)
 	}
@@ -47,6 +48,7 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 	f := health.Finding{Level: health.Stopped, Topic: health.Log}
 	var missing *missingError
 	switch {
+	// An earlyError only means that the next checkpoint is not due yet.
 	case err == nil, errors.As(err, new(*earlyError)):
 		f.Level, f.Text = health.OK, fmt.Sprintf("log %s has size %d", s.key.Name(), s.signed.Size)
 	case errors.Is(err, coordinator.ErrForked):

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// unescapeRoff undoes the roff escapes that package about, which generates the manual
-// pages, writes.
+// unescapeRoff undoes the roff escapes in the manual pages, which the package "about"
+// generates.
 var unescapeRoff = strings.NewReplacer(`\e`, `\`, `\-`, "-", `\&`, "")
 
 // manualToMarkdown converts the output of a program's hidden command __manual to Markdown.
-// It supports only the man(7) requests that package about writes.
+// It supports only the man(7) requests that the package "about" writes.
 func manualToMarkdown(program, manual string) (string, error) {
 	var page, paragraph strings.Builder
 	fmt.Fprintf(&page, "# %s\n", program)

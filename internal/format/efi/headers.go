@@ -50,8 +50,10 @@ const checksumOffset = 64
 // headers holds the parsed headers of a file, and the file offsets of some of their fields.
 type headers struct {
 	peHeader
+	// The file offsets of the optional header, of its CheckSum, and of the data directory's
+	// entry for the certificate table.
 	optionalAt, checksumAt, entryAt int64
-	table                           pe.DataDirectory // its VirtualAddress is an offset in the file
+	table                           pe.DataDirectory // that entry; its VirtualAddress is an offset in the file
 	sections                        []pe.SectionHeader32
 }
 
