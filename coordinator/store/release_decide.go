@@ -205,7 +205,7 @@ func bindNames(ctx context.Context, tx pgx.Tx, due []pendingDecision) (bound []p
 			continue
 		}
 		// Treat the conflict as permanent, even if the other content has only reserved the
-		// name.
+		// name. The transition then ignores its time argument.
 		p.permanent = true
 		refused = append(refused, v.Release)
 		lost = append(lost, move{release: v.Release, Transition: p.transition(0)})

@@ -36,7 +36,7 @@ func (w *Writer) Pause(ctx context.Context, serial uint64) error {
 		}
 		b := &pgx.Batch{}
 		// Include decided but unsigned releases. The signer refuses a decision from the
-		// ended log, which would open the release again.
+		// ended log, and the request would then get another attempt.
 		exec(b, `
 			UPDATE request_progress SET paused = true
 			 WHERE open OR request IN (
@@ -73,8 +73,8 @@ func (w *Writer) LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.
 // policy may no longer include the statement's author.
 func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "storing what a restore has lost", func(tx pgx.Tx) error {
-		// Open takes this lock in shared mode. So a concurrent opening either sees these
-		// items, or is visible here.
+		// [Writer.Open] takes this lock in shared mode. So a release that is opened
+		// concurrently either sees these items, or is visible here.
 		if err := lockPolicies(ctx, tx); err != nil {
 			return err
 		}

@@ -45,7 +45,9 @@ type Publication struct {
 	// Confirm, if not nil, asks the user to confirm a risky change, such as one that stops
 	// updates for existing clients.
 	Confirm func(ctx context.Context, question string) (bool, error)
-	// AcceptsLosses allows an index that cuts existing clients off, such as an index without their component.
+	// AcceptsLosses is set by --yes. It allows an index that cuts existing clients off,
+	// such as an index without their component, and a restore about which [reviewRestores]
+	// has concerns.
 	AcceptsLosses bool
 
 	site   *Site          // nil unless a [Site] makes the change

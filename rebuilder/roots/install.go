@@ -65,7 +65,7 @@ type installer struct {
 	checksVersions bool
 }
 
-// installers has one entry for each of [policy.IndexFormats].
+// installers has one entry for each format that an archive may have, which excludes rpm.
 var installers = map[policy.IndexFormat]installer{
 	policy.IndexApt:    debianInstaller,
 	policy.IndexPacman: pacmanInstaller,
