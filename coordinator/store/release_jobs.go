@@ -92,9 +92,9 @@ func loadJobs(ctx context.Context, tx pgx.Tx, keys []jobKey) ([]coordinator.Job,
 	if len(jobs) != len(keys) {
 		return nil, fmt.Errorf("%d signing jobs of %d have their artifact list and states", len(jobs), len(keys))
 	}
-	at := make(map[jobKey]int, len(jobs))
+	positions := make(map[jobKey]int, len(jobs))
 	for i, j := range jobs {
-		at[jobKey{j.Release, j.Certificate}] = i
+		positions[jobKey{j.Release, j.Certificate}] = i
 	}
 	rows, err = tx.Query(ctx, `
 		SELECT u.release, u.certificate, a.name
@@ -108,7 +108,7 @@ func loadJobs(ctx context.Context, tx pgx.Tx, keys []jobKey) ([]coordinator.Job,
 	var k jobKey
 	var name string
 	_, err = pgx.ForEachRow(rows, []any{digest{&k.release}, &k.certificate, &name}, func() error {
-		if j := &jobs[at[k]]; attest.SignatureKindOf(j.Certificate).Signs(name) {
+		if j := &jobs[positions[k]]; attest.SignatureKindOf(j.Certificate).Signs(name) {
 			j.Missing = append(j.Missing, name)
 		}
 		return nil

@@ -159,23 +159,23 @@ func CheckCommand[S any](environ []string, short string, defaults S, check func(
 // Directory checks that the current user can write to dir, or can create it.
 func (c *Checkup) Directory(what, dir string) {
 	found := dir
-	at, err := filepath.Abs(dir)
+	existing, err := filepath.Abs(dir)
 	// Move at up to the nearest ancestor that exists.
 	for err == nil {
 		var info fs.FileInfo
-		info, err = os.Stat(at)
+		info, err = os.Stat(existing)
 		if !errors.Is(err, fs.ErrNotExist) {
 			if err == nil && !info.IsDir() {
-				err = fmt.Errorf("%s is not a directory", at)
+				err = fmt.Errorf("%s is not a directory", existing)
 			}
 			break
 		}
 		found = dir + ", which will be created"
 		err = nil
-		at = filepath.Dir(at)
+		existing = filepath.Dir(existing)
 	}
-	if err == nil && unix.Access(at, unix.W_OK|unix.X_OK) != nil {
-		err = fmt.Errorf("user %d cannot write to %s; run the check as the program's user, or change the owner of the directory", os.Geteuid(), at)
+	if err == nil && unix.Access(existing, unix.W_OK|unix.X_OK) != nil {
+		err = fmt.Errorf("user %d cannot write to %s; run the check as the program's user, or change the owner of the directory", os.Geteuid(), existing)
 	}
 	c.Report(what, found, err)
 }
