@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Concerns returns an error unless decision d is about this case: d must name the same
-// release, request and policy. It must also agree with the request on whether the votes
-// were blind, that is, cast before the publisher's own files were public.
+// Concerns returns an error unless decision d is about the release that c describes: d must
+// name the same release, request and policy. It must also agree with the request on whether
+// the votes were blind, that is, cast before the publisher's own files were public.
 func (c *Case) Concerns(d attest.Decision) error {
 	if d.Release != c.Release {
 		return errors.New("it is about another release")
@@ -29,10 +29,11 @@ func (c *Case) Concerns(d attest.Decision) error {
 	return nil
 }
 
-// Follows checks that decision d follows from case c. It returns an error if a signer with
-// the same policy, statements and objections would have made a different decision, or none,
-// at the decision's time. The signer calls it before each signature. So does every verifier
-// of evidence, because the signature on a decision proves only who held the key.
+// Follows checks that decision d follows from c, a release with its policy, votes and
+// objections. It returns an error if a signer with these inputs would have made a different
+// decision, or none, at the decision's time. The signer calls it before each signature. So
+// does every verifier of evidence, because the signature on a decision proves only who held
+// the key.
 //
 // Follows returns the verdict of [Evaluate] at the decision's time, even with an error,
 // unless [Case.Concerns] fails. It checks neither the artifact list (see

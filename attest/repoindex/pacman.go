@@ -17,13 +17,13 @@ const MaxDatabase = 256 << 20
 // file lists, and up to 300,000 files in a package.
 const (
 	maxDesc = 1 << 20 // bytes of a member other than a file list
-	// bytes of one file list
+	// maxFileList limits the bytes of one file list.
 	maxFileList = 256 << 20
-	// bytes of all file lists
+	// maxFileLists limits the bytes of all file lists.
 	maxFileLists = 2 << 30
 	maxLine      = 512 << 10 // bytes, pacman's own limit
 	maxLines     = 2 << 20   // of a member
-	// of all members that are parsed
+	// maxAllLines limits the lines of all members that are parsed.
 	maxAllLines = 32 << 20
 )
 

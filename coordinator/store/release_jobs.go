@@ -123,6 +123,8 @@ func scanJob(row pgx.CollectableRow) (coordinator.Job, error) {
 		asEnvelope(&j.Opening), asEnvelope(&j.Request), asEnvelope(&j.Decision), asArtifacts(&j.Artifacts), &states); err != nil {
 		return j, fmt.Errorf("release %s: %w", j.Release, err)
 	}
+	// states is the concatenation of the artifacts' SHA-512 states, from which the signer
+	// computes signatures without the files.
 	for len(states) >= attest.StateSize {
 		j.States = append(j.States, attest.State(states[:attest.StateSize:attest.StateSize]))
 		states = states[attest.StateSize:]
@@ -149,9 +151,9 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 	})
 }
 
-// setWaitReason sets reason as the status text of the job's release. Releases with the same
-// bytes whose jobs have not been tried yet wait for this job, so they get a text that says
-// so, unless they are locked.
+// setWaitReason sets reason as the status text of the job's release. Another release that
+// has a file with the same bytes waits for this job if its own job has not been tried yet.
+// Such a release gets a text that says so, unless its row is locked.
 func setWaitReason(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason string) error {
 	b := &pgx.Batch{}
 	exec(b, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))

@@ -37,9 +37,8 @@ type Config struct {
 	// Dir is the store's directory. It must exist, and must not be used for anything else.
 	Dir string
 	// Limit is the size, in bytes, to which the cached packages are trimmed. Roots is the
-	// number of root directories of lists and images that are kept. Entries in use can
-	// exceed both. Bases, the intermediate root directories that lists share, do not count,
-	// and are kept as long as a root directory is derived from them.
+	// number of root directories that are kept, not counting bases (see [Store]). Entries
+	// in use can exceed both limits.
 	Limit int64
 	Roots int
 	// RootBytes bounds the size of one root directory.
@@ -62,6 +61,10 @@ type Config struct {
 
 // Store caches the root directories that builds run in, and the packages from which they
 // are installed. Several builds may use it at the same time.
+//
+// A root directory is made from a container image, or from a list of packages
+// ([buildenv.List]). A base is an intermediate root directory that several lists share. It
+// is kept as long as a root directory is derived from it.
 type Store struct {
 	cfg     Config
 	files   *files
@@ -84,8 +87,9 @@ type root struct {
 	ready  bool
 	shared bool          // it is a base
 	base   attest.Digest // key of the base it was derived from, or zero
-	// vouched is the digest of the rules that the list has passed, see [Wanted.rules].
-	// Under other rules the list is checked again, because a policy may drop an archive.
+	// vouched is the digest of the rules against which the list was verified; see
+	// [Wanted.rules]. Under other rules the list is verified again, because a policy may
+	// drop an archive.
 	vouched attest.Digest
 }
 
@@ -223,11 +227,14 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 	if err != nil {
 		return err
 	}
-	// This comes before any download. Even an installed environment may have become unusable, after an upgrade of the machine.
+	// Check the sandbox before any download, and for a cached directory too: an upgrade of
+	// the machine may have made it unusable.
 	if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
 		return failure.InlineAdvice(err)
 	}
 	defer s.files.pin(list)()
+	// If the archive signs each package, verification reads them all, so download them in
+	// parallel first.
 	if !r.ready && format.signedPackages {
 		if err := s.downloadAll(ctx, list, w.Archives); err != nil {
 			s.files.discard(list)

@@ -37,7 +37,8 @@ func (q Reliance) selects(item bus.Item) bool {
 
 // RestsOn returns the items that match q and depend on its keys, newest first. It omits
 // items that need no withdrawal ([bus.Item].Over), and decisions that have enough other
-// votes or approvers. The result comes from the coordinator and is not verified.
+// votes or approvers ([bus.Item].Holds). The result comes from the coordinator and is not
+// verified.
 func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	conn, err := c.Connect(ctx)
 	if err != nil {
@@ -102,9 +103,10 @@ func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys
 			if !q.isRecentEnough(item) {
 				continue
 			}
-			// Releases of a tag that these keys approved depend on the keys too. That
-			// includes a tag that is now withdrawn, because its releases may already be
-			// signed. Approvals are queried first, so the later queries include the commit.
+			// The releases of a tag that these keys approved depend on the keys too, even
+			// if the tag is now withdrawn, because they may already be signed. Approvals
+			// are queried first, so the queries for the other kinds include the tag's
+			// commit.
 			if kind == bus.ItemApproval && item.Commit != "" && item.LogIndex != nil && !item.Holds {
 				keys.Commits = append(keys.Commits, item.Commit)
 			}
@@ -130,8 +132,9 @@ func allPages(ctx context.Context, conn *bus.Conn, q bus.ItemsRequest) ([]bus.It
 }
 
 // WithdrawAs returns the digest to pass to [Client.Withdraw] in order to stop item. It
-// returns false for items that cannot be withdrawn: an index, a rollback, an exemption by
-// name and a withdrawal. For a withdrawal, the digest is the argument for [Client.Lift].
+// returns false for items that cannot be withdrawn: an index, a rollback permission, an
+// exemption of packages by name, and a withdrawal. For a withdrawal, the digest is the
+// argument for [Client.Lift], which undoes it.
 func WithdrawAs(item bus.Item) (attest.Digest, bool) {
 	if item.Kind == bus.ItemWithdrawal {
 		return cmp.Or(item.File, item.ID), false

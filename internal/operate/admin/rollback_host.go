@@ -27,6 +27,8 @@ func (x *indexRollback) readHost(ctx context.Context) error {
 	for _, other := range x.without(x) {
 		others = append(others, other.index)
 	}
+	// carried are the packages that the next index takes over from an index that was signed
+	// but never uploaded.
 	served, carried, err := x.site.Listing(ctx, x.index, others...)
 	if err != nil {
 		return err

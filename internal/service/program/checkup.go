@@ -160,7 +160,7 @@ func CheckCommand[S any](environ []string, short string, defaults S, check func(
 func (c *Checkup) Directory(what, dir string) {
 	found := dir
 	existing, err := filepath.Abs(dir)
-	// Move at up to the nearest ancestor that exists.
+	// Find dir itself, or its nearest ancestor that exists.
 	for err == nil {
 		var info fs.FileInfo
 		info, err = os.Stat(existing)

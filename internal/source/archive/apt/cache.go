@@ -33,7 +33,7 @@ func openCache(c archive.Config) (*cache, error) {
 // directory, such as the state of reprosign import.
 func isDownload(f fs.DirEntry) bool {
 	_, err := attest.ParseDigest(f.Name())
-	unfinished := durable.IsPartial(f.Name()) || strings.HasPrefix(f.Name(), ".new-") // the name in earlier versions
+	unfinished := durable.IsPartial(f.Name()) || strings.HasPrefix(f.Name(), ".new-") // earlier versions used this prefix
 	return f.Type().IsRegular() && (err == nil || unfinished)
 }
 
