@@ -74,7 +74,7 @@ func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelo
 // stolenPackages returns the packages of a requested index whose quorum needed a stolen
 // key, keyed by path. It leaves out packages that other keys have confirmed in a suite that
 // counts for the index.
-func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelope) (theft.Packages, error) {
+func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envelope) (theft.Packages, error) {
 	// Wait until the newest policy is in the published log. Until then, decisions from
 	// before that policy may be unpublished too, and their files would be missed.
 	if err := c.checkSignerIsInformed(ctx); err != nil {
@@ -85,7 +85,7 @@ func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelop
 	if err != nil || len(files) == 0 {
 		return nil, err
 	}
-	request, err := attest.ParseIndexRequest(sealed.Payload)
+	request, err := attest.ParseIndexRequest(envelope.Payload)
 	if err != nil {
 		return nil, err
 	}

@@ -135,8 +135,8 @@ func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Exp
 
 // warnOfMissingRebuilders warns about stopped or missing rebuilder processes that the
 // release d is waiting for.
-func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, d *query.Release) {
-	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release})
+func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, release *query.Release) {
+	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release.Release})
 	if err == nil && reply.Release != nil { // The explanation is complete without the warning.
 		new(query.MissingAgents).Warn(ctx, conn, reply.Release, a.Warnf)
 	}
@@ -145,14 +145,14 @@ func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, d *qu
 // compareWithRebuilt returns lines that describe how the publisher's claimed file at path
 // differs from the rebuilders' file, or why the two could not be compared. It returns nil
 // if the comparison has no result for the file.
-func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, d *query.Release, path string) []string {
+func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, release *query.Release, path string) []string {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return archivediff.Describe(nil, errors.New("only the release's publisher can download the rebuilders' file"))
 	}
 	c := a.newClient()
 	c.Conn = conn
 	c.SetTimeout(query.ComparisonWait)
-	files, err := c.CompareClaim(ctx, d, []string{path})
+	files, err := c.CompareClaim(ctx, release, []string{path})
 	if err != nil {
 		return archivediff.Describe(nil, err)
 	}
@@ -204,28 +204,28 @@ func (a *app) printExplanation(x query.Explanation) {
 }
 
 func (a *app) printExplainedRelease(x query.Explanation) {
-	d := x.Release
-	state := query.Verdict(d.State, d.Insecure)
+	release := x.Release
+	state := query.Verdict(release.State, release.Insecure)
 	switch {
-	case d.State == "signed", d.State == "withdrawn", d.State == "stolen":
-		a.Printf("%s: %s", d.Title(), state)
-	case d.State == "conflict" && reason.Ended{Reason: d.Reason, Code: d.Code, Differences: x.Differences}.BuildFailed():
-		a.Printf("%s: the build failed; its state is %s", d.Title(), state)
+	case release.State == "signed", release.State == "withdrawn", release.State == "stolen":
+		a.Printf("%s: %s", release.Title(), state)
+	case release.State == "conflict" && reason.Ended{Reason: release.Reason, Code: release.Code, Differences: x.Differences}.BuildFailed():
+		a.Printf("%s: the build failed; its state is %s", release.Title(), state)
 	default:
-		a.Printf("%s: not signed; its state is %s", d.Title(), state)
+		a.Printf("%s: not signed; its state is %s", release.Title(), state)
 	}
-	if d.Reason != "" {
-		a.Printf("  %s", d.Reason)
+	if release.Reason != "" {
+		a.Printf("  %s", release.Reason)
 	}
 	a.printDiagnosis(x.Diagnosis)
-	a.printGit(d.Git)
-	a.printLimits(d)
+	a.printGit(release.Git)
+	a.printLimits(release)
 	pending := "no answer from"
-	if d.State == "building" || d.State == "held" {
+	if release.State == "building" || release.State == "held" {
 		pending = "waiting for"
 	}
 	differing := "built different files"
-	if x.Differences != nil && len(x.Differences.Files) == 0 && d.ContradictsClaim() {
+	if x.Differences != nil && len(x.Differences.Files) == 0 && release.ContradictsClaim() {
 		differing = "built other files than the publisher"
 	}
 	for _, group := range []struct {
@@ -239,7 +239,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		{"could not build it", []policy.View{policy.ViewBuildFailed, policy.ViewInfraError}},
 		{"not counted, because their operator reported two different builds", []policy.View{policy.ViewEquivocated}},
 	} {
-		a.printVoters(group.what, d.Votes, group.views)
+		a.printVoters(group.what, release.Votes, group.views)
 	}
 	// Otherwise printExplanation has already printed the comparison.
 	if x.DiffersFrom == nil {
@@ -248,27 +248,27 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if x.Differences != nil {
 		a.printDifferences(x.Differences)
 	}
-	if !d.Final && d.State == "building" && !reason.NamesDeadline(d.Reason) {
-		a.Printf("  until %v; then the release expires", d.Deadline)
+	if !release.Final && release.State == "building" && !reason.NamesDeadline(release.Reason) {
+		a.Printf("  until %v; then the release expires", release.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)
 	if x.Page != "" {
 		a.Printf("  page: %s", x.Page)
 	}
 	switch {
-	case d.State != "signed":
-		a.Hintf("%s", d.Advice())
+	case release.State != "signed":
+		a.Hintf("%s", release.Advice())
 	case x.Uncovered && x.IsExempt():
 		a.Hintf(exemptHint)
 	case x.DiffersFrom != nil:
-		a.Hintf("your file is not signed; publish the signed file, which reprosign fetch %v downloads, or release a new version", d.Release)
+		a.Hintf("your file is not signed; publish the signed file, which reprosign fetch %v downloads, or release a new version", release.Release)
 	case x.Uncovered:
 		a.Hintf("your file is not part of that release; have it rebuilt with reprosign submit")
-	case d.Git != nil:
-		a.Hintf("reprosign fetch %v downloads its files", d.Release)
+	case release.Git != nil:
+		a.Hintf("reprosign fetch %v downloads its files", release.Release)
 	default:
-		a.Hintf("an index may list it in suite %s; to add it, use reprosign publish or the repository's own tool", d.Suite)
-		a.Hintf("to publish it in another suite, submit it to that suite, or use an index with `also: [%s]` (docs/guides/repositories.md#promote-a-package)", d.Suite)
+		a.Hintf("an index may list it in suite %s; to add it, use reprosign publish or the repository's own tool", release.Suite)
+		a.Hintf("to publish it in another suite, submit it to that suite, or use an index with `also: [%s]` (docs/guides/repositories.md#promote-a-package)", release.Suite)
 	}
 }
 

@@ -143,7 +143,7 @@ func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal,
 			return coordinator.ErrTooLate
 		}
 		rows, err := tx.Query(ctx, `SELECT id FROM releases WHERE id IN (SELECT release FROM artifacts WHERE sha256 = $1) ORDER BY id FOR NO KEY UPDATE`, file[:])
-		holders, err := collect(rows, err, scanDigest)
+		releases, err := collect(rows, err, scanDigest)
 		if err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal,
 		exec(b, `INSERT INTO withdrawals (digest, reason, envelope, leaf) VALUES ($1::bytea, $2, $3, $4)`, d[:], withdrawal.Reason, encoded, leaf)
 		exec(b, `INSERT INTO withdrawn_files (sha256, withdrawal, role, author) VALUES ($1::bytea, $2::bytea, $3, $4)`,
 			file[:], d[:], string(withdrawal.Role), withdrawal.By)
-		recordListChanges(b, holders)
+		recordListChanges(b, releases)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}

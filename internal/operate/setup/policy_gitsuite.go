@@ -28,15 +28,15 @@ func (i Installer) AddRPMSuite(ctx context.Context, a Addition, git policyedit.G
 
 func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string, rpmOnly bool) (Added, error) {
 	current := a.Proposal.Current
-	it, err := suiteItem(a, git.Suite, like)
+	item, err := suiteItem(a, git.Suite, like)
 	if err != nil {
 		return Added{}, err
 	}
-	if it.present != nil {
+	if item.present != nil {
 		if err := checkGitSuite(current, git, rpmOnly); err != nil {
 			return Added{}, err
 		}
-		return i.add(ctx, a, it)
+		return i.add(ctx, a, item)
 	}
 	var local []policy.Archive
 	if git.Archives == nil && len(aptArchives(&current.Policy, like)) == 0 {
@@ -44,11 +44,11 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 			return Added{}, err
 		}
 	}
-	it.noClients = true
+	item.noClients = true
 	// An RSA key suggests that an index for rpm will be added later.
-	it.signsRPMs = it.signsRPMs || rpmOnly || a.Type.impliesRPM()
-	addSuite := it.apply
-	it.apply = func(next *policy.Policy, key additionKey) error {
+	item.signsRPMs = item.signsRPMs || rpmOnly || a.Type.impliesRPM()
+	addSuite := item.apply
+	item.apply = func(next *policy.Policy, key additionKey) error {
 		if err := addSuite(next, key); err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		}
 		return nil
 	}
-	return i.add(ctx, a, it)
+	return i.add(ctx, a, item)
 }
 
 // restrictToRPM makes s sign rpm headers, and allows no files other than rpm packages. So
