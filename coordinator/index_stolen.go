@@ -72,8 +72,8 @@ func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelo
 }
 
 // stolenPackages returns the packages of a requested index whose quorum needed a stolen
-// key, keyed by path. It leaves out packages that other keys have confirmed in a suite that
-// counts for the index.
+// key, keyed by path. It leaves out packages that other keys have confirmed in the index's
+// suite, or in a suite whose releases the index also accepts.
 func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envelope) (theft.Packages, error) {
 	// Wait until the newest policy is in the published log. Until then, decisions from
 	// before that policy may be unpublished too, and their files would be missed.

@@ -18,6 +18,7 @@ func (p *Published) AddCertification(certifier *Certificate, key crypto.Signer, 
 	c := p.certificate
 	added := certPackets{primary: part{packet: p.primary.packet}}
 	for _, id := range p.userIDs {
+		// c.userIDs has only the user ids that are not revoked.
 		if !slices.Contains(c.userIDs, string(id.body)) {
 			continue
 		}

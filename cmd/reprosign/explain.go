@@ -133,8 +133,8 @@ func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Exp
 	}
 }
 
-// warnOfMissingRebuilders warns about stopped or missing rebuilder processes that the
-// release d is waiting for.
+// warnOfMissingRebuilders warns about stopped or missing rebuilder processes that release
+// is waiting for.
 func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, release *query.Release) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release.Release})
 	if err == nil && reply.Release != nil { // The explanation is complete without the warning.
@@ -162,6 +162,8 @@ func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, release *q
 	return append([]string{path + ", compared with the rebuilders' file:"}, files[0].Lines()...)
 }
 
+// compareWithSigned compares the file at path with x.DiffersFrom, the file that was signed
+// under its name.
 func (a *app) compareWithSigned(ctx context.Context, conn *bus.Conn, x query.Explanation, path string) (*archivediff.Difference, error) {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return nil, errors.New("only publishers can download the signed file")
@@ -241,7 +243,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	} {
 		a.printVoters(group.what, release.Votes, group.views)
 	}
-	// Otherwise printExplanation has already printed the comparison.
+	// If DiffersFrom is set, printExplanation has already printed the comparison.
 	if x.DiffersFrom == nil {
 		a.printIndented(x.Comparison)
 	}
@@ -255,6 +257,8 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if x.Page != "" {
 		a.Printf("  page: %s", x.Page)
 	}
+	// x.Uncovered means that the user's file is in no decided release, and that release is
+	// only related to it.
 	switch {
 	case release.State != "signed":
 		a.Hintf("%s", release.Advice())

@@ -40,7 +40,7 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 			return coordinator.ErrExists
 		}
 		// This update locks the request, and prevents any further attempt from being
-		// opened.
+		// opened. Each attempt at a request is a release.
 		if _, err := tx.Exec(ctx, `
 			UPDATE request_progress SET withdrawn = true, wanted = false, open = false WHERE request = $1`, request[:]); err != nil {
 			return err
@@ -72,8 +72,8 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 }
 
 // dropWorkOfWithdrawn adds statements to b that cancel the open signing jobs of a request's
-// withdrawn releases. They also free the file names that these releases have reserved,
-// unless a decision has made the reservation permanent.
+// withdrawn releases. They also free the file names that these releases have reserved
+// (held), unless a decision has made the reservation permanent (bound).
 func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
 	exec(b, `
 		UPDATE signing_jobs j SET state = 'cancelled', claimable_at = NULL, finished_at = now()
@@ -115,9 +115,9 @@ func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdra
 
 // WithdrawFile stores an admin's withdrawal of a file with its log entry. It returns
 // [coordinator.ErrExists] if a withdrawal of that file is already in force, and otherwise
-// [coordinator.ErrTooLate] if this same withdrawal was lifted. The withdrawal of a release
-// with the file does not count as in force, because the admins may lift it for the sake of
-// another file.
+// [coordinator.ErrTooLate] if this same withdrawal was lifted. The withdrawal of a whole
+// release that contains the file does not count here, because the admins may lift it for
+// the sake of another file.
 func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {

@@ -11,14 +11,14 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// reviewGit warns about likely mistakes in a new release. Because signed file names cannot
-// be reused, it then calls s.Confirm, unless that is nil, if the release is doubtful. It
-// returns an error if the user declines.
+// reviewGit warns about likely mistakes in a new release from Git. If the release is
+// doubtful, it asks the user with s.Confirm, because signed file names cannot be reused. It
+// returns an error if the user declines. It does not ask if s.Confirm is nil, or if the
+// release is repeated with s.Again.
 //
 // A release is doubtful if packageWarnings is positive, or if the project has no build file
-// and [scaffold.Doubtful] says so. packageWarnings counts the warnings about the packages
-// in s.Claim, the files of the publisher's own build. A release that is repeated with
-// s.Again needs no confirmation.
+// and a finding is not harmless. packageWarnings counts the warnings about the packages in
+// s.Claim, the files of the publisher's own build.
 func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g *recipe.Git, packageWarnings int) error {
 	source := scaffold.SourceOf(g.Checked)
 	source.Version = g.Version

@@ -15,7 +15,8 @@ import (
 // AddGitSuite is like [Installer.AddSuite] for a suite that releases from Git tags. git
 // names the suite, its container images, and its tag keys, the maintainers' keys that sign
 // tags. A suite with tag keys releases only signed tags, unless git.SignedTagsOnly is set
-// to false.
+// to false. The suite's rules are copied from the suite named like, or from the first suite
+// if like is empty.
 func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
 	return i.addGitSuite(ctx, a, git, like, false)
 }
@@ -32,6 +33,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 	if err != nil {
 		return Added{}, err
 	}
+	// The policy has the suite already, for example because the command is repeated.
 	if item.present != nil {
 		if err := checkGitSuite(current, git, rpmOnly); err != nil {
 			return Added{}, err
@@ -89,9 +91,10 @@ func restrictToRPM(s *policy.Suite, key additionKey) error {
 	return nil
 }
 
-// aptArchives returns the names of the archives for a new suite's package lists, which only
-// apt can resolve. It prefers the apt archives of the suite like, then those of the first
-// suite that has any, and otherwise returns all apt archives of p.
+// aptArchives returns the names of the apt archives from which a new suite's builds get
+// their packages. Only apt can resolve a list of packages. It prefers the apt archives of
+// the suite named like, then those of the first suite that has any, and otherwise returns
+// all apt archives of p.
 func aptArchives(p *policy.Policy, like string) []string {
 	apt := func(archives []policy.Archive) (names []string) {
 		for _, a := range archives {

@@ -25,8 +25,8 @@ type Installation struct {
 // fingerprints.
 type Accepted struct {
 	// Own are the primary keys and subkeys that dnf and zypper get from [OwnKeysFile]. The
-	// vendor has signed rpm packages with them without reprosign, so no policy needs to
-	// name them.
+	// vendor has used these keys outside reprosign to sign rpm packages, so no policy needs
+	// to name them.
 	Own []string
 	// Subkeys are the additional subkeys that dnf and zypper get. No policy names them, but
 	// they are signed by the same primary key as a named key.
@@ -92,6 +92,7 @@ func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 	if forRPM {
 		bound = boundKeys(named, c)
 	}
+	// c.keys[0] is the primary key, and the others are its subkeys.
 	for _, k := range c.keys[1:] {
 		fingerprint := k.fingerprint()
 		switch {

@@ -27,8 +27,8 @@ echo hello >%%{buildroot}/usr/share/%%{name}
 /usr/share/%%{name}
 `
 
-// Build returns the unsigned packages NAME-VERSION-1.noarch.rpm and NAME-VERSION-1.src.rpm. A version
-// may end with another release number, as 2.10-3.
+// Build returns the unsigned packages NAME-VERSION-1.noarch.rpm and NAME-VERSION-1.src.rpm.
+// version may include a release number to use instead of 1, as in 2.10-3.
 func Build(t testing.TB, name, version string) (binary, source []byte) {
 	t.Helper()
 	dir := t.TempDir()
