@@ -149,20 +149,20 @@ func (a *app) showApproved(b *evidence.ApprovedBundle, path, output string) erro
 	if output == "json" {
 		return a.PrintJSON(approvedEvidenceDocument{"reprosign/approved-evidence/v1", contents})
 	}
-	d := contents.Approval
-	a.Printf("%s, %s", d.Title(), d.Summary)
-	a.Printf("  approval  %v", d.ID)
-	if d.Kind == attest.ApprovedTag {
-		a.Printf("  commit    %s", d.Commit)
+	approval := contents.Approval
+	a.Printf("%s, %s", approval.Title(), approval.Summary)
+	a.Printf("  approval  %v", approval.ID)
+	if approval.Kind == attest.ApprovedTag {
+		a.Printf("  commit    %s", approval.Commit)
 	}
-	a.Printf("  SHA-256   %v, %d bytes", d.SHA256, d.Size)
-	a.Printf("  reason    %q", d.Reason)
-	a.Printf("  approved  %v by %s, until %v", d.At, strings.Join(d.Approvers, ", "), d.Until)
-	a.Printf("  decided   %v by %s, under policy %d, which requires %d", d.Decided, d.Signer, d.PolicySerial, d.Threshold)
-	a.Printf("  signed by %s", d.Certificate)
+	a.Printf("  SHA-256   %v, %d bytes", approval.SHA256, approval.Size)
+	a.Printf("  reason    %q", approval.Reason)
+	a.Printf("  approved  %v by %s, until %v", approval.At, strings.Join(approval.Approvers, ", "), approval.Until)
+	a.Printf("  decided   %v by %s, under policy %d, which requires %d", approval.Decided, approval.Signer, approval.PolicySerial, approval.Threshold)
+	a.Printf("  signed by %s", approval.Certificate)
 	if report != nil {
 		a.printWitnesses(report.Seen, contents.Witnesses)
-		a.Printf("%s; reprosign verify --accept-approved checks the %s against it", verifycmd.ApprovedVerdict(d, report.Unwitnessed), d.Kind)
+		a.Printf("%s; reprosign verify --accept-approved checks the %s against it", verifycmd.ApprovedVerdict(approval, report.Unwitnessed), approval.Kind)
 		a.PrintNotes(contents.Caveats)
 	}
 	return nil

@@ -96,11 +96,11 @@ func (h host) checkUIDs(r idRange) error {
 		for _, row := range h.table(file) {
 			// passwd and group have the id in the third field. subuid and subgid have
 			// name:first:count.
-			given := parseRange(row[2], "1")
+			assigned := parseRange(row[2], "1")
 			if strings.HasPrefix(file, "/etc/sub") {
-				given = parseRange(row[1], row[2])
+				assigned = parseRange(row[1], row[2])
 			}
-			if r.overlap(given) > 0 {
+			if r.overlap(assigned) > 0 {
 				err := fmt.Errorf("%s gives one of the build uids %v to %q", file, r, row[0])
 				return &advisedError{err, fmt.Sprintf("change that entry, or set a rebuilder's uid_base to unused ids within %v", spareUIDs)}
 			}

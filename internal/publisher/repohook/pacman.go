@@ -65,11 +65,11 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	// Detect a repeat of an interrupted repo-remove. If resume publishes the version of the
 	// interrupted call, nothing is left to do. A missing symlink reads as "".
 	repeated := r.isRepoRemove() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
-	interrupted, _ := os.Readlink(r.versions.path(pending))
+	pendingVersion, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {
 		return err
 	}
-	if now, _ := os.Readlink(r.versions.path(current)); repeated && now == interrupted {
+	if currentVersion, _ := os.Readlink(r.versions.path(current)); repeated && currentVersion == pendingVersion {
 		return nil // repo-remove would fail, because the packages are gone now
 	}
 	if err := r.checkServed(); err != nil {
@@ -223,12 +223,12 @@ func (r *pacman) publicNames() map[string]string {
 
 // publish serves the signed version in dir.
 func (r *pacman) publish(dir string) error {
-	date, err := os.Stat(filepath.Join(dir, r.file(packagesKind)))
+	database, err := os.Stat(filepath.Join(dir, r.file(packagesKind)))
 	if err != nil {
 		return err
 	}
 	for name, file := range r.publicNames() {
-		if err := touch(date.ModTime(), filepath.Join(dir, file)); err != nil {
+		if err := touch(database.ModTime(), filepath.Join(dir, file)); err != nil {
 			return err
 		}
 		if name != file {
