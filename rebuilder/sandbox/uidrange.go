@@ -78,7 +78,7 @@ func (h host) defaultUIDBase(count uint32) uint32 {
 }
 
 // checkUIDs returns an error if builds cannot use the ids of r: they are not mapped in this
-// user namespace, or they are outside highUIDs and assigned to an account.
+// user namespace, or they are outside highUIDs and assigned to an account or group.
 func (h host) checkUIDs(r idRange) error {
 	if !h.maps(r) {
 		advice := "give the container at least 65536 user and group ids"

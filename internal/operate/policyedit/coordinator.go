@@ -17,8 +17,8 @@ import (
 // on the message bus. A different order counts as a difference.
 func PartiesDiffer(a, b policy.Policy) bool { return !slices.Equal(parties(a), parties(b)) }
 
-// DismissedSigners returns the names of the signers of before that after no longer names,
-// or whose keys it declares stolen.
+// DismissedSigners returns the names of the signers in the policy before that the policy
+// after removes, or whose keys it declares stolen.
 func DismissedSigners(before, after policy.Policy) (names []string) {
 	for _, s := range before.Signers {
 		// MaxInt64 matches a declaration that takes effect at any log entry.

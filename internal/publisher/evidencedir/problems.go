@@ -81,10 +81,10 @@ func (u *update) warnOfRefusedPackages(index string, entries Entries) {
 // refusals maps packages to the reasons why clients refuse them.
 type refusals map[attest.Digest]error
 
-// refusedIn returns the packages of the index listing l that clients refuse for their
-// evidence or their exemption, the admins' permission to list a file that was not rebuilt.
-// exemptions maps a file to the error of its exemption, or to nil if the exemption is
-// valid.
+// refusedIn returns the packages of the index listing l that clients refuse because of
+// their evidence or their exemption. An exemption is the admins' permission to list a file
+// that was not rebuilt. exemptions maps a file to the error of its exemption, or to nil if
+// the exemption is valid.
 func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refusals {
 	refused := refusals{}
 	for file := range u.inventory.BelowThreshold {

@@ -62,8 +62,9 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		return err
 	}
 	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.served(packagesKind), r.publish}
-	// Detect a repeat of an interrupted repo-remove. If resume publishes the version of the
-	// interrupted call, nothing is left to do. A missing symlink reads as "".
+	// Detect whether this call repeats an interrupted repo-remove. If so, and resume makes
+	// that call's version the current one, nothing is left to do. A missing symlink reads
+	// as "".
 	repeated := r.isRepoRemove() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	pendingVersion, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {
@@ -88,6 +89,7 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		if err := h.Signer.UpdatePackages(ctx, filepath.Join(dir, p.index), r.dir); err != nil {
 			return err
 		}
+		// Request no signature before the database's date; see nextSecond.
 		return h.sleepUntil(ctx, date)
 	})
 }
@@ -105,7 +107,10 @@ func (r *pacman) checkServed() error {
 		"copy the repository again and follow symbolic links (docs/guides/object-store.md); to begin with an empty database, delete %s", r.versions)
 }
 
-func (r *pacman) file(kind string) string   { return r.name + kind + r.ending }
+// file returns the name of the database of the given kind, such as core.db.tar.gz.
+func (r *pacman) file(kind string) string { return r.name + kind + r.ending }
+
+// served returns the path at which clients get that database.
 func (r *pacman) served(kind string) string { return filepath.Join(r.dir, r.file(kind)) }
 
 // write runs repo-add or repo-remove on a copy of the served databases, and writes both new
@@ -177,8 +182,8 @@ func (r *pacman) verifyServed(ctx context.Context) error {
 	}
 }
 
-// writeNotes writes those of [obsoleteNote] and [removedNote] into dir that apply to the
-// call. before and after are the database's entries before and after the change.
+// writeNotes writes [obsoleteNote] and [removedNote] into dir, if the call needs them.
+// before and after are the database's entries before and after the change.
 func (r *pacman) writeNotes(dir string, before, after entries) error {
 	notes := map[string][]string{}
 	if r.deleteUnlisted {
@@ -255,9 +260,9 @@ func (r *pacman) repairModes(dir string) {
 	webfile.Repair(r.dir, names, r.Warn)
 }
 
-// adopt turns all public names into symlinks into the current version, so that one rename
-// can switch them all. It first links the files that are served now into a new version, so
-// that no name changes its content meanwhile.
+// adopt turns all [pacman.publicNames] into symlinks into the current version, so that one
+// rename can switch them all. It first links the files that are served now into a new
+// version, so that no name changes its content meanwhile.
 func (r *pacman) adopt() error {
 	target := func(name string) string { return filepath.Join("."+r.name, current, name) }
 	var unlinked []string

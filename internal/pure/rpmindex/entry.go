@@ -85,7 +85,8 @@ func (c *cursor) between(before, after string) string {
 	return strings.Clone(field)
 }
 
-// Compare orders entries as the lists do. Clients cannot tell two packages apart for which it returns 0.
+// Compare orders entries as the index's lists do: by name, architecture and version. If it
+// returns 0, clients cannot tell the two packages apart.
 func Compare(a, b repoindex.Entry) int {
 	if order := cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Architecture, b.Architecture)); order != 0 {
 		return order

@@ -44,8 +44,8 @@ func (h *Installation) PassDeadline(t *testing.T, release attest.Digest) {
 	h.deadlines.Pass(t, h.DSN, release)
 }
 
-// overdueStore evaluates the releases in deadlines at a time after their deadline and its
-// grace period for reports.
+// overdueStore makes the coordinator evaluate the releases in deadlines at a time after
+// their deadline and after the grace period for failure reports that follows it.
 type overdueStore struct {
 	*store.Writer
 

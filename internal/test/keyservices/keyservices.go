@@ -88,7 +88,8 @@ func freePort() int {
 }
 
 // InstallPrograms makes the key programs, through which the signer reaches key services,
-// appear in /usr/lib/reprosign for the later shells of m, as if our package were installed.
+// appear in /usr/lib/reprosign for commands that m runs later, as if reprosign's package
+// were installed.
 func InstallPrograms(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	lib := t.TempDir()
