@@ -64,8 +64,8 @@ func instanceName(origin string) string {
 // the system's directory if no installation has that yet, or else a new instance.
 func (g joiner) placeOfRebuilder() (Place, error) {
 	// The zero Place stands for the system's directories.
-	first := Place{}
-	for _, p := range append(Instances(), first) {
+	system := Place{}
+	for _, p := range append(Instances(), system) {
 		if foreign, err := p.isForeign(g.trusted); err != nil || !foreign {
 			return p, err
 		}
@@ -73,7 +73,7 @@ func (g joiner) placeOfRebuilder() (Place, error) {
 	name := instanceName(g.trusted.Log.Origin)
 	p := Place{Instance: name}
 	// Add a number while the name is taken by the first installation or by an instance.
-	for n := 2; p.Instance == first.InstallationName() || osfile.NameExists(p.Public(policyFile)); n++ {
+	for n := 2; p.Instance == system.InstallationName() || osfile.NameExists(p.Public(policyFile)); n++ {
 		p.Instance = fmt.Sprintf("%s-%d", name, n)
 	}
 	return p, nil

@@ -32,23 +32,23 @@ type Operator struct {
 // AdminKey returns the file with the key that signs policies.
 func (o Operator) AdminKey() string { return o.Private("admin", o.Name+".pem") }
 
-func planRebuilder(ctx context.Context, g joiner) (m rolePlan, err error) {
+func planRebuilder(ctx context.Context, g joiner) (plan rolePlan, err error) {
 	if a, err := readAnswers(g.Place); err == nil && a.HasRebuilder() {
-		return m, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", g.Public("")), "choose another directory with --dir")
+		return plan, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", g.Public("")), "choose another directory with --dir")
 	}
 	o := Operator{Place: g.Place, Name: g.options.Name, Admin: g.options.Admin || g.earlier.Admin != nil, Bus: g.invitation.Bus, CA: g.caFile()}
 	if err := o.useAgent(g.options); err != nil {
-		return m, err
+		return plan, err
 	}
 	if o.Tools, err = findTools(); err != nil {
-		return m, err
+		return plan, err
 	}
 	o.shared = g.invitation.Rebuilder
 	if err := o.chooseOperatorAndArch(g); err != nil {
-		return m, err
+		return plan, err
 	}
 	if err := o.chooseResources(ctx); err != nil {
-		return m, err
+		return plan, err
 	}
 	if _, err := g.trusted.Rebuilder(o.Name); err == nil && o.shared == nil && !osfile.NameExists(o.Private(rebuilderName, "")) {
 		g.installer.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key; "+
@@ -57,29 +57,29 @@ func planRebuilder(ctx context.Context, g joiner) (m rolePlan, err error) {
 	if o.Instance != "" {
 		g.installer.Note("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
 	}
-	m = o.buildPlan()
+	plan = o.buildPlan()
 	if o.Admin { // A rebuilder that joined with an older version has no settings for its admin.
-		m.update = func(ctx context.Context) ([]fileContent, error) {
+		plan.update = func(ctx context.Context) ([]fileContent, error) {
 			return nil, g.installer.create(ctx, Plan{Files: []File{o.adminSettings()}}, "reprosign join")
 		}
 	}
-	return m, nil
+	return plan, nil
 }
 
 func (o Operator) buildPlan() rolePlan {
 	s := o.RebuilderSettings(o.Name, o.Bus, o.CA, o.Tools)
 	s.Sandbox.UIDBase = o.UIDBase
-	p := o.rebuilder(s, net.JoinHostPort(loopback, strconv.Itoa(o.Port)))
+	service := o.rebuilder(s, net.JoinHostPort(loopback, strconv.Itoa(o.Port)))
 	plan := Plan{
 		Directories: o.rebuilderDirectories(),
-		Files:       append(o.keyFiles(), File{p.file, "settings of " + p.program, public, p.encode}),
-		Services:    []Service{{rebuilderName, o.RebuilderUnit(), []string{p.health}}},
+		Files:       append(o.keyFiles(), File{service.file, "settings of " + service.program, public, service.encode}),
+		Services:    []Service{{rebuilderName, o.RebuilderUnit(), []string{service.health}}},
 	}
 	if o.Admin {
 		plan.Directories = append(plan.Directories, Directory{o.Private("admin", ""), privateDir})
 		plan.Files = append(plan.Files, keyFile(o.AdminKey(), "your admin key, which signs policies", o.heldAdminKey), o.adminSettings())
 	}
-	return rolePlan{Plan: plan, processes: []Process{p.process()}, settings: p.file, request: o.request}
+	return rolePlan{Plan: plan, processes: []Process{service.process()}, settings: service.file, request: o.request}
 }
 
 // adminSettings returns the settings of the command reprosign, which connects as the rebuilder.

@@ -205,10 +205,10 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 }
 
 func (w *Writer) lock(ctx context.Context, dir string) (*durable.Locked, error) {
-	within, cancel := context.WithDeadline(ctx, w.Deadline)
+	lockCtx, cancel := context.WithDeadline(ctx, w.Deadline)
 	defer cancel()
 	reason := "another process is writing evidence to " + dir
-	lock, err := durable.Lock(within, dir, durable.Directory, func() { w.Progress.Wait(reason) })
+	lock, err := durable.Lock(lockCtx, dir, durable.Directory, func() { w.Progress.Wait(reason) })
 	if errors.Is(err, durable.ErrInUse) && ctx.Err() == nil {
 		return nil, failure.Advise(failure.Newf(failure.Timeout, "%s", reason), "run the command again; --timeout sets how long it waits")
 	}
