@@ -9,9 +9,10 @@ import (
 // ending classifies how a build failed. A higher value is more recoverable: building again
 // may succeed after any failure except endedFailed.
 //
-// Among one rebuilder's failure reports the least recoverable counts, because a build that
-// got past a machine fault reveals more about the source. Among an operator's rebuilders
-// the most recoverable counts, because any one of them can still cast the operator's vote.
+// Among the failures that one rebuilder reports in time, the least recoverable counts,
+// because a build that got past a machine fault reveals more about the source. Among an
+// operator's rebuilders the most recoverable counts, because any one of them can still cast
+// the operator's vote.
 type ending int
 
 const (

@@ -158,6 +158,7 @@ func (f *File) pinLast(policies []*attest.Envelope) (*policy.Version, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Record that the log has accepted the policy, before the file pins it.
 	if err := accepted.Mark(f.Path, newest.Digest); err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func instanceName(origin string) string {
 
 // placeOfRebuilder returns the place for the rebuilder service of the installation that is
 // being joined. It reuses a place that belongs to that installation. Otherwise it returns
-// the system's directory if no installation has that yet, or else a new instance.
+// the system's directories if no installation uses them yet, or else a new instance.
 func (g joiner) placeOfRebuilder() (Place, error) {
 	// The zero Place stands for the system's directories.
 	system := Place{}
@@ -72,7 +72,8 @@ func (g joiner) placeOfRebuilder() (Place, error) {
 	}
 	name := instanceName(g.trusted.Log.Origin)
 	p := Place{Instance: name}
-	// Add a number while the name is taken by the first installation or by an instance.
+	// Add a number while the name is taken by the installation in the system's directories
+	// or by an instance.
 	for n := 2; p.Instance == system.InstallationName() || osfile.NameExists(p.Public(policyFile)); n++ {
 		p.Instance = fmt.Sprintf("%s-%d", name, n)
 	}

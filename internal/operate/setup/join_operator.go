@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// Operator is the installation of an additional operator: one rebuilder that joins an
-// [Installation] with an invitation from its admins.
+// Operator describes what reprosign join sets up for an additional operator, a person or
+// organization that runs a rebuilder. The rebuilder joins an [Installation] with an
+// invitation from its admins.
 type Operator struct {
 	Place
 	Tools
@@ -23,7 +24,7 @@ type Operator struct {
 	Admin   bool   // whether the operator also signs policies
 	Port    int    // for health checks, on this machine only
 	UIDBase int    // first user id for builds; 0 means the default
-	Bus, CA string // URL, and the file with its certificate
+	Bus, CA string // the URL of the message bus, and the file with its TLS certificate
 
 	heldKey, heldAdminKey *sshagent.Key     // nil unless the key is in ssh-agent
 	shared                *rebuilderSecrets // nil unless another machine runs this rebuilder already
@@ -32,6 +33,7 @@ type Operator struct {
 // AdminKey returns the file with the key that signs policies.
 func (o Operator) AdminKey() string { return o.Private("admin", o.Name+".pem") }
 
+// planRebuilder returns the plan with which a rebuilder joins an installation.
 func planRebuilder(ctx context.Context, g joiner) (plan rolePlan, err error) {
 	if a, err := readAnswers(g.Place); err == nil && a.HasRebuilder() {
 		return plan, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", g.Public("")), "choose another directory with --dir")
@@ -88,6 +90,8 @@ func (o Operator) adminSettings() File {
 	return File{p.file, "your configuration for the reprosign command", public, p.encode}
 }
 
+// request returns the request that asks the admins to add this rebuilder's public keys to
+// the policy.
 func (o Operator) request() (policydiff.JoinRequest, error) {
 	keys := publicKeyReader{place: o.Place}
 	r := policydiff.JoinRequest{

@@ -33,7 +33,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// Progress receives messages for the user.
+// Progress receives messages for the user. Count reports that done of all items are
+// finished, Wait reports why the writer is waiting, and Idle reports that the work has
+// ended.
 type Progress interface {
 	Count(what string, done, all int)
 	Idle()
