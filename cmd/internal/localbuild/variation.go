@@ -74,8 +74,8 @@ func (j *job) runSecond(ctx context.Context, varied *sandbox.Slot, first backend
 	if err == nil || ctx.Err() != nil {
 		return report, err
 	}
-	// The variation itself may be the cause: no rebuilder has such an old kernel, and few
-	// have so little space.
+	// The variation itself may be the cause: no rebuilder has a kernel as old as the
+	// reported Linux 2.6, and few have so little space.
 	j.Progress.Warnf("the build failed with another file system, number of processors and kernel version, and may fail on rebuilders: %v", err)
 	j.Step("second build again, without these differences")
 	if err := errors.Join(varied.Close(), os.RemoveAll(dir)); err != nil {
@@ -132,6 +132,7 @@ func fewerProcessors(took time.Duration) string {
 			cpus = append(cpus, strconv.Itoa(cpu))
 		}
 	}
+	// Omit a random CPU, so that several runs do not all use the same CPUs.
 	omitted := rand.N(len(cpus)) //nolint:gosec // only so that several runs do not all take the same
 	return strings.Join(slices.Delete(cpus, omitted, omitted+1), ",")
 }

@@ -134,6 +134,8 @@ func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
 		p.warnf(uncoverableWarning, r.format.Name, file.Name, err)
 	}
 	old := r.replacedBy(entry)
+	// The file clashes with an earlier file of this release if it would replace that file.
+	// r.given holds the earlier files.
 	if rival, found := r.findGiven(entry, old); found {
 		p.warnf(clashWarning, name, path.Base(rival.file), file.Name)
 		return

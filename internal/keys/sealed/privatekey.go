@@ -109,7 +109,7 @@ func parseSSHKey(text []byte, passphrase func() ([]byte, error)) (*PrivateKey, e
 			return nil, err
 		}
 		defer clear(secret)
-		// Try each reading of secret, such as with and without surrounding white space.
+		// Try each variant of secret, such as with and without surrounding white space.
 		err = secrettext.Try(secret, x509.IncorrectPasswordError, func(passphrase []byte) (err error) {
 			private, err = ssh.ParseRawPrivateKeyWithPassphrase(text, passphrase)
 			return err

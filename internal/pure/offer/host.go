@@ -53,6 +53,7 @@ func (r *record) continuedOnHost() *record {
 		}
 		last := r.spanFor(f)
 		reopened := last
+		// An open span has neither Left nor Keep.
 		reopened.Left = 0
 		reopened.Keep = 0
 		continued.Spans = slices.DeleteFunc(continued.Spans, func(s Span) bool { return s == last || s == reopened })
@@ -74,6 +75,8 @@ func (r *record) findUnserved() map[attest.Digest]bool {
 	}))
 }
 
+// isAboveOffer reports whether the file of s has a higher version than the offer, the file
+// that machines choose now.
 func (r *record) isAboveOffer(s Span) bool {
 	offered := r.offerIn(Slot{s.Name, s.Component, s.Architecture})
 	return offered != nil && r.compare(s.File, offered.File) > 0
@@ -107,9 +110,10 @@ func (c *choice) servesRelease(f File) bool {
 	})
 }
 
-// checkUnambiguousOnHost refuses q if the host's state leaves it unclear whether the user
-// means the release of last. The user may mean another release, which last is meant to fix.
-// For example, the host serves 1.1, and 1.2 was signed but never uploaded.
+// checkUnambiguousOnHost refuses the rollback request q if the host's state leaves it
+// unclear whether the user means the release of last, the file that would be rolled back.
+// The user may mean another release, which last is meant to fix. For example, the host
+// serves 1.1, and 1.2 was signed but never uploaded.
 //
 // The check passes without a host. It also passes if an admin has withdrawn last, because
 // its rollback is then under way or finished, and repeating it does no harm.
