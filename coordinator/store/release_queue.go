@@ -143,7 +143,7 @@ func (w *Writer) IsQueued(ctx context.Context, request attest.Digest) (queued bo
 //
 // The caller must open the returned request. In case the caller crashes, [Writer.Unopened]
 // returns the request after the duration fresh.
-func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(backlog.State) (backlog.Head, bool)) (taken *coordinator.Submission, err error) {
+func (w *Writer) Dequeue(ctx context.Context, retryAfter time.Duration, choose func(backlog.State) (backlog.Head, bool)) (taken *coordinator.Submission, err error) {
 	err = w.txAsync(ctx, "taking a request out of the queue", func(tx pgx.Tx) error {
 		taken = nil
 		// Coordinators dequeue one at a time, so that the state that each reads includes
@@ -164,7 +164,7 @@ func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(b
 		b := &pgx.Batch{}
 		exec(b, `
 			WITH due AS (UPDATE request_progress SET next_at = now() + $2::interval WHERE request = $1 AND wanted AND NOT paused RETURNING request)
-			DELETE FROM queue WHERE request = (SELECT request FROM due)`, head.Request[:], fresh)
+			DELETE FROM queue WHERE request = (SELECT request FROM due)`, head.Request[:], retryAfter)
 		// Updating served_at moves the lane, and its suite, to the back of the rotation.
 		exec(b, `UPDATE queue_lanes SET served_at = clock_timestamp() WHERE (suite, architecture, publisher) = ($1, $2, $3)`,
 			head.Suite, head.Architecture, head.Publisher)

@@ -133,11 +133,11 @@ func namesInIndex(data []byte, policies []*policy.Version, indexFile string) (na
 
 // indexRules returns the rules of an index in the policy that its decision names.
 func indexRules(b *evidence.IndexBundle, d attest.IndexDecision) (*policy.Index, error) {
-	own := b.Policies[len(b.Policies)-1]
-	if own.Digest() != d.Policy {
+	decisionPolicy := b.Policies[len(b.Policies)-1]
+	if decisionPolicy.Digest() != d.Policy {
 		return nil, errors.New("its decision is under another policy")
 	}
-	p, err := policy.Parse(own.Payload)
+	p, err := policy.Parse(decisionPolicy.Payload)
 	if err != nil {
 		return nil, err
 	}

@@ -18,16 +18,16 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 	stays := digestsOf(after)
 	signed := filter(c.signed.Spans, Span.IsListed)
 	isSigned := digestsOf(signed)
-	dropped := filter(signed, func(s Span) bool { return !stays[s.SHA256] })
+	leaving := filter(signed, func(s Span) bool { return !stays[s.SHA256] })
 	return filter(after, func(s Span) bool {
-		hasGivenWay := func(other Span) bool { return !stays[other.SHA256] && c.compare(other.File, s.File) > 0 }
+		isHigherAndGone := func(other Span) bool { return !stays[other.SHA256] && c.compare(other.File, s.File) > 0 }
 		// isBelowEarlier is true if a signed index has listed a higher version that the
 		// next index lacks.
-		isBelowEarlier := slices.ContainsFunc(c.signed.byPackage[s.Name], hasGivenWay)
+		isBelowEarlier := slices.ContainsFunc(c.signed.byPackage[s.Name], isHigherAndGone)
 		switch {
 		// The file stays listed, but may become the newest version.
 		case isSigned[s.SHA256]:
-			return c.isExposedBelowFloor(s, dropped, after)
+			return c.isExposedBelowFloor(s, leaving, after)
 		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
 			return isBelowEarlier && c.isHighestOfItsKind(s, after)
 		// The file is new here, and was chosen to match another index. This may be a plain
