@@ -47,6 +47,8 @@ func (d *demo) useStolenKey(ctx context.Context) error {
 		return err
 	}
 	_, why, hasReason := strings.Cut(out, " does not verify: ")
+	// The hook has done its job if apt failed with the hook's message, and the installed
+	// packages are the same as before the attack.
 	refused := installErr != nil && hasReason && installed == d.summary.Repository.Installed
 	d.expect(refused, "%s did not stop a package that nobody rebuilt; apt has installed %q, and said: %s", verifierName, installed, out)
 	if refused {

@@ -25,7 +25,8 @@ const (
 // Enqueue stores a request like [Writer.Submit], but queues it if it may have to wait for
 // the publisher's quota or for the rebuilders' capacity. It returns the request's newest
 // release if there is one, and reports whether the request is queued. If there is no
-// release and the request is not queued, the caller must open it.
+// release and the request is not queued, the caller must open it, that is, start its first
+// release.
 //
 // The queue has one first-in, first-out lane for each suite, architecture and publisher. A
 // request waits in its lane, without a release or deadline, for [Writer.Dequeue] to take
@@ -53,8 +54,9 @@ func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota in
 		if err != nil || !queued {
 			return err
 		}
-		// The commit is asynchronous, and no opening follows that would flush it. Make the
-		// queued request durable before the publisher gets the reply.
+		// This transaction commits asynchronously. For a request that is opened next, the
+		// opening's commit makes it durable. A queued request has no such commit, so make
+		// this one synchronous before the publisher gets the reply.
 		_, err = tx.Exec(ctx, awaitStandby)
 		return err
 	})
@@ -94,6 +96,8 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 // requests. markUrgent returns an error if that limit is exceeded, or if the request is
 // paused because the database was restored from a backup.
 func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
+	// In request_progress, wanted means that the request's next attempt has yet to be
+	// opened, and open means that the request is unfinished.
 	var paused bool
 	if err := tx.QueryRow(ctx, `SELECT wanted AND paused FROM request_progress WHERE request = $1`, s.Digest[:]).Scan(&paused); err != nil {
 		return err
@@ -141,8 +145,8 @@ func (w *Writer) IsQueued(ctx context.Context, request attest.Digest) (queued bo
 // state to choose, which picks the head of a lane. Dequeue returns nil if choose picks
 // none, or if the picked request can no longer be opened.
 //
-// The caller must open the returned request. In case the caller crashes, [Writer.Unopened]
-// returns the request after the duration fresh.
+// The caller must open the returned request. In case the caller crashes, the request
+// becomes due for [Writer.Unopened] once retryAfter has passed.
 func (w *Writer) Dequeue(ctx context.Context, retryAfter time.Duration, choose func(backlog.State) (backlog.Head, bool)) (taken *coordinator.Submission, err error) {
 	err = w.txAsync(ctx, "taking a request out of the queue", func(tx pgx.Tx) error {
 		taken = nil
@@ -213,8 +217,9 @@ func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
 	if err != nil || len(s.Heads) == 0 {
 		return s, err
 	}
-	// One statement reads the loads and the rebuilders at the same moment. Otherwise the queue would miss
-	// a release that ends in between, and would give the room of its next attempt to a queued request.
+	// One statement reads the loads and the rebuilders at the same moment. Otherwise
+	// neither would count a release that ends in between, and a queued request would get
+	// the capacity that the release's next attempt needs.
 	err = tx.QueryRow(ctx, `SELECT (SELECT json_agg(l) FROM (`+selectLoads+`) l), (SELECT json_agg(r) FROM (`+selectRebuilders+`) r)`,
 		bus.ScheduledAgent, coordinator.MissingAfter).Scan(&s.Loads, &s.Rebuilders)
 	return s, err

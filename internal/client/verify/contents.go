@@ -95,6 +95,7 @@ func parseContents(b *evidence.Bundle) (Contents, error) {
 	if err != nil {
 		return Contents{}, err
 	}
+	// The evidence may be forged, so remove control characters from its text.
 	plain := words.Plain
 	c := Contents{
 		Signed: len(b.Signatures) > 0, Caveats: []string{nothingVerified}, Release: b.Opening.Digest(), Artifacts: b.Artifacts.Files(),

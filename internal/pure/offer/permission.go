@@ -7,9 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// findPermitted returns the files in after that the next index may list only with the
-// admins' permission. after are all files of the next index, and returning those that the
-// rollback brings back.
+// findPermitted returns the files that the next index may list only with the admins'
+// permission. after holds all files of the next index, and returning holds those that the
+// rollback brings back. A [Span] is a file with a period in which the index listed it.
 //
 // The signer refuses to go below a package's floor, the version that clients got from
 // earlier indexes, unless the admins permit it. It compares the next index with the last
@@ -30,8 +30,8 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 			return c.isExposedBelowFloor(s, leaving, after)
 		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
 			return isBelowEarlier && c.isHighestOfItsKind(s, after)
-		// The file is new here, and was chosen to match another index. This may be a plain
-		// upgrade.
+		// The index has never listed the file, and offers it to match another index of the
+		// repository. This may be a plain upgrade.
 		case c.followers[s.SHA256] && !c.signed.hasEverListed(s.File):
 			return isBelowEarlier
 		}
@@ -85,7 +85,8 @@ func (c *choice) isExposedBelowFloor(s Span, leaving, after []Span) bool {
 }
 
 // isDropped reports whether s no longer counts for the signer's floor after the rollback,
-// because an admin has withdrawn it or is about to.
+// because an admin has withdrawn it, or it belongs to a bad release that the rollback
+// withdraws.
 func (c *choice) isDropped(s Span) bool {
 	return c.isBad[s.SHA256] || c.Withdrawn[s.SHA256] == WithdrawnByAdmin
 }
