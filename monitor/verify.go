@@ -182,10 +182,10 @@ func (v *verification) checkWitnessed(ctx context.Context, signed []byte) error 
 	if v.cosigners.IsZero() {
 		return nil
 	}
-	var lacking error
-	v.report.Witnesses, lacking = cosigned(signed, v.cosigners)
-	if lacking == nil || !v.trust.Witnesses.IsZero() {
-		return lacking
+	var quorumErr error
+	v.report.Witnesses, quorumErr = cosigned(signed, v.cosigners)
+	if quorumErr == nil || !v.trust.Witnesses.IsZero() {
+		return quorumErr
 	}
 	err := v.log.searchPolicies(ctx, v.pinned, v.report.Checkpoint, 0, func(later *policy.Chain) bool {
 		set := later.Newest().Witnesses
@@ -196,14 +196,14 @@ func (v *verification) checkWitnessed(ctx context.Context, signed []byte) error 
 		if err == nil {
 			v.cosigners = set
 			v.report.Witnesses = by
-			lacking = nil
+			quorumErr = nil
 		}
 		return err == nil
 	})
 	if err != nil {
 		return err
 	}
-	return lacking
+	return quorumErr
 }
 
 // cosigned returns the cosignatures on signed that make up the quorum of w, or an error if
@@ -229,24 +229,24 @@ func (v *verification) witnesses(context.Context) (string, error) {
 // tree reads every entry bundle, and checks the served tiles and the signed root against
 // the entries.
 func (v *verification) tree(ctx context.Context) (string, error) {
-	t, w := v.log.Tree(v.report.Checkpoint), treeBuilder{log: v.log}
+	tree, builder := v.log.Tree(v.report.Checkpoint), treeBuilder{log: v.log}
 	bundles := int64(0)
-	for ; t.Width(bundles) > 0; bundles++ {
-		leaves, err := v.log.bundle(ctx, bundles, t.Width(bundles))
+	for ; tree.Width(bundles) > 0; bundles++ {
+		leaves, err := v.log.bundle(ctx, bundles, tree.Width(bundles))
 		if err != nil {
 			return "", err
 		}
-		if err := w.add(ctx, leaves); err != nil {
+		if err := builder.add(ctx, leaves); err != nil {
 			return "", err
 		}
 	}
-	if err := w.finish(ctx); err != nil {
+	if err := builder.finish(ctx); err != nil {
 		return "", err
 	}
-	if root := w.edge.Root(); root != v.report.Checkpoint.Root {
-		return "", fmt.Errorf("%w: its %d entries have the root %v, but the signed root is %v", ErrDamaged, w.edge.Size(), root, v.report.Checkpoint.Root)
+	if root := builder.edge.Root(); root != v.report.Checkpoint.Root {
+		return "", fmt.Errorf("%w: its %d entries have the root %v, but the signed root is %v", ErrDamaged, builder.edge.Size(), root, v.report.Checkpoint.Root)
 	}
-	return fmt.Sprintf("the entries match the served tiles and the signed root (entries: %d, bundles: %d, tiles: %d)", w.edge.Size(), bundles, w.tiles), nil
+	return fmt.Sprintf("the entries match the served tiles and the signed root (entries: %d, bundles: %d, tiles: %d)", builder.edge.Size(), bundles, builder.tiles), nil
 }
 
 // entries reads the entries a second time, now with their bodies, and audits them.
@@ -344,14 +344,14 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	fresh, from := 0, attest.At(v.options.Now().Add(-DefaultEvidence))
+	fresh, freshAfter := 0, attest.At(v.options.Now().Add(-DefaultEvidence))
 	for i, p := range releases {
 		if outcomes[i] == nil {
 			v.report.Evaluated++
 			continue
 		}
 		a := v.auditor.evidenceAlarm(p, outcomes[i])
-		if d, err := v.auditor.decision(p.subject); err == nil && a.Kind == MissingEvidence && !p.Signed && d.at > from {
+		if d, err := v.auditor.decision(p.subject); err == nil && a.Kind == MissingEvidence && !p.Signed && d.at > freshAfter {
 			fresh++
 			continue
 		}
@@ -371,15 +371,15 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 // outcome of each. The second result is an error if the log is unreachable or ctx ends.
 func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, error) {
 	outcomes := make([]error, len(all))
-	group, within := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for i, p := range all {
 		group.Go(func() error {
-			outcomes[i] = v.auditor.checkEvidence(within, p)
+			outcomes[i] = v.auditor.checkEvidence(groupCtx, p)
 			if errors.Is(outcomes[i], ErrUnreachable) {
 				return outcomes[i]
 			}
-			return within.Err()
+			return groupCtx.Err()
 		})
 	}
 	err := group.Wait()

@@ -68,11 +68,11 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := mergeCopies(copies)
+	packets, err := mergeCopies(copies)
 	if err != nil {
 		return nil, err
 	}
-	p, err := w.evaluateKey(signing)
+	p, err := packets.evaluateKey(signing)
 	if err != nil {
 		return nil, err
 	}
@@ -90,23 +90,23 @@ func mergeCopies(copies [][]byte) (certPackets, error) {
 	if len(copies) > maxCopies {
 		return certPackets{}, errSeveral
 	}
-	var w certPackets
+	var merged certPackets
 	for i, data := range copies {
 		other, err := splitCertificate(data)
 		switch {
 		case err != nil:
 			return certPackets{}, err
 		case i == 0:
-			w = other
-		case bytes.Equal(other.primary.body, w.primary.body):
-			w.mergeFrom(other)
-		case other.primary.raw == nil || w.primary.raw == nil:
+			merged = other
+		case bytes.Equal(other.primary.body, merged.primary.body):
+			merged.mergeFrom(other)
+		case other.primary.raw == nil || merged.primary.raw == nil:
 			return certPackets{}, unsuitable("a signature beside the certificate does not revoke its primary key; it may be the revocation of another key")
 		default:
 			return certPackets{}, errSeveral
 		}
 	}
-	return w, nil
+	return merged, nil
 }
 
 // evaluateKey reduces w to one signing key, and then calls [certPackets.evaluate]. signing
@@ -141,8 +141,8 @@ func splitCertificates(data []byte) []certPackets {
 	var all []certPackets
 	certificates, _ := SplitKeyring(data)
 	for _, certificate := range certificates {
-		if w, err := splitCertificate(certificate); err == nil {
-			all = append(all, w)
+		if packets, err := splitCertificate(certificate); err == nil {
+			all = append(all, packets)
 		}
 	}
 	return all
@@ -154,9 +154,9 @@ func splitCertificate(data []byte) (certPackets, error) {
 	if len(data) > MaxPublished {
 		return certPackets{}, malformed("more than the %d bytes allowed", MaxPublished)
 	}
-	var w certPackets
-	current := &w.primary
-	for place := 0; len(data) > 0; place++ {
+	var packets certPackets
+	current := &packets.primary
+	for position := 0; len(data) > 0; position++ {
 		p, rest, err := readPacket(data)
 		if err != nil {
 			return certPackets{}, err
@@ -168,27 +168,27 @@ func splitCertificate(data []byte) (certPackets, error) {
 		case isKeyRevocation(p):
 			// An operator may have appended the revocation to the file, after a part that
 			// is later omitted.
-			w.primary.signatures = append(w.primary.signatures, p)
+			packets.primary.signatures = append(packets.primary.signatures, p)
 		case p.tag == tagSignature:
 			current.signatures = append(current.signatures, p)
-		case p.tag == tagPublicKey && place == 0:
-			w.primary.packet = p
+		case p.tag == tagPublicKey && position == 0:
+			packets.primary.packet = p
 		case p.tag == tagPublicKey:
 			return certPackets{}, errSeveral
 		case p.tag == tagUserID:
-			w.userIDs = append(w.userIDs, part{packet: p})
-			current = &w.userIDs[len(w.userIDs)-1]
+			packets.userIDs = append(packets.userIDs, part{packet: p})
+			current = &packets.userIDs[len(packets.userIDs)-1]
 		case p.tag == tagPublicSubkey:
-			w.subkeys = append(w.subkeys, part{packet: p})
-			current = &w.subkeys[len(w.subkeys)-1]
+			packets.subkeys = append(packets.subkeys, part{packet: p})
+			current = &packets.subkeys[len(packets.subkeys)-1]
 		case p.tag == tagUserAttribute:
 			// Drop the photo id, together with the signatures that follow it.
 			current = new(part)
 		default:
-			return certPackets{}, malformed("packet of type %d at place %d does not belong in a certificate", p.tag, place)
+			return certPackets{}, malformed("packet of type %d at place %d does not belong in a certificate", p.tag, position)
 		}
 	}
-	return w, nil
+	return packets, nil
 }
 
 // evaluate verifies the self-signatures and the revocations, and derives the [Certificate] that a
