@@ -34,7 +34,7 @@ type Report struct {
 	// Steps lists the checks that passed.
 	Steps      []evidence.Step
 	Findings   []Alarm // grouped by the step that reported them
-	Broken     int     // number of violations of the log's rules, even beyond those in Findings
+	Broken     int     // number of alarms that are violations of the log's rules, even beyond those in Findings
 	Decisions  int     // number of valid decisions about releases
 	Evaluated  int     // how many of these have evidence that verified
 	Approved   int     // valid decisions to sign a file or tag that people approved, except late ones
@@ -116,7 +116,7 @@ type verification struct {
 	cosigners    policy.Witnesses // the witnesses whose cosignatures are required
 	auditor      *auditor
 	kinds        map[translog.Kind]int
-	pending      []pending       // in the order of the log
+	pending      []pending       // decisions whose evidence must be checked, in the order of the log
 	pendingIndex map[subject]int // each subject's index in pending
 	raised       []Alarm         // alarms about entries that are not in the report yet
 }
@@ -443,8 +443,8 @@ func (v *verification) complaints(ctx context.Context) error {
 	return nil
 }
 
-// signatures reports the alarms about signatures, which the step entries has already found,
-// and the announcements of approvals.
+// signatures reports the alarms about signatures, which [verification.entries] has already
+// found, and the alarms that only announce an approval.
 func (v *verification) signatures(context.Context) (string, error) {
 	v.reportRaised(LoneSignature)
 	v.reportRaised(SignedAfterStop)
