@@ -61,11 +61,11 @@ func (b *Board) home(r *http.Request) (any, error) {
 	var c *concerns
 	// Read concurrently. After a change all caches are empty, and reading in sequence would
 	// take too long.
-	parts, ctx := errgroup.Group{}, r.Context()
-	parts.Go(func() (err error) { o, err = b.overview(ctx); return err })
-	parts.Go(func() (err error) { c, err = b.concerns(ctx); return err })
-	parts.Go(func() (err error) { h.History, err = b.rates.RateHistory(ctx, historySteps); return err })
-	parts.Go(func() (err error) {
+	group, ctx := errgroup.Group{}, r.Context()
+	group.Go(func() (err error) { o, err = b.overview(ctx); return err })
+	group.Go(func() (err error) { c, err = b.concerns(ctx); return err })
+	group.Go(func() (err error) { h.History, err = b.rates.RateHistory(ctx, historySteps); return err })
+	group.Go(func() (err error) {
 		h.PublishedHistory, err = b.published.PublishedHistory(ctx, historySteps)
 		return err
 	})
@@ -78,7 +78,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 	if err == nil {
 		h.Newest, err = b.listed(ctx, coordinator.Filter{LastTries: true}, newestReleases)
 	}
-	if waitErr := parts.Wait(); err == nil {
+	if waitErr := group.Wait(); err == nil {
 		err = waitErr
 	}
 	switch {

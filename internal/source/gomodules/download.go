@@ -76,11 +76,11 @@ type Stored struct {
 //
 // If [Downloader.KeepToolchain] has cached the toolchain, Download verifies and uses that
 // directory instead of unpacking the toolchain again.
-func (d Downloader) Download(ctx context.Context, m *Module, toolchain, goroot, proxy string) ([]Stored, error) {
-	return d.download(ctx, m, toolchain, goroot, proxy, MaxBytes)
+func (d Downloader) Download(ctx context.Context, m *Module, toolchain, goroot, proxyDir string) ([]Stored, error) {
+	return d.download(ctx, m, toolchain, goroot, proxyDir, MaxBytes)
 }
 
-func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, proxy string, limit int64) ([]Stored, error) {
+func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, proxyDir string, limit int64) ([]Stored, error) {
 	if len(d.proxies()) == 0 {
 		return nil, fmt.Errorf("%w: Go toolchains and modules are downloaded from a module proxy, and none is named", ErrSettings)
 	}
@@ -90,14 +90,14 @@ func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, 
 	if toolchain != "" {
 		stored = append(stored, Stored{})
 		g.Go(func() (err error) {
-			stored[len(stored)-1], err = d.installToolchain(ctx, toolchain, goroot, proxy)
+			stored[len(stored)-1], err = d.installToolchain(ctx, toolchain, goroot, proxyDir)
 			return err
 		})
 	}
 	var total atomic.Int64
 	for i, f := range m.dependencies {
 		g.Go(func() (err error) {
-			if stored[i], err = d.saveDependency(ctx, f, proxy); err != nil {
+			if stored[i], err = d.saveDependency(ctx, f, proxyDir); err != nil {
 				return err
 			}
 			if total.Add(stored[i].Size) > limit {
@@ -129,8 +129,8 @@ func (d Downloader) proxies() []string {
 }
 
 // saveDependency writes f into the directory proxy, in the layout of a module proxy.
-func (d Downloader) saveDependency(ctx context.Context, f File, proxy string) (Stored, error) {
-	path := filepath.Join(proxy, f.Name())
+func (d Downloader) saveDependency(ctx context.Context, f File, proxyDir string) (Stored, error) {
+	path := filepath.Join(proxyDir, f.Name())
 	stored, err := d.save(ctx, f, path)
 	switch {
 	case fetch.All(err, fetch.ErrNotFound):
