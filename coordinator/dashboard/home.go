@@ -47,7 +47,8 @@ type Home struct {
 	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
 	// for each suite, the page's section about its published versions
 	Shown []publishedPart `json:"-"`
-	Note  *policyNote     `json:"-"`
+	// tells visitors about an insecure policy; nil unless Insecure
+	Note *policyNote `json:"-"`
 }
 
 // home loads the home page. A request for "/" with a query is an old link to the list of
@@ -59,8 +60,8 @@ func (b *Board) home(r *http.Request) (any, error) {
 	h, now := Home{Schema: "reprosign.home.v1", Charts: []Chart{}}, time.Now()
 	var o *overview
 	var c *concerns
-	// Read concurrently. After a change all caches are empty, and reading in sequence would
-	// take too long.
+	// Read concurrently. After the data has changed, all caches are empty, and reading in
+	// sequence would take too long.
 	group, ctx := errgroup.Group{}, r.Context()
 	group.Go(func() (err error) { o, err = b.overview(ctx); return err })
 	group.Go(func() (err error) { c, err = b.concerns(ctx); return err })
@@ -141,7 +142,7 @@ type overview struct {
 	policy   *policy.Policy
 	releases []coordinator.Listed // newest first
 	votes    map[attest.Digest][]coordinator.VoteView
-	// by rebuilder
+	// the current activity of each rebuilder, by name
 	work       map[string]coordinator.WorkView
 	rebuilders []RebuilderSummary
 }

@@ -181,8 +181,8 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 		return nil, fmt.Errorf("%w: %s", err, lastLine(goOutput.String()))
 	}
 	if !result.OK() {
-		// go reports an unreachable proxy and a nonexistent package in the same way, so
-		// this failure is not final.
+		// go reports an unreachable proxy and a nonexistent package in the same way. So
+		// report a failed download, which does not blame the source.
 		return nil, failure(attest.FetchFailed, "go found no modules to build: %s", lastLine(goOutput.String()))
 	}
 	download := filepath.Join(dir, "mod", "cache", "download")

@@ -9,14 +9,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// otherArchitectures maps the architectures that goArchitectures lacks to the only value
-// that a Go recipe's parameter goarch may have for them. Unlike those of goArchitectures,
-// these values are not defaults. Older rebuilders do not know them, and would then disagree
+// otherArchitectures maps the architectures that goArchitectures lacks to the GOARCH that a
+// recipe for them must name in its parameter goarch. Unlike the values of goArchitectures,
+// these are not used as defaults: older rebuilders do not know them, and would disagree
 // with newer ones on whether a recipe without goarch can be built.
 var otherArchitectures = map[string]string{
 	"arm": "arm", "armel": "arm", "armv6h": "arm", "armv6l": "arm", "ppc64": "ppc64", "wasm": "wasm",
 	"mips": "mips", "mipsel": "mipsle", "mips64": "mips64", "mips64el": "mips64le",
-	// Go has no port to these.
+	// Go has no port to these, so their entries only prevent a build for another GOARCH
+	// under their name.
 	"alpha": "alpha", "hppa": "hppa", "ia64": "ia64", "m68k": "m68k", "powerpc": "ppc",
 	"s390": "s390", "sh4": "sh", "sparc": "sparc", "sparc64": "sparc64", "x32": "amd64p32",
 }

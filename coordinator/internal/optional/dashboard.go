@@ -28,11 +28,11 @@ type ApprovedReader interface {
 
 // ChangeReader lists the packages that have begun or ceased to reproduce.
 type ChangeReader interface {
-	// ExemptButReproduced returns up to limit exempt packages whose newest version is
-	// signed and reproduced.
+	// ExemptButReproduced returns up to limit packages that the admins have exempted from
+	// the rebuilders' agreement, although their newest version is signed and reproduced.
 	ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error)
-	// NoLongerReproduced returns up to limit packages whose newest version differs,
-	// although an earlier version was signed and reproduced.
+	// NoLongerReproduced returns up to limit packages whose newest version has builds that
+	// differ, although an earlier version was signed and reproduced.
 	NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error)
 }
 
@@ -94,7 +94,9 @@ type SHA512Reader interface {
 }
 
 // StandingReader reads the current result of each package (its [coordinator.Standing]), and
-// its tries, the releases that were opened for the same build of one version.
+// its tries. The tries are the releases that were opened for the same build of one version.
+// A part is the architecture-dependent or the architecture-independent half of a Debian
+// source.
 type StandingReader interface {
 	// StandingCounts counts the packages by suite and result. Counts for days on or after
 	// since are also split by day.

@@ -69,10 +69,10 @@ type Stored struct {
 }
 
 // Download unpacks toolchain, such as go1.27.5, for Linux on this machine's architecture
-// into the new directory goroot. It writes the dependencies of m into the directory proxy,
-// which can then serve as GOPROXY. It returns the files that it used. If toolchain is
-// empty, only the dependencies are downloaded. An error that wraps none of this package's
-// errors is a local failure or a cancellation.
+// into the new directory goroot. It writes the dependencies of m into proxyDir, which can
+// then serve as GOPROXY. It returns the files that it used. If toolchain is empty, only the
+// dependencies are downloaded. An error that wraps none of this package's errors is a local
+// failure or a cancellation.
 //
 // If [Downloader.KeepToolchain] has cached the toolchain, Download verifies and uses that
 // directory instead of unpacking the toolchain again.
@@ -128,7 +128,7 @@ func (d Downloader) proxies() []string {
 	return urls
 }
 
-// saveDependency writes f into the directory proxy, in the layout of a module proxy.
+// saveDependency writes f into proxyDir, in the layout of a module proxy.
 func (d Downloader) saveDependency(ctx context.Context, f File, proxyDir string) (Stored, error) {
 	path := filepath.Join(proxyDir, f.Name())
 	stored, err := d.save(ctx, f, path)

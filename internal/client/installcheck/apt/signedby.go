@@ -15,7 +15,7 @@ import (
 // maxSourcesFile is the size limit of a file of apt's sources, in bytes.
 const maxSourcesFile = 16 << 20
 
-// sourcesEntry is the position at which a source is configured. This file finds the
+// sourcesEntry is the position at which an apt source is configured. It is used to find the
 // source's Signed-By option, which selects the keys that apt accepts for it. apt 2 does not
 // report that option, but it reports this position, and has checked the syntax there.
 type sourcesEntry struct {
@@ -126,7 +126,8 @@ func parseSignedBy(value string) (s signedBy) {
 			s.paths = append(s.paths, word)
 			continue
 		}
-		// For apt, a final ! excludes the key's subkeys.
+		// A final "!" tells apt to exclude the key's subkeys. It is not part of the
+		// fingerprint.
 		fingerprint := strings.ToUpper(strings.TrimSuffix(word, "!"))
 		s.keys = append(s.keys, issuer.KeyIDOf(fingerprint))
 	}
