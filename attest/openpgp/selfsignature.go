@@ -10,7 +10,9 @@ import (
 // belongs to the primary key.
 type selfSignature struct {
 	body
-	created  uint32
+	// Unix time of the signature
+	created uint32
+	// key flags: what the key may be used for, such as signing
 	flags    byte
 	lifetime uint32 // seconds from the key's creation to its expiry; 0 means never
 	embedded []byte // body of the subkey's back-signature

@@ -20,6 +20,7 @@ const (
 // returns an error for a permanent problem, such as an untrusted certificate. An
 // unreachable bus is not an error, because it may be set up later.
 func (g *joiner) chooseBusURL(ctx context.Context) error {
+	// If the bus belongs to the installation on this machine, use its local address.
 	if answers, err := readAnswers(g.Place); err == nil && answers.BusURL() == g.invitation.Bus {
 		g.invitation.Bus = answers.localBusURL()
 	}
@@ -81,18 +82,19 @@ func permanentReachError(err error) error {
 	}
 }
 
-// hasBus reports whether some settings in the place have this URL of the bus.
+// hasBus reports whether a settings file in p has url as the address of the bus.
 func (p Place) hasBus(url string) bool {
 	files, _ := p.readExisting(append(p.busClients(), publisherSettings)) // followBus reports the error
 	return slices.ContainsFunc(files, func(f *settingsFile) bool { return f.get("nats.url") == url })
 }
 
-// ProxyFile returns the file with the proxy of a process. Its unit and reprosign run read it.
+// ProxyFile returns the path of the file with a process's proxy variables, such as
+// HTTPS_PROXY. The process's systemd unit and reprosign run read it.
 func (p Place) ProxyFile(process string) string { return p.Private(process, "proxy.env") }
 
-// storeProxy saves the proxy variables of this command for a rebuilder or monitor. If no
-// file of the role was missing, the role may be running, so a changed file is added to
-// j.Changed, which calls for a restart.
+// storeProxy saves the proxy variables of this command for a rebuilder or monitor. If all
+// files of the role already existed, the role may be running. storeProxy then adds a
+// changed proxy file to j.Changed, which calls for a restart.
 func (g joiner) storeProxy(j *Joined) error {
 	variables := proxy.Current()
 	if variables == nil || j.Role != rebuilderName && j.Role != monitorName {

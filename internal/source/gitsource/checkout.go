@@ -22,9 +22,9 @@ func (t *Tree) Checkout(ctx context.Context, dir string) error {
 }
 
 // CheckoutWatched is like [Tree.Checkout], but lets the caller detect that a build needed a
-// missing Git object. By default, a history has the earlier commits but not their files.
-// Git fails if it needs such a file, and scripts often ignore that failure. In a repository
-// with such a history, git then also creates the file marker.
+// missing Git object. By default, a loaded history has the earlier commits but not their
+// files. Git fails if it needs such a file, and scripts often ignore that failure. So the
+// checkout makes git create a file at the path marker in that case.
 //
 // marker is an absolute path as the build sees it. An empty marker disables the detection.
 func (t *Tree) CheckoutWatched(ctx context.Context, dir, marker string) error {

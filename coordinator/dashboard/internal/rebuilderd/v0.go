@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// V0 begins the paths of version 0 of rebuilderd's API.
+	// V0 is the path prefix of version 0 of rebuilderd's API. rebuilderd is another
+	// project's rebuilder, whose API the dashboard imitates.
 	V0 = "/api/v0/"
 	// maxLists limits the size of the responses that an inventory caches, in bytes. It
 	// allows for all of Debian in both encodings, and some filtered lists.
@@ -56,8 +57,8 @@ type packageV0 struct {
 	HasDiffoscope  bool    `json:"has_diffoscope"`
 	HasAttestation bool    `json:"has_attestation"`
 	Insecure       bool    `json:"insecure,omitzero"`
-	// Reproduction says whether two builds of the package's release agree, which the status
-	// GOOD alone does not.
+	// Reproduction says whether two builds of the package's release agree. The status GOOD
+	// alone does not tell that.
 	Reproduction standing.Comparison `json:"comparison,omitzero"`
 }
 
