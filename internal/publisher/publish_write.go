@@ -204,9 +204,9 @@ func hasSignaturesOf(bundle *evidence.IndexBundle, path string) bool {
 // time instead of waiting more than a second.
 func (run *publishRun) nextDate(ctx context.Context) (time.Time, error) {
 	date := run.repo.NextDate(time.Now())
-	switch early := time.Until(date) - maxAhead; {
-	case early <= time.Second: // Indexes are being published faster than one per second.
-		return date, retry.Sleep(ctx, early)
+	switch wait := time.Until(date) - maxAhead; {
+	case wait <= time.Second: // Indexes are being published faster than one per second.
+		return date, retry.Sleep(ctx, wait)
 	case run.format.Undated: // An earlier index was dated by a wrong clock.
 		return time.Now().Truncate(time.Second), nil
 	}

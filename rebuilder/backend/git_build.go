@@ -140,13 +140,13 @@ func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) e
 	if len(paths) > attest.MaxArtifacts {
 		return failure(attest.BuildFailed, "more than %d output files", attest.MaxArtifacts)
 	}
-	left := int64(MaxOutputBytes)
+	bytesLeft := int64(MaxOutputBytes)
 	for _, name := range paths {
-		size, err := copyOutput(ctx, built, name, site.Out, left)
+		size, err := copyOutput(ctx, built, name, site.Out, bytesLeft)
 		if err != nil {
 			return err
 		}
-		left -= size
+		bytesLeft -= size
 	}
 	return nil
 }
