@@ -31,7 +31,7 @@ type Reader interface {
 	// Certificate returns a binary OpenPGP certificate by the fingerprint of its signing
 	// key, or a DER-encoded X.509 certificate by the certificate's fingerprint.
 	Certificate(ctx context.Context, fingerprint string) ([]byte, error)
-	// Anchor returns the entry of a release's decision in the external log, or
+	// Anchor returns the entry of a release's decision in an external transparency log, or
 	// [coordinator.ErrNotFound] if there is none.
 	Anchor(ctx context.Context, release attest.Digest) (*coordinator.Anchor, error)
 	// Complaints returns the logged complaints about the decision on a release, in the order
@@ -60,8 +60,9 @@ type IndexReader interface {
 }
 
 // ListReader is an [IndexReader] that also reads packages, the results of rebuilders, and
-// the updates of releases. If the Reader of a board does not implement it, the pages and
-// responses that need it are empty, and no updates are reported.
+// updates, which are numbered events such as a release's change of state. If the Reader of
+// a board does not implement it, the pages and responses that need it are empty, and no
+// updates are reported.
 type ListReader interface {
 	IndexReader
 
@@ -99,15 +100,17 @@ type ListReader interface {
 	// PackagesChanged returns when the result of Rebuilds last changed. No two changes may
 	// have the same second, because the time identifies the version of that list.
 	PackagesChanged(ctx context.Context) (time.Time, error)
-	// Link returns the attestation of the package with this id, in rebuilderd's format.
+	// Link returns the attestation of the package with this id, as an in-toto link in the
+	// format of rebuilderd, Arch Linux's rebuild server.
 	Link(ctx context.Context, id int32) ([]byte, error)
 	// OpenReleases returns the releases in the state building or held, in the order of
 	// their openings in the log.
 	OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, error)
 	// Listing is like Releases, but returns the cheaper short form of each release.
 	Listing(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Listed, error)
-	// Parts returns "any" or "all" for each given release that builds only the "any" or only the "all"
-	// packages of a Debian source.
+	// Parts returns "any" for each given release that builds only the
+	// architecture-dependent packages of a Debian source, and "all" for each that builds
+	// only the architecture-independent ones.
 	Parts(ctx context.Context, releases []attest.Digest) (map[attest.Digest]string, error)
 	// NextDeadlines lists at most limit releases in the state building or held, nearest
 	// deadline first.

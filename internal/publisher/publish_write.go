@@ -112,16 +112,17 @@ func (run *publishRun) changeListing() error {
 // the added files that are among them. tooOld names further files that were skipped before
 // they were added.
 //
-// A job may pass all its packages every time, so the report is only a warning, unless all
-// added files are too old. It is always a warning in the later rounds of a publication that
-// is split over several indexes, and on a remote, where the job still has to make its
-// release.
+// The report is an error only if all added files are too old, because a CI job may pass all
+// its packages every time. Even then it is only a warning in the later rounds of a
+// publication that is split over several indexes, and on a remote, where the job still has
+// to make its release.
 func (run *publishRun) dropOldVersions(tooOld []string) error {
 	passedOver := append(tooOld, run.repo.DropOldVersions()...)
 	if len(passedOver) == 0 {
 		return nil
 	}
-	// These files need no second warning that clients stay on a higher version.
+	// run.given feeds the warning that clients stay on a higher version. These files need
+	// no second warning.
 	run.given = slices.DeleteFunc(run.given, func(f repository.PackageFile) bool { return slices.Contains(passedOver, filepath.Base(f.Path)) })
 	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), abbreviateList(passedOver))
 	if len(passedOver) < len(run.request.Add) || run.request.isLaterRound || run.request.site.isRemote() {
@@ -205,7 +206,7 @@ func hasSignaturesOf(bundle *evidence.IndexBundle, path string) bool {
 func (run *publishRun) nextDate(ctx context.Context) (time.Time, error) {
 	date := run.repo.NextDate(time.Now())
 	switch wait := time.Until(date) - maxAhead; {
-	case wait <= time.Second: // Indexes are being published faster than one per second.
+	case wait <= time.Second: // normally no wait; a short one if indexes come faster than one per second
 		return date, retry.Sleep(ctx, wait)
 	case run.format.Undated: // An earlier index was dated by a wrong clock.
 		return time.Now().Truncate(time.Second), nil

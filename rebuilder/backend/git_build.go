@@ -38,7 +38,8 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		"REPROSIGN_INPUTS":  site.path(path.Join(inPath, inputsDir)),
 		"REPROSIGN_OUT":     site.path(outPath),
 		"SOURCE_DATE_EPOCH": strconv.FormatInt(c.committed.Unix(), 10),
-		// Compiled modules would get into sdists, and the order of sets into generated files.
+		// Without these, .pyc files would get into Python's source archives, and the random
+		// order of sets into generated files.
 		"PYTHONDONTWRITEBYTECODE": "1",
 		"PYTHONHASHSEED":          "0",
 	}
@@ -49,7 +50,8 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	}
 	if c.Go != nil {
 		maps.Copy(env, goEnvironment(site, ""))
-		// An image has a search path of its own, which only the shell knows.
+		// A container image has its own PATH, which only the shell knows. So prepend Go's
+		// directory there; env["PATH"] ends in a colon.
 		script = append(script, "export PATH="+words.ShellQuote(env["PATH"])+`"$PATH"`)
 		delete(env, "PATH")
 	}
@@ -66,7 +68,8 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	result, err := site.run(ctx, io.MultiWriter(log, tail), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
 	// The build failed, and the sandbox saw no fault of the machine, so look for the cause.
-	// In this case, err is set if site.run concluded that a program is missing.
+	// A non-nil err here means that site.run concluded that a program is missing. Prefer a
+	// more precise diagnosis to that error.
 	case failed(result) && result.Fault.Cause == "":
 		if err := checkHistorySufficed(site); err != nil {
 			return result, err
@@ -151,6 +154,8 @@ func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) e
 	return nil
 }
 
+// copyOutput copies the file name from built into dir, under its base name, and returns its
+// size. It fails if the file has more than limit bytes.
 func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int64) (int64, error) {
 	from, err := built.Open(name)
 	if err != nil {
