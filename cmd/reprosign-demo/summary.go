@@ -146,8 +146,8 @@ func votesLine(votes map[string]string) string {
 		by[votes[name]] = append(by[votes[name]], name)
 	}
 	var parts []string
-	for _, view := range slices.Sorted(maps.Keys(by)) {
-		parts = append(parts, view+": "+strings.Join(by[view], " "))
+	for _, result := range slices.Sorted(maps.Keys(by)) {
+		parts = append(parts, result+": "+strings.Join(by[result], " "))
 	}
 	return strings.Join(parts, "; ")
 }

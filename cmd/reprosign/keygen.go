@@ -14,7 +14,7 @@ import (
 
 func (a *app) keygenCommand() *cobra.Command {
 	var k setup.PartyKey
-	var out, private, output string
+	var out, existingKeyFile, output string
 	var nats bool
 	cmd := &cobra.Command{
 		Use:   "keygen (--role ROLE --name NAME | --nats) (--out FILE | --public FILE)",
@@ -38,15 +38,15 @@ and pass its .pub file to --public, and wherever else a key or an nkey seed is n
   reprosign keygen --public ~/.ssh/reprosign.pub --role admin --name gamma`,
 		Args: cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
-			if private == "" || k.Role != "" || nats {
+			if existingKeyFile == "" || k.Role != "" || nats {
 				return nil
 			}
 			return failure.Usagef("--public requires --role and --name, or --nats: the public key and its checksum include the name, which is not in the file")
 		},
 		RunE: a.runE(func(context.Context, []string) error {
 			file, publicKey := out, k.Create
-			if private != "" {
-				file, publicKey = private, k.Public
+			if existingKeyFile != "" {
+				file, publicKey = existingKeyFile, k.Public
 			}
 			public, err := publicKey(file)
 			if err != nil {
@@ -77,7 +77,7 @@ and pass its .pub file to --public, and wherever else a key or an nkey seed is n
 	cmd.MarkFlagsMutuallyExclusive("role", "nats")
 	cmd.MarkFlagsMutuallyExclusive("name", "nats")
 	cmd.MarkFlagsRequiredTogether("role", "name")
-	cmd.Flags().StringVar(&private, "public", "", "file with a private key, or with an OpenSSH public key, whose public key is printed")
+	cmd.Flags().StringVar(&existingKeyFile, "public", "", "file with a private key, or with an OpenSSH public key, whose public key is printed")
 	cmd.MarkFlagsOneRequired("out", "public")
 	cmd.MarkFlagsMutuallyExclusive("out", "public")
 	console.OutputFlag(cmd, &output, "text", "json")

@@ -117,8 +117,8 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 		return found, err
 	}
 	standings, err := b.standings.Standings(ctx, coordinator.Filter{Suite: q["suite"], Source: q["source"], Architecture: q["architecture"]}, maxLimit)
-	if low, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
-		return b.badgesOfSource(ctx, low)
+	if lowered, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
+		return b.badgesOfSource(ctx, lowered)
 	}
 	if err != nil {
 		return nil, err

@@ -297,11 +297,11 @@ func (i Installer) existingKey(a Addition) (Certificate, *signingkey.Existing, e
 		c, err := readCertificate(a.Certificate)
 		return c, nil, err
 	}
-	old, err := i.readKey(a.Import)
-	if old == nil {
+	imported, err := i.readKey(a.Import)
+	if imported == nil {
 		return Certificate{}, nil, err
 	}
-	return Certificate{Certificate: old.Certificate()}, old, nil
+	return Certificate{Certificate: imported.Certificate()}, imported, nil
 }
 
 // addExisting implements [Installer.add] for an item that the policy in force already has.

@@ -29,7 +29,7 @@ var databaseName = regexp.MustCompile(`^(.+)\.db(\.tar(?:\.(?:gz|bz2|xz|zst|lrz|
 // options cannot be combined.
 func parsePacmanCall(command []string) (*pacmanCall, error) {
 	c := &pacmanCall{tool: command[0]}
-	var words []string
+	var operands []string
 	for i := 1; i < len(command); i++ {
 		switch word := command[i]; word {
 		case "-s", "--sign", "--include-sigs": // ignored: the signer signs, and refuses signatures in entries
@@ -44,22 +44,22 @@ func parsePacmanCall(command []string) (*pacmanCall, error) {
 			if strings.HasPrefix(word, "-") {
 				c.options = append(c.options, word)
 			} else {
-				words = append(words, word)
+				operands = append(operands, word)
 			}
 		}
 	}
-	if len(words) == 0 {
+	if len(operands) == 0 {
 		return nil, fmt.Errorf("%w: %s needs a database, such as core.db.tar.gz", ErrUsage, c.tool)
 	}
-	parts := databaseName.FindStringSubmatch(filepath.Base(words[0]))
+	parts := databaseName.FindStringSubmatch(filepath.Base(operands[0]))
 	if parts == nil {
-		return nil, fmt.Errorf("%w: %s is not the name of a database, such as core.db.tar.gz", ErrUsage, words[0])
+		return nil, fmt.Errorf("%w: %s is not the name of a database, such as core.db.tar.gz", ErrUsage, operands[0])
 	}
 	c.name = parts[1]
 	c.ending = parts[2]
-	c.packages = words[1:]
+	c.packages = operands[1:]
 	var err error
-	c.dir, err = filepath.Abs(filepath.Dir(words[0]))
+	c.dir, err = filepath.Abs(filepath.Dir(operands[0]))
 	return c, err
 }
 
