@@ -29,7 +29,7 @@ const (
 	tenLettersWidth = 64
 )
 
-// The colors of badges.
+// The colors of badges: green, brown and gray.
 const badgeGood, badgeNotice, badgeCalm = "#14643f", "#7a4a05", "#4c5654"
 
 var badgeParameters = parameters{
@@ -51,9 +51,8 @@ type badgeContent struct {
 	rating   standing.Rating // how the version counts in the reproducibility rate; may be empty
 }
 
-// badness returns a rank that is higher for a worse outcome: first by result, then by
-// comparison. A version that is withdrawn according to its rating, or not reproduced
-// according to its comparison, ranks highest.
+// badness returns a rank that is higher for a worse outcome. It ranks by result, and then
+// by comparison. A version that was withdrawn, or whose builds disagree, ranks highest.
 func (c badgeContent) badness() int {
 	results := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
 	comparisons := []standing.Comparison{"", standing.Reproduced, standing.PartlyCompared, standing.BuiltOnce}
@@ -130,8 +129,8 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	compared, err := b.rates.Reproductions(ctx, ids)
 	for _, s := range standings {
 		var rating standing.Rating
-		// A refused release is one of a later version than the published one that ended
-		// unsigned.
+		// If s is the release of a later version than the published one, and ended
+		// unsigned, take the rating that published has for it.
 		if i := slices.IndexFunc(published, func(v standing.PublishedVersion) bool { return v.Refused.Release == s.Release }); i >= 0 {
 			rating = published[i].Refused.Rating
 		}
@@ -149,8 +148,8 @@ var resultsOfRatings = map[standing.Rating]coordinator.Result{
 	standing.RatedFailed: coordinator.ResultFailed, standing.RatedNotRebuilt: coordinator.ResultWaiting,
 }
 
-// badgesOfPublished returns the badge contents for those entries of published that have a
-// published version.
+// badgesOfPublished returns a badge content for each release behind an entry of published,
+// and one for each published version that has no release.
 func (b *Board) badgesOfPublished(ctx context.Context, published []standing.PublishedVersion) ([]badgeContent, error) {
 	var ids []attest.Digest
 	for _, v := range published {

@@ -107,9 +107,9 @@ func (run *publishRun) rollsBack(e repoindex.Entry) bool {
 	return run.request.IsRollback && slices.Contains(run.request.Remove, path.Base(e.File))
 }
 
-// renewsSignature reports whether e is an rpm that is signed by a current key, and that the
-// remote serves without such a signature. The reverse change is never carried over, because
-// a thief could request it.
+// renewsSignature reports whether e is an rpm that is signed by a current key, while the
+// remote serves the same package without such a signature. A change back to an outdated key
+// is never carried over, because a thief could request it.
 func (run *publishRun) renewsSignature(e repoindex.Entry) bool {
 	current := artifactCertificates(&run.Policy.Policy)
 	hasCurrentKey := func(e repoindex.Entry) bool {

@@ -58,8 +58,9 @@ func AddLost(directory string, lost attest.Lost) error {
 	return durable.Install(filepath.Join(directory, LostFile), data, fileMode)
 }
 
-// Merge joins lists, and returns each item once. It leaves out names that no release or tag can have,
-// because an index may list files with such names.
+// Merge joins lists, and returns each item once. It drops the names that fail
+// [attest.LostName.Check]. Such names can come from an index, but no release or tag can
+// have them.
 func Merge(lists ...attest.Lost) (all attest.Lost) {
 	names := map[Name]bool{}
 	withdrawals := map[attest.Digest]int{} // index in all.Withdrawals, by ID

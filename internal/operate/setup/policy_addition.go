@@ -197,7 +197,7 @@ type policyItem struct {
 	what         string // a description for the user
 	suite        string
 	present      []string // fingerprints of its certificates, if the policy in force has it
-	noClients    bool     // no existing clients must trust its key
+	noClients    bool     // no existing client needs to trust its key
 	signsRPMs    bool     // rpm must be able to use its key
 	needsUpgrade bool     // it raises the policy to [rpmIndexFormat]
 	key          func(owner string) SigningKey
