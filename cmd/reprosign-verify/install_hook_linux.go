@@ -95,7 +95,7 @@ func titleOf(v installcheck.Verdict) string {
 // returns the number of refused packages.
 func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 	refused := map[packageFile]bool{}
-	var advised []string // many packages may have the same reason
+	var printedHints []string // many packages may have the same reason
 	for _, v := range verdicts {
 		title := titleOf(v)
 		switch {
@@ -103,8 +103,8 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 			refused[fileOf(v)] = true
 			a.Say("error", fmt.Sprintf("%s is refused: %v", title, v.Err))
 			for _, hint := range failure.Advice(v.Err) {
-				if !slices.Contains(advised, hint) {
-					advised = append(advised, hint)
+				if !slices.Contains(printedHints, hint) {
+					printedHints = append(printedHints, hint)
 					a.Hintf("%s", hint)
 				}
 			}
@@ -153,12 +153,12 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 			insecure = "; insecure policy"
 		}
 	}
-	compared := "; reproduced"
+	comparison := "; reproduced"
 	if len(builtOnce) > 0 {
-		compared = verifycmd.BuiltOnce(len(builtOnce), len(rebuilt))
+		comparison = verifycmd.BuiltOnce(len(builtOnce), len(rebuilt))
 	}
 	if operators != nil {
 		a.Printf("%s: verified%s: %s from %s, built by at least %s%s%s", installcheck.OwnPackage, unwitnessed,
-			words.Count(len(rebuilt), "package"), words.And(repositories), words.Count(slices.Min(operators), "operator"), compared, insecure)
+			words.Count(len(rebuilt), "package"), words.And(repositories), words.Count(slices.Min(operators), "operator"), comparison, insecure)
 	}
 }

@@ -32,18 +32,18 @@ func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, dige
 	}
 	// Derived values are found through a name's source and version. A name that is known
 	// only from an index has neither.
-	decided := slices.IndexFunc(lost.Names, func(n attest.LostName) bool { return n.Source != "" })
-	if decided < 0 {
+	withSource := slices.IndexFunc(lost.Names, func(n attest.LostName) bool { return n.Source != "" })
+	if withSource < 0 {
 		return nil
 	}
 	// Use only the first such name, because files with other bytes can have the same
 	// derived value.
-	named := lost.Names[decided]
-	version, err := fetchLost(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
+	named := lost.Names[withSource]
+	versionLost, err := fetchLost(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
 	if err != nil {
 		return err
 	}
-	return r.addNames(ctx, conn, namesOfSameFile(version.Names, named))
+	return r.addNames(ctx, conn, namesOfSameFile(versionLost.Names, named))
 }
 
 // addBlockingFile adds the withdrawn file that has ended the release s, if a restore has
@@ -54,13 +54,13 @@ func (r *affectedFiles) addBlockingFile(ctx context.Context, conn *bus.Conn, s *
 	if file == "" {
 		return nil
 	}
-	version, err := fetchLost(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
+	versionLost, err := fetchLost(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
 	if err != nil {
 		return err
 	}
-	for _, n := range version.Names {
+	for _, n := range versionLost.Names {
 		if outputname.Short(n.Name) == file {
-			return r.addNames(ctx, conn, namesOfSameFile(version.Names, n))
+			return r.addNames(ctx, conn, namesOfSameFile(versionLost.Names, n))
 		}
 	}
 	return nil
