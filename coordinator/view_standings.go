@@ -13,7 +13,7 @@ import (
 // which are requests with different recipes. Withdrawn releases do not count, nor do tries
 // that another try has replaced.
 type Standing struct {
-	Listed // of Releases, the one that determines Result
+	Listed // the release in Releases that determines Result
 
 	Result   Result          // ResultEqual, ResultDiffers, ResultFailed or ResultWaiting
 	Releases []attest.Digest // the releases that count; two if a Debian source is built in parts
@@ -35,8 +35,8 @@ type StandingCount struct {
 // rankingStore is the part of a [Store] that keeps the standings of packages.
 type rankingStore interface {
 	// Rank updates the standings and the published versions of the packages whose releases
-	// have changed, for up to limit releases each. n is zero if there was nothing to do, or
-	// if another replica is doing the work.
+	// have changed. Each of the two updates handles up to limit releases. n is zero if
+	// there was nothing to do, or if another replica is doing the work.
 	Rank(ctx context.Context, limit int) (n int, err error)
 }
 

@@ -48,7 +48,7 @@ func (p *Published) extend(key crypto.Signer, now, until time.Time) (*Published,
 	if !created.Before(c.expires) {
 		created = c.expires.Add(-time.Second)
 	}
-	if !created.After(c.renewed) { // the newest self-signature applies, so its time must be unique
+	if !created.After(c.renewed) { // the newest self-signature applies, so the new one must be later than the last
 		created = c.renewed.Add(time.Second)
 	}
 	added := certPackets{primary: part{packet: p.primary.packet}}
@@ -99,7 +99,8 @@ func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, err
 		if err != nil {
 			return nil, err
 		}
-		const framing = 64 // the packet's header and lengths, time and issuer
+		const framing = 64 // the packet's header and lengths, time and issuer, in bytes
+		// The signature value consists of a number of integers of one width.
 		size += framing + len(subpackets) + c.primary.integers*c.primary.width
 		if len(id.signatures) >= maxSelfSignatures || size > MaxCertificate {
 			return nil, fmt.Errorf("it has no room for more self-signatures (at most %d for each user id, and %d bytes); rotate to a new key", maxSelfSignatures, MaxCertificate)

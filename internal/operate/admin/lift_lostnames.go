@@ -15,18 +15,20 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// addByLostNames adds the files that digest stands for according to the lost names. A lost
-// name ([attest.LostName]) binds a file name to its content after a restore from a backup
-// has lost the decision about the file.
+// addByLostNames adds the files that the lost names associate with digest. A lost name
+// ([attest.LostName]) binds a file name to its content after a restore from a backup has
+// lost the decision about the file.
 //
-// If digest identifies a file, it adds the file and its derived values, which rebuilders
-// compute from it, such as an rpm header. If digest identifies a lost withdrawal that was
-// lifted, it adds that withdrawal's files, which can have withdrawals of their own.
+// If digest identifies a file, addByLostNames adds the file and its derived values, which
+// rebuilders compute from it, such as an rpm header. If digest identifies a lost withdrawal
+// that was lifted (canceled), it adds that withdrawal's files, which can have withdrawals
+// of their own.
 func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
 	lost, err := fetchLost(ctx, conn, digest)
 	if err != nil {
 		return err
 	}
+	// No name has this digest, so it does not identify a file.
 	if !slices.ContainsFunc(lost.Names, func(n attest.LostName) bool { return n.SHA256 == digest }) {
 		return r.addNames(ctx, conn, lost.Names)
 	}
@@ -46,9 +48,9 @@ func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, dige
 	return r.addNames(ctx, conn, namesOfSameFile(versionLost.Names, named))
 }
 
-// addBlockingFile adds the withdrawn file that has ended the release s, if a restore has
-// lost the file's decision. The status of such a release has no digests, but its reason
-// names the file.
+// addBlockingFile adds the withdrawn file because of which the release s was stopped, if a
+// restore has lost the file's decision. The status of such a release has no digests, but
+// its reason names the file.
 func (r *affectedFiles) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.ReleaseStatus) error {
 	file := blockingFile(s)
 	if file == "" {

@@ -47,7 +47,8 @@ func (p *part) hasStolenKey(newest *policy.Policy) bool {
 	if err != nil {
 		return false
 	}
-	// The largest log index matches a declaration whenever it takes effect.
+	// Ask about the largest log index, so that a declaration matches no matter from which
+	// entry it applies.
 	_, stolen := newest.StolenAt(key.VerifierKey, math.MaxInt64)
 	return stolen
 }

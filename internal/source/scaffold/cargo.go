@@ -23,9 +23,11 @@ func describeIgnoredCargo(t *tree) string {
 var vendoredCrates = regexp.MustCompile(`(?m)^\s*replace-with\s*=\s*["']vendored-sources["']`)
 
 // draftCargo is the template for Rust projects. It drafts a build file that makes the
-// .crate files of the published crates, and archives of their programs. It returns nil if
-// there is nothing to release.
+// .crate files of the published crates, and archives of their programs. A crate is
+// "published" if its Cargo.toml allows publishing it to a registry. draftCargo returns nil
+// if there is nothing to release.
 func draftCargo(t *tree) (*draft, error) {
+	// Refuse a subdirectory that belongs to a workspace at the top of the tree.
 	if err := t.checkNoMember("Cargo.toml", cargoLock); err != nil {
 		return nil, err
 	}
@@ -44,6 +46,7 @@ func draftCargo(t *tree) (*draft, error) {
 	if t.has(cargoLock) || slices.ContainsFunc(all, (*crate).hasDependencies) {
 		lockedFlag = " --locked"
 	}
+	// Unless the dependencies are vendored, rebuilders download them from the lock file.
 	if lockedFlag != "" && !vendoredCrates.MatchString(t.code(".cargo/config.toml", ".cargo/config")) {
 		d.locks = []string{cargoLock}
 	}
@@ -79,9 +82,9 @@ for crate in %s; do
   printf '{"files":{},"package":"%%.64s"}' "$(sha256sum "$file")" >"target/vendor/$(basename "$file" .crate)/.cargo-checksum.json"
 done`
 
-// packageCrates adds the commands that package the published crates among released, after
-// the published crates of the workspace that they depend on. lockedFlag is " --locked" or
-// empty.
+// packageCrates adds the commands that package the published crates among released. Before
+// each, it packages the published crates of the workspace (all) that the crate depends on.
+// Only the crates in released become outputs. lockedFlag is " --locked" or empty.
 func (d *draft) packageCrates(released, all []*crate, lockedFlag string) {
 	unvisited := map[string]*crate{}
 	for _, c := range all {
@@ -120,7 +123,8 @@ func (d *draft) packageCrates(released, all []*crate, lockedFlag string) {
 	}
 }
 
-// crateTools maps common crates to the system packages that they need.
+// crateTools maps common crates to the system packages that they need. The patterns are
+// regular expressions for the crates' quoted names in Cargo.lock.
 var crateTools = []tool{
 	{`"pkg-config"`, "pkgconf"},
 	{`"openssl-sys"`, "libssl-dev"},
