@@ -204,8 +204,8 @@ func (p pacman) newEntry(content io.Reader, file string, d packaging.Description
 	return indexEntry{name: d.Name, version: d.Version, file: file, size: strconv.FormatInt(size, 10), text: text.String()}, nil
 }
 
-func (p pacman) parse(l indexEntry) (entry repoindex.Entry, err error) {
-	database, err := encodeDatabase([]indexEntry{l}, time.Time{}, false)
+func (p pacman) parse(pkg indexEntry) (entry repoindex.Entry, err error) {
+	database, err := encodeDatabase([]indexEntry{pkg}, time.Time{}, false)
 	if err != nil {
 		return entry, err
 	}
@@ -240,8 +240,8 @@ func (p pacman) read(dir string) (packages []indexEntry, date, until time.Time, 
 	if err != nil {
 		return nil, date, until, fmt.Errorf("%s: %w", p.indexName(), err)
 	}
-	for i, l := range packages {
-		packages[i].contents = contents[l.directory()+"files"]
+	for i, pkg := range packages {
+		packages[i].contents = contents[pkg.directory()+"files"]
 	}
 	return packages, date, until, nil
 }
@@ -293,13 +293,13 @@ func eachMember(archive io.Reader, each func(*tar.Header, io.Reader) error) erro
 
 // write writes the database as a plain archive, and the much larger files database packed.
 func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, date, _ time.Time, find func(string) string) error {
-	for i, l := range packages {
-		if l.contents != "" {
+	for i, pkg := range packages {
+		if pkg.contents != "" {
 			continue
 		}
 		var err error
-		if packages[i].contents, err = contentsOf(find(l.file)); err != nil {
-			return fmt.Errorf("listing the files in %s: %w", l.file, err)
+		if packages[i].contents, err = contentsOf(find(pkg.file)); err != nil {
+			return fmt.Errorf("listing the files in %s: %w", pkg.file, err)
 		}
 	}
 	database, err := encodeDatabase(packages, date, false)
@@ -337,11 +337,11 @@ func encodeDatabase(packages []indexEntry, date time.Time, withFiles bool) ([]by
 			_, err = io.WriteString(members, text)
 		}
 	}
-	for _, l := range packages {
-		add(tar.TypeDir, directoryMode, l.directory(), "")
-		add(tar.TypeReg, fileMode, l.directory()+"desc", l.text)
+	for _, pkg := range packages {
+		add(tar.TypeDir, directoryMode, pkg.directory(), "")
+		add(tar.TypeReg, fileMode, pkg.directory()+"desc", pkg.text)
 		if withFiles {
-			add(tar.TypeReg, fileMode, l.directory()+"files", l.contents)
+			add(tar.TypeReg, fileMode, pkg.directory()+"files", pkg.contents)
 		}
 	}
 	if len(packages) == 0 { // some member must carry the date, and pacman ignores directories

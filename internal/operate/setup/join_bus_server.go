@@ -39,7 +39,7 @@ func (p Place) natsKey() string { return p.Private(busName, "server.pem") }
 
 // addServer adds nats-server to the plan m. It also returns the wanted content of the
 // server's files, because a plan does not replace files that exist.
-func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]fileContent, error) {
+func (h busHost) addServer(ctx context.Context, plan *rolePlan) ([]fileContent, error) {
 	o, err := h.serverOptions(ctx)
 	if err != nil {
 		return nil, err
@@ -63,11 +63,11 @@ func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]fileContent, err
 		return nil, err
 	}
 	file := h.Public(natsSettings)
-	m.Files = slices.Insert(m.Files, 0,
+	plan.Files = slices.Insert(plan.Files, 0,
 		File{h.natsKey(), "TLS key and certificate of the server", private, func(context.Context) ([]byte, error) { return key, nil }},
 		File{file, "settings of " + natsProgram, public, func(context.Context) ([]byte, error) { return []byte(text), nil }})
-	m.Services = slices.Insert(m.Services, 0, Service{natsName, natsUnit, addresses})
-	m.processes = slices.Insert(m.processes, 0, Process{Name: natsName, Program: natsProgram, Args: []string{"--config", file}})
+	plan.Services = slices.Insert(plan.Services, 0, Service{natsName, natsUnit, addresses})
+	plan.processes = slices.Insert(plan.processes, 0, Process{Name: natsName, Program: natsProgram, Args: []string{"--config", file}})
 	return []fileContent{{Path: h.natsKey(), Data: key, Mode: private}, {Path: file, Data: []byte(text), Mode: public}}, nil
 }
 
