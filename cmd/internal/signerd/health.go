@@ -83,7 +83,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	if !deviceWorks && err == nil && len(settingsFindings) > 0 {
 		ofDevice[0].Advice = settingsFindings[0].Advice // the settings changed, so waiting does not help
 	}
-	held, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, deviceWorks)
+	certificates, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, deviceWorks)
 	// findings[0] is logFinding. A signer that has halted, or is still reading the log, may
 	// not know the newest policy, so the checks that need the policy are then skipped.
 	checkpoint, newest, err := e.logCopy.Verified(ctx)
@@ -91,11 +91,11 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 		e.checkpoint.Store(&checkpoint)
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
-		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, held, now),
+		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, certificates, now),
 			e.examineSecureBoot(ctx, &newest.Policy, keyUses(configured), deviceWorks), health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
-	unlogged := e.examineRevocations(ctx, keyUses(configured).OpenPGP)
-	return health.Merge(findings, unusable, unlogged, ofDevice, settingsFindings)
+	unloggedRevocations := e.examineRevocations(ctx, keyUses(configured).OpenPGP)
+	return health.Merge(findings, unusable, unloggedRevocations, ofDevice, settingsFindings)
 }
 
 // examineLog makes the ledger catch up with the log, and returns a finding about the
@@ -152,20 +152,20 @@ func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Ce
 	}
 	revocations := e.revocations()
 	for _, c := range configured {
-		file, err := keyhealth.ReadCertificate(c.File, revocations)
+		fromFile, err := keyhealth.ReadCertificate(c.File, revocations)
 		if err != nil {
 			unusable = append(unusable, keyhealth.Unusable(c.File, err))
 			continue
 		}
 		// i is negative if the certificate is not among those found so far, which means
 		// that the signer has not loaded it.
-		i := slices.IndexFunc(held, func(h keyhealth.Held) bool { return h.Fingerprint() == file.Fingerprint() })
-		if i >= 0 {
-			held[i].File = c.File
+		heldAt := slices.IndexFunc(held, func(h keyhealth.Held) bool { return h.Fingerprint() == fromFile.Fingerprint() })
+		if heldAt >= 0 {
+			held[heldAt].File = c.File
 		}
-		if file.Revoked {
-			if i < 0 {
-				held = append(held, file)
+		if fromFile.Revoked {
+			if heldAt < 0 {
+				held = append(held, fromFile)
 			}
 			continue
 		}
@@ -175,18 +175,18 @@ func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Ce
 		}
 		err = key.ErrUnavailable
 		if deviceWorks {
-			err = e.checkKey(ctx, c.Key, file.Certificate, i >= 0)
+			err = e.checkKey(ctx, c.Key, fromFile.Certificate, heldAt >= 0)
 		}
 		switch {
-		case i >= 0 && isKeyFault(err):
-			held[i].KeyFault = err
-		case i < 0 && isKeyFault(err):
-			file.KeyFault = err
-			held = append(held, file)
-		case i < 0 && isTemporary(err):
-			held = append(held, file) // it is loaded when the device is back
-		case i < 0 && err == nil && errFile == nil:
-			held = append(held, file) // The device is back, and the loader tries again within seconds.
+		case heldAt >= 0 && isKeyFault(err):
+			held[heldAt].KeyFault = err
+		case heldAt < 0 && isKeyFault(err):
+			fromFile.KeyFault = err
+			held = append(held, fromFile)
+		case heldAt < 0 && isTemporary(err):
+			held = append(held, fromFile) // it is loaded when the device is back
+		case heldAt < 0 && err == nil && errFile == nil:
+			held = append(held, fromFile) // The device is back, and the loader tries again within seconds.
 		}
 	}
 	return held, unusable
