@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Paths inside the sandbox during an installation. dpkg's database at dpkgPath is then in
-// memory, and the root directory's own /var/lib/dpkg is mounted at dpkgDisk. packagesPath
-// shows the package cache.
+// Paths inside the sandbox during an installation. The package cache is mounted at
+// packagesPath. dpkg's database at dpkgPath is in memory, and the root directory's own
+// /var/lib/dpkg is mounted at dpkgDisk.
 const (
 	packagesPath = "/run/packages"
 	dpkgPath     = "/var/lib/dpkg"
@@ -41,8 +41,9 @@ const keepUnmerged = `mkdir -p etc
 echo 'this system will not be supported in the future' >etc/unsupported-skip-usrmerge-conversion
 `
 
-// startDebian gives the unpacked files to root and writes the host name. It runs before
-// installDebianPackages in the first stage, which starts from an empty directory.
+// startDebian makes root the owner of the unpacked files, and writes the host name.
+// Packages are installed in stages. This script runs before installDebianPackages in the
+// first stage, which starts from an empty directory.
 const startDebian = `set -e
 find / -xdev \( -path /dev -o -path /proc -o -path /run -o -path /tmp \) -prune -o -exec chown -h 0:0 {} +
 chown -hR 0:0 /run/dpkg
@@ -68,8 +69,8 @@ find /run/dpkg -mindepth 1 -delete
 cp -a /var/lib/dpkg/. /run/dpkg/
 `
 
-// debianInstaller installs Debian packages. In steps, the group matches dpkg's error
-// messages, see [stepPattern].
+// debianInstaller installs Debian packages. The capturing group in its pattern steps
+// matches dpkg's error messages; see [stepPattern].
 var debianInstaller = installer{
 	relations: debianRelations,
 	bases:     debianBases,
@@ -78,10 +79,10 @@ var debianInstaller = installer{
 	steps:     stepPattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
 }
 
-// debianBases returns the packages of three bases, the cached intermediate root directories
-// that lists share: the essential packages, the packages that every package build needs,
-// and those that nearly every build needs. The first base also gets the packages that
-// [usrLayout] looks at.
+// debianBases returns the packages of three bases: the essential packages, the packages
+// that every package build needs, and those that nearly every build needs. A base is the
+// cached root directory after one stage, which different package lists can share. The first
+// base also gets the packages that [usrLayout] looks at.
 func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
 	if essential == nil {
 		return nil, fmt.Errorf("%w: no package is marked as essential; the list lacks the base system", ErrInstall)

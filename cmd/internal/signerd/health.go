@@ -81,7 +81,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	ofDevice := deviceFindings(deviceErr, e.settings.NetHSM.URL != "")
 	deviceWorks := health.Worst(ofDevice) != health.Stopped
 	if !deviceWorks && err == nil && len(settingsFindings) > 0 {
-		ofDevice[0].Advice = settingsFindings[0].Advice // the settings changed, so waiting does not help
+		ofDevice[0].Advice = settingsFindings[0].Advice // the settings are readable but have changed, so waiting does not help
 	}
 	certificates, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, deviceWorks)
 	// findings[0] is logFinding. A signer that has halted, or is still reading the log, may
@@ -157,8 +157,8 @@ func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Ce
 			unusable = append(unusable, keyhealth.Unusable(c.File, err))
 			continue
 		}
-		// i is negative if the certificate is not among those found so far, which means
-		// that the signer has not loaded it.
+		// heldAt is negative if the certificate is not among those found so far, which
+		// means that the signer has not loaded it.
 		heldAt := slices.IndexFunc(held, func(h keyhealth.Held) bool { return h.Fingerprint() == fromFile.Fingerprint() })
 		if heldAt >= 0 {
 			held[heldAt].File = c.File
@@ -173,6 +173,8 @@ func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Ce
 		if errFile != nil {
 			unusable = append(unusable, keyhealth.Unusable(c.File, errFile)) // an earlier version may still sign
 		}
+		// From here on, err is the state of the certificate's key. Without a working
+		// device, treat the key as temporarily unavailable.
 		err = key.ErrUnavailable
 		if deviceWorks {
 			err = e.checkKey(ctx, c.Key, fromFile.Certificate, heldAt >= 0)

@@ -55,9 +55,9 @@ type listing struct {
 
 	// certificate is the fingerprint whose signatures are listed.
 	certificate string
-	// suites has a key for each release ID and decision digest for which the certificate
-	// has signed. The values are empty until the second pass stores the suite of each
-	// release.
+	// suites is the set of statements under which the certificate has signed: release IDs,
+	// and the digests of decisions about indexes and approvals. The values are empty until
+	// the second pass stores the suite of each release.
 	suites map[attest.Digest]string
 	// These count the printed lines of each kind.
 	files, indexes, approved int
@@ -89,8 +89,9 @@ func (l *listing) collect(f translog.Fact) error {
 	return nil
 }
 
-// print is the second pass. It prints the decisions that collect has found. For a release,
-// the opening comes first and provides the suite.
+// print is the second pass. It prints the decisions that collect has found, and skips
+// invalid entries. A release begins with its opening, a statement whose digest is the
+// release ID. The opening precedes the decision in the log, and provides the suite.
 func (l *listing) print(f translog.Fact) error {
 	_, signed := l.suites[f.Statement]
 	switch {

@@ -96,6 +96,7 @@ func checkReason(reason string) error {
 	return nil
 }
 
+// seal signs the statement of a with key, and returns it in a new envelope.
 func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {
 	if a.Names != nil {
 		return a.Names.Seal(key)

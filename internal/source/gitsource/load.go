@@ -48,7 +48,8 @@ func (r packRequest) describe() string {
 type finder func(context.Context, packRequest) (string, error)
 
 // loader builds a [Tree] from packs. It validates each object and path on the way, and
-// charges it to the budgets.
+// charges it to the budgets, which limit the size of a source. For example, the budget
+// checkout limits the total bytes of the packs and files.
 type loader struct {
 	*budgets
 	tree     *Tree
@@ -72,8 +73,9 @@ type position struct {
 	depth, nesting int
 }
 
-// load builds the tree of commit from the packs that find returns. It makes the checks of
-// [Open], except that it cannot detect surplus packs.
+// load builds the tree of commit from the packs that find returns. tag is the released tag,
+// or "". selector chooses which submodules and history to load, and may be nil. load makes
+// the checks of [Open], except that it cannot detect surplus packs.
 func load(ctx context.Context, commit, tag string, selector Selector, find finder) (*Tree, error) {
 	if !objectID.MatchString(commit) {
 		return nil, malformed("%.100q is not the full id of a commit", commit)
@@ -127,8 +129,8 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	return l.checkLFS(selection)
 }
 
-// loadPack returns the pack that want requests, and charges its size to the checkout.
-// Submodules with the same commit share one pack, which is read once.
+// loadPack returns the pack that want requests, and charges its size to the checkout
+// budget. Submodules with the same commit share one pack, which is read once.
 func (l *loader) loadPack(ctx context.Context, want packRequest) (*pack, error) {
 	p := l.tree.packs[want.commit]
 	if p == nil {
