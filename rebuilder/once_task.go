@@ -72,8 +72,8 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 // final statement is first deposited: the coordinator stores an encrypted copy, and the
 // first copy wins. deliverFinalStatement builds only if it finds a final statement neither
 // in the spool nor at the coordinator.
-func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool, err error) {
-	ctx := context.WithoutCancel(builds)
+func (r *run) deliverFinalStatement(buildCtx context.Context, j *job) (ended bool, err error) {
+	ctx := context.WithoutCancel(buildCtx)
 	_, hasFinal, err := r.Spool.LastWord(j.id)
 	if err != nil {
 		return false, err
@@ -91,11 +91,11 @@ func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool,
 	if err != nil {
 		return false, fmt.Errorf("asking for an earlier statement: %w", err)
 	}
-	own := false
+	isOwnDeposit := false
 	if hasFinalStatement(stored) {
 		err = r.adoptDeposit(j, stored)
 	} else {
-		own, err = r.produceAndDeposit(builds, j, deposit)
+		isOwnDeposit, err = r.produceAndDeposit(buildCtx, j, deposit)
 	}
 	if fault, ok := errors.AsType[*faultError](err); ok {
 		return false, r.reportFault(ctx, j, fault.report, stored.Faults)
@@ -103,7 +103,7 @@ func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool,
 	if err != nil {
 		return false, err
 	}
-	if own {
+	if isOwnDeposit {
 		return r.sendAndReport(ctx, j, "this run")
 	}
 	return r.sendAndReport(ctx, j, "another run")
@@ -111,7 +111,7 @@ func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool,
 
 // produceAndDeposit builds j or reuses a result, and then signs and deposits the final
 // statement. own is false if another run's deposit came first.
-func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc) (own bool, err error) {
+func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc) (isOwnDeposit bool, err error) {
 	res, err := r.produce(ctx, j)
 	if _, isFault := errors.AsType[*faultError](err); err == nil || isFault {
 		r.mu.Lock()
@@ -186,7 +186,7 @@ func (r *run) send(ctx context.Context, release attest.Digest) error {
 	if err != nil {
 		return err
 	}
-	limit := time.Now().Add(r.Patience)
+	deadline := time.Now().Add(r.Patience)
 	var published time.Time
 	for pauses := (retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}); ; {
 		if time.Since(published) > resendPause {
@@ -201,9 +201,9 @@ func (r *run) send(ctx context.Context, release attest.Digest) error {
 		switch {
 		case !r.Spool.Waiting(v.Statement()):
 			return nil
-		case err != nil && (bus.KindOf(err) != bus.KindUnavailable || time.Now().After(limit)):
+		case err != nil && (bus.KindOf(err) != bus.KindUnavailable || time.Now().After(deadline)):
 			return fmt.Errorf("delivering the statement: %w", err)
-		case time.Now().After(limit):
+		case time.Now().After(deadline):
 			return bus.Errorf(bus.KindUnavailable, "the coordinator gave no receipt for the statement within %v", r.Patience)
 		case err != nil:
 			r.Log.WarnContext(ctx, "delivering the statement failed, retrying", slog.Any("release", release), slog.Any("reason", err))

@@ -118,7 +118,7 @@ func localFormat(path string) (policy.IndexFormat, bool) {
 
 // ParseTarget parses arg, for which [IsTarget] must be true. machine and b are the user's
 // other options, and may be zero. It returns a usage error if they contradict arg.
-func ParseTarget(arg, machine string, b archive.Build) (archive.Target, error) {
+func ParseTarget(arg, machine string, build archive.Build) (archive.Target, error) {
 	var t archive.Target
 	var err error
 	if purl.Is(arg) {
@@ -136,7 +136,7 @@ func ParseTarget(arg, machine string, b archive.Build) (archive.Target, error) {
 		return archive.Target{}, err
 	}
 	t.Machine = machine
-	t.Build = b
+	t.Build = build
 	err = f.complete(&t, arg)
 	return t, err
 }
