@@ -31,7 +31,7 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 		r.countTask(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
 		return true, nil
 	}
-	r.awaitReservation(j) // another slot may be building an earlier attempt, whose result can be reused
+	r.awaitReservation(j) // a concurrent task may be building an earlier attempt, whose result can be reused
 	defer r.freeRequest(j.opening.Request)
 	ended, err = r.deliverFinalStatement(ctx, j)
 	switch {
@@ -66,7 +66,7 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 
 // deliverFinalStatement delivers the rebuilder's one final statement about j's release: its
 // vote, or its report that the build failed or timed out. ended is false if the task must
-// be left to the next run.
+// be left to the next run. Canceling buildCtx cancels the build, but not the delivery.
 //
 // A run may start with an empty spool (its directory of tasks and statements). So each
 // final statement is first deposited: the coordinator stores an encrypted copy, and the
@@ -110,7 +110,7 @@ func (r *run) deliverFinalStatement(buildCtx context.Context, j *job) (ended boo
 }
 
 // produceAndDeposit builds j or reuses a result, and then signs and deposits the final
-// statement. own is false if another run's deposit came first.
+// statement. isOwnDeposit is false if another run's deposit came first.
 func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc) (isOwnDeposit bool, err error) {
 	res, err := r.produce(ctx, j)
 	if _, isFault := errors.AsType[*faultError](err); err == nil || isFault {

@@ -47,14 +47,14 @@ type endpoint struct {
 	callerRole Role
 }
 
-// service runs handlers for requests. Requests and replies are JSON; a problem
-// is both in the reply's member "error" and, for the tools of NATS, in the
-// headers that its micro services use.
+// service runs handlers for requests. Requests and replies are JSON. If a request fails,
+// the error is both in the reply's member "error" and, for NATS tools, in the error headers
+// of NATS micro services.
 type service struct {
 	conn    *Conn
 	ctx     context.Context //nolint:containedctx // requests come from NATS, which knows no contexts
 	mu      sync.Mutex
-	ended   bool // no request is begun any more
+	ended   bool // begin accepts no more requests
 	running sync.WaitGroup
 }
 
@@ -98,6 +98,7 @@ func (s *service) newReceiver(e endpoint) func(subject, reply string, header nat
 			return
 		}
 		r := request{subject, reply, s.conn.nc.Stats().Reconnects, header.Get(codesHeader)}
+		// Reply at once to a probe, or to a request that this replica declines.
 		if state := s.conn.replica.stateReply(header); state != nil {
 			s.publish(r, state)
 			return
@@ -121,12 +122,14 @@ func (s *service) newReceiver(e endpoint) func(subject, reply string, header nat
 	}
 }
 
+// The reasons for refusing a request.
 const (
 	stopping = "service is stopping; try again"
 	tooMany  = "too many requests; try again"
 )
 
-// limiter enforces the limits of an endpoint on concurrent and on queued requests.
+// limiter enforces the limits of an endpoint. house and guests count running requests
+// (endpoint.atOnce and endpoint.guests), and backlog counts the bytes of queued requests.
 type limiter struct{ house, guests, backlog *semaphore.Weighted }
 
 // acquire blocks until a request of size bytes may be handled, and returns the function
@@ -218,8 +221,8 @@ func (s *service) publish(r request, m *nats.Msg) bool {
 	return err == nil
 }
 
-// callRecovering calls the handler and turns a panic into an error: one request must
-// not end the service of the others.
+// callRecovering calls the handler, unless data exceeds the endpoint's limit. It turns a
+// panic into an error, so that one request cannot crash the service.
 func (s *service) callRecovering(ctx context.Context, e endpoint, subject string, data []byte) (value any, problem *Error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -241,7 +244,8 @@ type errorReply struct {
 	Error *Error `json:"error"`
 }
 
-// headerText keeps a message to one line of a header.
+// headerText replaces the control characters in s with spaces, so that it fits on one
+// header line.
 func headerText(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {

@@ -57,6 +57,8 @@ type Index struct {
 // [Index.Sign] to complete it.
 func (w *World) NewIndex() *Index {
 	content := []byte("a database of packages\n")
+	// The decision comes 200 seconds after the first opening. The counts below are
+	// arbitrary.
 	decided := w.at(Opened) + 200
 	x := &Index{World: w, Publisher: w.Publisher, Signer: w.Signer, Holder: IndexName}
 	x.Decision = attest.IndexDecision{

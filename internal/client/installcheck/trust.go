@@ -44,7 +44,9 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 	began := time.Now()
 	fetchErr := r.fetchTrustAndNotices(ctx, location, mirror)
 	r.unresponsive[location] = failure.StatusOf(fetchErr) == failure.Unavailable && time.Since(began) > longWait
-	// The state is saved even after an error, so that a new policy applies even if the notices are unavailable.
+	// The state is saved even after an error, so that a new policy applies even if the
+	// notices are unavailable. r.unstored records that the machine could not keep what it
+	// downloaded.
 	saveErr := r.save()
 	// A disk fault during the download can hide a withdrawal just as a failed save can.
 	if IsDiskFault(fetchErr) {
@@ -94,9 +96,9 @@ func (r *repository) applyNotices(file *download) error {
 	return nil
 }
 
-// applyTrust moves the machine's trust to the policy of a downloaded trust file. It ignores
-// a policy that is older than the machine's, and returns a [conflictError] if any other
-// policy does not follow from the machine's.
+// applyTrust advances the machine's trusted policy to that of a downloaded trust file. It
+// ignores a policy that is older than the machine's, and returns a [conflictError] if any
+// other policy does not follow from the machine's.
 func (r *repository) applyTrust(file *download, location string) error {
 	if file.err != nil {
 		return file.err
@@ -160,9 +162,10 @@ func (r *repository) howToUpgrade() string {
 	return fmt.Sprintf("upgrade %s; if it comes from this repository, get its package from the admins over a channel that you trust, and run %s", OwnPackage, command)
 }
 
-// advanceTrust moves the machine's trust to the policy of another trust file, if the admins have signed every
-// policy on the way. If the other file has one of the machine's earlier policies, nothing changes. Any other
-// policy is an error. The witnesses that the other file lists are never used.
+// advanceTrust advances the machine's trusted policy to that of another trust file, if the
+// admins have signed every policy on the way. If the other file has one of the machine's
+// earlier policies, nothing changes. Any other policy is an error. The witnesses that the
+// other file lists are never used.
 func (r *repository) advanceTrust(other evidence.Trust) error {
 	next, err := verify.Follow(r.trust, append(slices.Clone(other.History), other.Policy))
 	if err != nil {

@@ -1,5 +1,6 @@
 // Package evidencefile provides one API for the evidence of releases, repository indexes
-// and approvals.
+// and approvals. Evidence is the file with which a user verifies that the signer's decision
+// to sign followed the policy and is in the transparency log.
 package evidencefile
 
 import (
@@ -69,9 +70,9 @@ func (f *File) locate(decision *evidence.Sigstore, policies []*attest.Envelope) 
 	return err
 }
 
-// Verify verifies the evidence, without checking any file against it. For a release without
-// signatures, it accepts a decision even if the log's witnesses saw it too late for anyone
-// to rely on it. The error wraps [evidence.ErrNeedsProof] if [File.SetProof] can help.
+// Verify verifies the evidence, without checking any file against it. If a release has no
+// signatures, Verify accepts its decision even if the log's witnesses saw it too late for
+// it to be signed. The error wraps [evidence.ErrNeedsProof] if [File.SetProof] can help.
 func (f *File) Verify(t evidence.Trust) error {
 	if f.Release == nil {
 		return f.VerifyInTime(t)

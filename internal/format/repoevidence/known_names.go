@@ -48,9 +48,10 @@ func hasLog(chain *policy.Chain, origin string) bool {
 	return slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == origin })
 }
 
-// Exemption is like [Known.Exemption] for the name of a package. An expired exemption fails
-// even if the index's setting keep_exempted lets listed files stay: nobody has signed for
-// the bytes, so a client cannot distinguish such a file from an attacker's.
+// Exemption is like [Known.Exemption] for the name of a package. An expired exemption is an
+// error even if the index has the setting keep_exempted, which lets exempted files stay
+// listed. An exemption by name identifies no file, so a client cannot distinguish a file
+// that stayed from an attacker's.
 func (n ExemptNames) Exemption(name string, now attest.Time) (Exemption, error) {
 	x := n.newest[name]
 	if x == nil {

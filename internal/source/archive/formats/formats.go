@@ -116,8 +116,9 @@ func localFormat(path string) (policy.IndexFormat, bool) {
 	return formats[at].name, true
 }
 
-// ParseTarget parses arg, for which [IsTarget] must be true. machine and b are the user's
-// other options, and may be zero. It returns a usage error if they contradict arg.
+// ParseTarget parses arg, for which [IsTarget] must be true. machine (the architecture of
+// the build machines) and build are the user's other options, and may be zero. It returns a
+// usage error if they contradict arg.
 func ParseTarget(arg, machine string, build archive.Build) (archive.Target, error) {
 	var t archive.Target
 	var err error
