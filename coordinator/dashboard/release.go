@@ -261,10 +261,10 @@ func (b *Board) release(r *http.Request) (any, error) {
 	out.NextStep, out.AsPublished = nextStep(v, out.Git != nil, out.Differences), asPublished(v, out.published)
 	// For a logged release, link to the decision and its anchor.
 	if v.LogIndex >= 0 {
-		n, width := v.LogIndex>>translog.TileHeight, int(v.LogIndex%translog.TileWidth)+1
+		bundleIndex, width := v.LogIndex>>translog.TileHeight, int(v.LogIndex%translog.TileWidth)+1
 		out.Decision = &DecisionOf{
 			Digest: v.Decision, Index: v.LogIndex, TreeSize: v.TreeSize, Entry: fmt.Sprintf("/log/%d", v.LogIndex),
-			Bundle: "/" + translog.EntriesPath(n, width),
+			Bundle: "/" + translog.EntriesPath(bundleIndex, width),
 		}
 		out.Ground = string(attest.GroundQuorum)
 		out.Named = namedByPublisher(request, v)

@@ -94,7 +94,7 @@ func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *sou
 // first match. If all fail, [ErrUnavailable] takes precedence over other errors.
 func (a *Catalog) findBuildInfoAnywhere(ctx context.Context, r buildInfoQuery) (*BuildInfo, error) {
 	var asked []string
-	reason := errNoService
+	lastErr := errNoService
 	for _, x := range a.current {
 		service := x.archive.Buildinfo
 		if service == "" || slices.Contains(asked, service) {
@@ -105,11 +105,11 @@ func (a *Catalog) findBuildInfoAnywhere(ctx context.Context, r buildInfoQuery) (
 		if err == nil {
 			return info, nil
 		}
-		if !errors.Is(reason, ErrUnavailable) {
-			reason = err
+		if !errors.Is(lastErr, ErrUnavailable) {
+			lastErr = err
 		}
 	}
-	return nil, reason
+	return nil, lastErr
 }
 
 func (a *Catalog) hasBuildInfoService() bool {
@@ -130,11 +130,11 @@ func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfo
 	for _, file := range files {
 		// Later uploads with the same name get a numeric suffix, for example a build that
 		// replaced the maintainer's.
-		for _, number := range []string{"", ".0", ".1", ".2"} {
-			data, err := a.download(ctx, service, file+number, MaxBuildInfo)
+		for _, suffix := range []string{"", ".0", ".1", ".2"} {
+			data, err := a.download(ctx, service, file+suffix, MaxBuildInfo)
 			// Use the cache only if the service is unavailable. The cached response is not
 			// authenticated, so it must not hide a corrected file.
-			if earlier := a.cached(service, file+number); earlier != nil && errors.Is(err, ErrUnavailable) {
+			if earlier := a.cached(service, file+suffix); earlier != nil && errors.Is(err, ErrUnavailable) {
 				data = earlier
 				err = nil
 			}
@@ -146,9 +146,9 @@ func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfo
 			}
 			info, err := r.read(data)
 			if err == nil {
-				return info, a.store(service, file+number, data)
+				return info, a.store(service, file+suffix, data)
 			}
-			reason = fmt.Errorf("%s cannot be used: %w", path.Base(file+number), err)
+			reason = fmt.Errorf("%s cannot be used: %w", path.Base(file+suffix), err)
 		}
 	}
 	return nil, reason
@@ -165,16 +165,16 @@ func (r buildInfoQuery) paths(architecture string) []string {
 		archive.Together:    {both},
 	}
 	// The service has hello in h/hello, and libfoo in libf/libfoo.
-	initial := r.source[:1]
+	poolDir := r.source[:1]
 	if strings.HasPrefix(r.source, "lib") {
-		initial = r.source[:min(len(r.source), len("libx"))]
+		poolDir = r.source[:min(len(r.source), len("libx"))]
 	}
 	version := r.version[strings.Index(r.version, ":")+1:]
 	var paths []string
 	for _, source := range [][]string{nil, {"source"}} {
 		for _, built := range builds[r.kind] {
 			words := slices.Sorted(slices.Values(slices.Concat(built, source)))
-			paths = append(paths, fmt.Sprintf("%s/%s/%[2]s_%s_%s.buildinfo", initial, r.source, version, strings.Join(words, "-")))
+			paths = append(paths, fmt.Sprintf("%s/%s/%[2]s_%s_%s.buildinfo", poolDir, r.source, version, strings.Join(words, "-")))
 		}
 	}
 	return paths
