@@ -100,8 +100,8 @@ type Coordinator struct {
 	events   *broadcast
 	logGrown *broadcast // notified when the log has a newer checkpoint
 	batch    int
-	// unsignedAfter is how long a decision in the log waits for its signatures
-	// before its evidence is shown without.
+	// unsignedAfter is how long a decision in the log waits for its signatures. After that,
+	// its evidence is shown without signatures.
 	unsignedAfter    time.Duration
 	retryAfter       time.Duration  // the first pause after an attempt that failed because of machine faults
 	decisionFailures failureTracker // failed requests to the signer for a release's decision

@@ -163,6 +163,7 @@ func (x *followerState) filesOfRelease(r *releaseState) []attest.Digest {
 // whose files no withdrawal covers.
 func (x *followerState) isInUnwithdrawnRelease(file attest.Digest) bool {
 	sha512, shared := x.sharedSHA512[file]
+	// Only files that several releases decided are in sharedSHA512.
 	if !shared {
 		return false
 	}

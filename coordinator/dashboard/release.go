@@ -78,7 +78,7 @@ type Release struct {
 
 	Head      string `json:"head"`      // the state in a few words
 	Sentence  string `json:"sentence"`  // the reason, to be shown after Head
-	Reason    string `json:"reason"`    // the same as in the Summary, which programs should read
+	Reason    string `json:"reason"`    // repeats Summary.Reason; programs should read it instead of Sentence
 	Disclosed bool   `json:"disclosed"` // the embargo, during which the digests are secret, is over
 	// the files were not public during the builds, so no vote can be a copy
 	Blind bool `json:"blind"`
@@ -103,10 +103,11 @@ type Release struct {
 	Complaints []Complaint `json:"complaints,omitzero"`
 	Evidence   string      `json:"evidence,omitzero"` // URL of the bundle
 	Attempted  []Summary   `json:"otherAttempts,omitzero"`
-	// AllTries are the last mostTries of the releases that Tries counts, oldest first. It
-	// is empty if this release is the only one.
+	// AllTries lists the newest releases that Tries counts, at most mostTries, oldest
+	// first. It is empty if this release is the only one.
 	AllTries []Summary `json:"allTries,omitzero"`
-	// AsPublished names the agreed files that a public claim names too, with the same content.
+	// AsPublished names the agreed files that equal files which the publisher has already
+	// published.
 	AsPublished []string `json:"asPublished,omitzero"`
 	// Differences is set after the embargo, if a build differs or failed.
 	Differences *bus.Differences `json:"differences,omitzero"`
@@ -259,7 +260,8 @@ func (b *Board) release(r *http.Request) (any, error) {
 		}
 	}
 	out.NextStep, out.AsPublished = nextStep(v, out.Git != nil, out.Differences), asPublished(v, out.published)
-	// For a logged release, link to the decision and its anchor.
+	// For a logged release, link to the decision and to its anchor, the decision's entry in
+	// an external transparency log.
 	if v.LogIndex >= 0 {
 		bundleIndex, width := v.LogIndex>>translog.TileHeight, int(v.LogIndex%translog.TileWidth)+1
 		out.Decision = &DecisionOf{
@@ -306,8 +308,9 @@ func differsOrFailed(v coordinator.VoteView) bool {
 	return v.View != policy.ViewAgrees && v.View != policy.ViewPending
 }
 
-// asPublished returns the names of the agreed files that equal those of a public claim.
-// published holds the claim's files.
+// asPublished returns the names of the agreed files that equal those of a public claim, in
+// which the publisher names files that it has already published. published holds the
+// claim's files.
 func asPublished(v *coordinator.View, published attest.Artifacts) []string {
 	var names []string
 	claimed := digests(published)

@@ -45,6 +45,7 @@ func (a *Catalog) planRecorded(ctx context.Context, s *source, published []*bina
 // skips each kind of build for which no service has a .buildinfo, so the result may be
 // empty.
 func (a *Catalog) planReplaced(ctx context.Context, name, version string, b archive.Build) ([]archive.Plan, error) {
+	// If name is only known as a binary package, use the name of its source.
 	if sources := a.sourcesOf(name); a.sourcesNamed(name) == nil && sources != nil {
 		name = newestOf(sources).name
 	}
@@ -70,7 +71,7 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 
 // planFromBuildInfo plans try with info, a .buildinfo from a service. s is the source, or
 // nil if it must be searched for. It adds the option nocheck, which skips the tests, unless
-// try sets options or its way is [archive.Recorded].
+// try.Options is set or try.Way is [archive.Recorded].
 func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
 	options := cmp.Or(try.Options, info.options)
 	if try.Way != archive.Recorded && try.Options == "" && !slices.Contains(strings.Fields(options), "nocheck") {
