@@ -60,11 +60,11 @@ func (p Program) printGateChecks(g *verify.Gate) {
 		builtOnce := 0
 		for _, f := range g.Files {
 			if f.Release == r.Release && f.Kind == verify.KindArtifact && f.Verified {
-				has := " has the decided bytes and a valid signature, SHA-256 "
+				description := " has the decided bytes and a valid signature, SHA-256 "
 				if f.Attached != "" {
-					has = " is the decided file with a valid signature attached; it was built with SHA-256 "
+					description = " is the decided file with a valid signature attached; it was built with SHA-256 "
 				}
-				p.PrintStep("ok", "file: "+f.Path+has+f.Artifact.SHA256.String())
+				p.PrintStep("ok", "file: "+f.Path+description+f.Artifact.SHA256.String())
 				p.PrintNotes(f.Caveats)
 				if f.Comparison == verify.BuiltOnce {
 					builtOnce++

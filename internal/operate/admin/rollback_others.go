@@ -23,17 +23,17 @@ func (r *rollback) warnOfOtherIndexes(ctx context.Context) {
 		if slices.Contains(advised, name) {
 			continue
 		}
-		listed, err := r.findBadVersionsIn(ctx, other)
+		badArguments, err := r.findBadVersionsIn(ctx, other)
 		if err != nil {
 			r.Warn("check yourself whether %v lists the bad version: %v", other.Name(), err)
 		}
-		if len(listed) > 0 {
+		if len(badArguments) > 0 {
 			advised = append(advised, name)
-			place := r.findPlaceFlags(other)
-			if place == nil && other.Index.Format == policy.IndexRPM { // No other tool publishes such an index.
-				place = []string{"--dir", unknownDir}
+			placeFlags := r.findPlaceFlags(other)
+			if placeFlags == nil && other.Index.Format == policy.IndexRPM { // No other tool publishes such an index.
+				placeFlags = []string{"--dir", unknownDir}
 			}
-			r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.commandFor(name, place, slices.Concat(listed, r.givenFor(other))))
+			r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.commandFor(name, placeFlags, slices.Concat(badArguments, r.givenFor(other))))
 		}
 	}
 }

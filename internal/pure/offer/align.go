@@ -75,8 +75,8 @@ func (c *choice) catchUp(leader *choice, bad File) {
 	}
 	for _, s := range c.findFollowers(target.File) {
 		for _, slot := range c.findOpenSlots(s) {
-			own := c.offerAfter(slot)
-			isHigher := own == nil || c.compare(s.File, own.File) > 0
+			current := c.offerAfter(slot)
+			isHigher := current == nil || c.compare(s.File, current.File) > 0
 			// If s is not below the bad version and leader never listed the bad release, s
 			// would become the last release of all indexes, and a repeated command would
 			// roll it back too.
@@ -93,8 +93,8 @@ func (c *choice) catchUp(leader *choice, bad File) {
 // indexes may have different version formats. It returns false if leader never listed the
 // release that this index will offer.
 func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
-	own := c.findTargetOf(target.File)
-	return own != nil && slices.ContainsFunc(leader.releaseOf(own.File), func(s Span) bool {
+	ownTarget := c.findTargetOf(target.File)
+	return ownTarget != nil && slices.ContainsFunc(leader.releaseOf(ownTarget.File), func(s Span) bool {
 		return leader.CompareSources(s.File, target.File) >= 0
 	})
 }
@@ -165,7 +165,7 @@ func (c *choice) offerAfter(slot Slot) *Span {
 // follow makes s the target of slot. If that changes the offer, it records s in
 // c.followers.
 func (c *choice) follow(slot Slot, s Span) {
-	if own := c.offerAfter(slot); own == nil || own.SHA256 != s.SHA256 {
+	if current := c.offerAfter(slot); current == nil || current.SHA256 != s.SHA256 {
 		c.followers[s.SHA256] = true
 	}
 	c.setTarget(slot, s)

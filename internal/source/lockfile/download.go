@@ -188,9 +188,9 @@ func (r *downloadRun) save(ctx context.Context, f file) (buildenv.File, error) {
 // new reason. If ctx is done, it returns the cause instead.
 func inParallel(ctx context.Context, n int, do func(context.Context, int) error) error {
 	errs := make([]error, n)
-	g, healthy := errgroup.WithContext(ctx)
+	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(download.Parallel)
-	for i := 0; i < n && healthy.Err() == nil; i++ {
+	for i := 0; i < n && groupCtx.Err() == nil; i++ {
 		g.Go(func() error {
 			errs[i] = do(ctx, i)
 			return errs[i]

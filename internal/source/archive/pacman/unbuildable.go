@@ -80,20 +80,20 @@ var (
 // submodules and main, its first repository, has some, but no repository in all has any
 // submodule's commit. Which submodules the build needs is not known, so a single commit
 // that is found suffices.
-func checkSubmodules(ctx context.Context, script string, main *gitsource.Mirror, all map[string]*gitsource.Mirror) error {
+func checkSubmodules(ctx context.Context, script string, mainRepo *gitsource.Mirror, repos map[string]*gitsource.Mirror) error {
 	commands := commandsOf(script)
 	if !slices.ContainsFunc(commands, updatesSubmodules.MatchString) || !slices.ContainsFunc(commands, initializesSubmodules.MatchString) {
 		return nil
 	}
-	mainSubmodules, err := main.Submodules(ctx, main.Commit())
+	mainSubmodules, err := mainRepo.Submodules(ctx, mainRepo.Commit())
 	if err != nil || len(mainSubmodules) == 0 {
 		return err
 	}
-	commits, err := submodulesOf(ctx, all)
+	commits, err := submodulesOf(ctx, repos)
 	if err != nil {
 		return err
 	}
-	for _, m := range all {
+	for _, m := range repos {
 		found, err := m.HasAny(ctx, commits)
 		if err != nil || found {
 			return err
