@@ -66,7 +66,9 @@ func (c *Coordinator) rebuiltFiles(ctx context.Context, publisher string, id att
 	return files, nil
 }
 
-// expects reports whether a rebuilder will probably upload f soon.
+// expects reports whether a rebuilder will probably upload f soon. It stops expecting an
+// upload once nothing has happened for requestWait or, if the upload is assigned to a
+// rebuilder, for uploadWait.
 func (x Explained) expects(f BuildFileView) bool {
 	switch {
 	// No rebuilder has asked yet what to upload. x.Ended is the time since the release
@@ -82,8 +84,9 @@ func (x Explained) expects(f BuildFileView) bool {
 	return f.Problem == "" && f.Idle < requestWait
 }
 
-// wantRebuilt adds up to maxPairs of the rebuilt files that contradict a secret claim to
-// x.Logs. It leaves public claims to [Explanation.listFiles], which pairs their files for
+// wantRebuilt marks for upload up to maxPairs of the rebuilt files that contradict a secret
+// claim. It adds them to x.Logs, which lists all wanted files that the coordinators do not
+// compare. It leaves public claims to [Explanation.listFiles], which pairs their files for
 // comparison.
 func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 	_, request, err := c.releaseWithRequest(ctx, x.Release)

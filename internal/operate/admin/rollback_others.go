@@ -62,8 +62,9 @@ func (r *rollback) nameOfRepository(t publisher.IndexTarget) publisher.IndexName
 	return t.Name()
 }
 
-// givenFor returns the files that the user passed if t can share a repository with the
-// rolled-back index, so that t goes back to the same release.
+// givenFor returns the files that the user passed as the version to go back to, so that the
+// index t goes back to the same release. It returns nil unless t can share a repository
+// with the rolled-back index.
 func (r *rollback) givenFor(t publisher.IndexTarget) []string {
 	if t.CanShareDirectoryWith(r.indexes[0].index) {
 		return r.given
@@ -71,7 +72,8 @@ func (r *rollback) givenFor(t publisher.IndexTarget) []string {
 	return nil
 }
 
-// findBadVersionsIn returns the arguments with which a rollback takes the same releases out of another index.
+// findBadVersionsIn returns the bad releases that the index other still lists, as
+// SOURCE=VERSION arguments for a rollback.
 func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexTarget) ([]string, error) {
 	q := bus.IndexRecordQuery{Index: bus.IndexName(other.Name())}
 	var badVersions []string

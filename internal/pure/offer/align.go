@@ -53,10 +53,13 @@ func (c *choice) followWanted(wanted File) {
 	}
 }
 
-// mayCatchUp reports whether the rollback of the release of bad may raise an index to
-// another index's target. That is the case if some index serves the release now, or has no
-// [Host] (the state of its server) and its last release of the source is bad. A rollback of
-// an old version, or of a version that was never served, must not publish anything else.
+// mayCatchUp reports whether rolling back the release of bad may raise one index to another
+// index's target. A rollback of an old version, or of a version that was never served, must
+// not publish anything else. So there must be an index that:
+//
+//   - serves the bad release now, or
+//   - has no [Host] (the state of its server), and has a bad release as its last release of
+//     the source.
 func (j *jointChoice) mayCatchUp(bad File) bool {
 	return slices.ContainsFunc(j.choices, func(c *choice) bool {
 		// Without a host, the bad release may already have left the index, through a
@@ -66,8 +69,9 @@ func (j *jointChoice) mayCatchUp(bad File) bool {
 	})
 }
 
-// catchUp sets this index's targets to the release that leader offers in place of bad, in
-// the slots where that is safe and is a higher version than this index would offer.
+// catchUp sets this index's targets to the release that the index leader offers in place of
+// bad. It changes only the slots where that is safe and gives a higher version than this
+// index would otherwise offer.
 func (c *choice) catchUp(leader *choice, bad File) {
 	target := leader.findTargetOf(bad)
 	if target == nil || c.isAtOrAbove(leader, *target) {
@@ -125,12 +129,13 @@ func (c *choice) findTargetOf(f File) *Span {
 // publisher removed, unless the rollback undoes the removal.
 //
 // It returns nil if this index neither lists f's source nor has a barred file of it.
-// Otherwise, if f was rebuilt and no file of its release is known, it adds the release to
-// c.lacking.
+// Otherwise, if f belongs to a rebuilt release of which this index knows no file, it adds
+// that release to c.lacking, for the plan to report.
 func (c *choice) findFollowers(f File) []Span {
 	if !slices.ContainsFunc(c.Spans, func(s Span) bool { return c.isSameSource(s.File, f) && (s.IsListed() || c.isBarred(s)) }) {
 		return nil
 	}
+	// A file that left and returned has several spans. Keep only its last.
 	files := filter(c.releaseOf(f), func(s Span) bool { return s == c.lastSpanOf(s) })
 	for _, unlisted := range filter(c.Unlisted, func(other File) bool { return c.isSameRelease(f, other) }) {
 		files = append(files, c.spanFor(unlisted))
@@ -141,9 +146,9 @@ func (c *choice) findFollowers(f File) []Span {
 	return filter(files, func(s Span) bool { return !c.isBarred(s) && (!c.wasRemoved(s) || c.isDepartureUndone(s)) })
 }
 
-// findOpenSlots returns the slots of which the follower s may become the target. Following
-// must not bring back a package that the publisher has discontinued, or add an architecture
-// to a package that the index knows.
+// findOpenSlots returns the slots in which the follower s may become the target. Following
+// another index must not bring back a package that the publisher has discontinued, or add
+// an architecture to a package that this index knows.
 func (c *choice) findOpenSlots(s Span) []Slot {
 	isNewPackage := len(c.byPackage[s.Name]) == 0
 	return filter(c.slotsOf(s), func(slot Slot) bool {

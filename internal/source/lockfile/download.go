@@ -93,7 +93,7 @@ func (d Downloader) Download(ctx context.Context, s *Set, architecture, dir stri
 }
 
 func (d Downloader) download(ctx context.Context, s *Set, architecture, dir string, limit int64) (_ []Stored, err error) {
-	// Without lock files, there is nothing to do.
+	// s.names lists the lock files. Without any, there is nothing to do.
 	if err := d.Mirrors.usedBy(s).Check(); err != nil || s.names == nil {
 		return nil, err
 	}

@@ -35,6 +35,8 @@ func commandsOf(script string) []string {
 		if f[1] == "check" {
 			continue
 		}
+		// f[1] is the function's name and f[2] its body. Text that is no code becomes the
+		// word "_".
 		for _, command := range separator.Split(notCode.ReplaceAllString(f[2], "_"), -1) {
 			command = strings.Join(strings.Fields(command), " ")
 			commands = append(commands, beforeProgram.ReplaceAllString(command, ""))
@@ -76,10 +78,10 @@ var (
 	initializesSubmodules = regexp.MustCompile(`^` + gitProgram + `submodule (?:-\S+ )*(?:init\b|update.* --init\b)`)
 )
 
-// checkSubmodules returns [archive.ErrUnbuildable] if the PKGBUILD script checks out
-// submodules and main, its first repository, has some, but no repository in all has any
-// submodule's commit. Which submodules the build needs is not known, so a single commit
-// that is found suffices.
+// checkSubmodules returns [archive.ErrUnbuildable] if the build would have to download
+// submodules: the PKGBUILD script checks out submodules, and mainRepo, its first
+// repository, has some, but none of repos contains the commit of any submodule. It is not
+// known which submodules the build needs, so finding a single commit suffices.
 func checkSubmodules(ctx context.Context, script string, mainRepo *gitsource.Mirror, repos map[string]*gitsource.Mirror) error {
 	commands := commandsOf(script)
 	if !slices.ContainsFunc(commands, updatesSubmodules.MatchString) || !slices.ContainsFunc(commands, initializesSubmodules.MatchString) {
