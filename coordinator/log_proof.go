@@ -98,13 +98,13 @@ func accepts(p *policy.Policy, note []byte) bool {
 
 // proveInclusion proves two entries under the checkpoint note: the decision at the index
 // decision, and the policy that followed it at the index end.
-func proveInclusion(from tileReader, note []byte, decision, end int64) (evidence.Inclusion, error) {
+func proveInclusion(from tileReader, note []byte, decision, nextPolicy int64) (evidence.Inclusion, error) {
 	c, err := translog.ReadForeign(note)
 	if err != nil {
 		return evidence.Inclusion{}, err
 	}
 	hashes := tlog.TileHashReader(tlog.Tree{N: c.Size, Hash: c.Root}, from)
-	proofs := []translog.Proof{{Index: decision, Checkpoint: note}, {Index: end, Checkpoint: note}}
+	proofs := []translog.Proof{{Index: decision, Checkpoint: note}, {Index: nextPolicy, Checkpoint: note}}
 	for i, p := range proofs {
 		if proofs[i].Hashes, err = tlog.ProveRecord(c.Size, p.Index, hashes); err != nil {
 			return evidence.Inclusion{}, fmt.Errorf("proving entry %d in the log of size %d: %w", p.Index, c.Size, err)

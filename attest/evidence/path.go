@@ -67,17 +67,17 @@ func (p *policyPath) checkPinnedPolicy() (string, error) {
 		}
 	}
 	p.pinned = p.chain.Newest()
-	whose := ""
+	witnessDetail := ""
 	p.trustedWitnesses = p.trust.Witnesses
 	if !p.trustedWitnesses.IsZero() {
-		whose = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.trustedWitnesses.Quorum, len(p.trustedWitnesses.Keys))
+		witnessDetail = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.trustedWitnesses.Quorum, len(p.trustedWitnesses.Keys))
 	} else {
 		p.trustedWitnesses = p.pinned.Witnesses
 		if !p.trustedWitnesses.IsZero() {
-			whose = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.trustedWitnesses.Quorum, len(p.trustedWitnesses.Keys))
+			witnessDetail = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.trustedWitnesses.Quorum, len(p.trustedWitnesses.Keys))
 		}
 	}
-	return fmt.Sprintf("policy %d is pinned and signed by its admins%s", p.pinned.Serial, whose), nil
+	return fmt.Sprintf("policy %d is pinned and signed by its admins%s", p.pinned.Serial, witnessDetail), nil
 }
 
 // ownPolicyEnded reports whether the decision's own policy is older than the pinned policy.
@@ -129,7 +129,7 @@ func (p *policyPath) linkPolicies(policies []*attest.Envelope, claimed claimedPo
 // extendChain checks that policies are well-formed and in ascending order, and adds those
 // that are not older than the pinned policy to the chain.
 func (p *policyPath) extendChain(policies []*attest.Envelope) error {
-	var before uint64
+	var previousSerial uint64
 	for _, e := range policies {
 		if e.PayloadType != attest.PolicyType {
 			return malformed("the envelope does not contain a policy")
@@ -144,10 +144,10 @@ func (p *policyPath) extendChain(policies []*attest.Envelope) error {
 			}
 			return err
 		}
-		if next.Serial <= before {
+		if next.Serial <= previousSerial {
 			return malformed("policy %d is out of order", next.Serial)
 		}
-		before = next.Serial
+		previousSerial = next.Serial
 		if next.Serial < p.pinned.Serial {
 			continue
 		}

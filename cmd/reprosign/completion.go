@@ -24,8 +24,8 @@ func (a *app) addCompletions(cmd *cobra.Command) {
 	}
 	cmd.Flags().VisitAll(add)
 	cmd.PersistentFlags().VisitAll(add)
-	for _, below := range cmd.Commands() {
-		a.addCompletions(below)
+	for _, subcommand := range cmd.Commands() {
+		a.addCompletions(subcommand)
 	}
 }
 

@@ -49,12 +49,12 @@ func (a apt) prepare(next string) error {
 		return err
 	}
 	indexes := filepath.Dir(next)
-	isOwn := map[string]bool{}
+	inNext := map[string]bool{}
 	for _, f := range release.Files {
-		isOwn[pathByDigest(f)] = true
+		inNext[pathByDigest(f)] = true
 	}
 	published := filepath.Join(indexes, currentLink)
-	if err := keepReplacedLists(published, next, listsByDigest(published), isOwn, keepLists); err != nil {
+	if err := keepReplacedLists(published, next, listsByDigest(published), inNext, keepLists); err != nil {
 		return err
 	}
 	// Once the published index stores its own lists, nothing needs the shared directory any
@@ -91,7 +91,7 @@ func storeByDigest(dir string, release *repoindex.Release) error {
 // keepReplacedLists links lists from the directory published into the directory next, and
 // records when each was replaced. It skips the lists in isOwn, which belong to the next
 // index, and the lists that were replaced more than keep ago.
-func keepReplacedLists(published, next string, lists []string, isOwn map[string]bool, keep time.Duration) error {
+func keepReplacedLists(published, next string, lists []string, inNext map[string]bool, keep time.Duration) error {
 	now := time.Now()
 	recorded := readTimes(filepath.Join(published, replacedLists))
 	kept := map[string]time.Time{}
@@ -100,7 +100,7 @@ func keepReplacedLists(published, next string, lists []string, isOwn map[string]
 		if !known {
 			since = now.UTC()
 		}
-		if isOwn[name] || now.Sub(since) > keep {
+		if inNext[name] || now.Sub(since) > keep {
 			continue
 		}
 		if err := linkOrCopy(filepath.Join(published, name), filepath.Join(next, name)); err != nil {
