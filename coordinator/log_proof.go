@@ -97,7 +97,7 @@ func accepts(p *policy.Policy, note []byte) bool {
 }
 
 // proveInclusion proves two entries under the checkpoint note: the decision at the index
-// decision, and the policy that followed it at the index end.
+// decision, and the policy that followed it at the index nextPolicy.
 func proveInclusion(from tileReader, note []byte, decision, nextPolicy int64) (evidence.Inclusion, error) {
 	c, err := translog.ReadForeign(note)
 	if err != nil {

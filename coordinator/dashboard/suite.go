@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// Bounds of the lists on the page of a suite.
+// Limits of the lists on the page of a suite: the open releases in each state, and the
+// approvals.
 const (
 	openOfSuite      = 50
 	approvalsOfSuite = 5
@@ -28,7 +29,8 @@ type Suite struct {
 	Open   []Summary `json:"open"`   // held releases, then those being built; each newest first
 	Causes []Cause   `json:"causes"` // why recent builds did not agree
 	// Chart counts the packages by day and by the result of their newest version, for the
-	// JSON. Drawn counts their published versions instead, for the HTML page.
+	// JSON. Drawn is the chart of the HTML page, and counts their published versions
+	// instead.
 	Chart Chart `json:"chart"`
 	Drawn Chart `json:"-"`
 	// ApprovalCertificates are the fingerprints of the certificates that sign only approved
@@ -51,6 +53,7 @@ type Cause struct {
 
 // CausesChart returns a chart with one bar for each cause.
 func (s Suite) CausesChart() Chart {
+	// "near" is a class of the style sheet.
 	c := Chart{Title: "Answers by cause", Named: true, Series: []ChartSeries{{"answers", "near"}}}
 	for _, cause := range s.Causes {
 		c.Columns = append(c.Columns, ChartColumn{lookOfView(cause.View).Word, []int{cause.N}})
@@ -134,6 +137,7 @@ func causesOf(o *overview, suite string) []Cause {
 			continue
 		}
 		for _, v := range o.votes[r.Release] {
+			// coordinator.Reported means that the result is still secret.
 			if v.View == policy.ViewAgrees || v.View == coordinator.Reported || v.View == policy.ViewPending {
 				continue
 			}

@@ -39,6 +39,7 @@ func (w *Writer) IndexSigners(ctx context.Context, decision attest.Digest) (fing
 // in a database restore (lost_items). Another publisher's withdrawal counts only if the
 // file is withdrawn in every release that has it.
 func (w *Writer) WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error) {
+	// The views covered_files and covered_artifacts list the files that withdrawals cover.
 	rows, err := w.pool.Query(ctx, `
 		WITH decided AS MATERIALIZED (
 		     SELECT d.leaf, q.publisher FROM index_decisions d JOIN index_requests q ON q.digest = d.request WHERE d.digest = $1),

@@ -89,8 +89,8 @@ func storeByDigest(dir string, release *repoindex.Release) error {
 }
 
 // keepReplacedLists links lists from the directory published into the directory next, and
-// records when each was replaced. It skips the lists in isOwn, which belong to the next
-// index, and the lists that were replaced more than keep ago.
+// records when each was replaced. It skips the lists in inNext, which the next index has
+// itself, and the lists that were replaced more than keep ago.
 func keepReplacedLists(published, next string, lists []string, inNext map[string]bool, keep time.Duration) error {
 	now := time.Now()
 	recorded := readTimes(filepath.Join(published, replacedLists))

@@ -113,8 +113,9 @@ func (x *indexRollback) findBadFiles(ctx context.Context, filesOf func(*bus.Rele
 	return bad, nil
 }
 
-// packagesOfSuite returns the packages of a release for this index, and for an index that serves the same
-// releases to other clients. A later rollback of that index could otherwise go back to the bad release.
+// packagesOfSuite returns the packages of a release that have the format of this index, or
+// of another index of the suite that can share its directory. Without the latter, a later
+// rollback of that other index could go back to the bad release.
 func (x *indexRollback) packagesOfSuite(release *bus.ReleaseStatus) []bus.ArtifactStatus {
 	formats := []policy.IndexFormat{x.format.Name}
 	for _, other := range x.index.Suite.Indexes {
