@@ -70,12 +70,12 @@ func runDueJobs[J any](ctx context.Context, q *jobQueue, claim func(ctx context.
 func (q *jobQueue) await(ctx context.Context, seconds int, read func() (waitsFor string, err error)) error {
 	timer := time.NewTimer(time.Duration(min(seconds, bus.MaxWait)) * time.Second)
 	defer timer.Stop()
-	first := ""
+	firstReason := ""
 	for timedOut := seconds <= 0; ; {
 		changed := q.changed.wait() // subscribe before reading, so that no change is missed
 		reason, err := read()
-		first = cmp.Or(first, reason)
-		if err != nil || timedOut || reason == "" || reason != first {
+		firstReason = cmp.Or(firstReason, reason)
+		if err != nil || timedOut || reason == "" || reason != firstReason {
 			return err
 		}
 		select {

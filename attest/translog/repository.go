@@ -146,8 +146,8 @@ func (r *entryReader) isNextCertificate(d *indexDecisionState, certificate strin
 	if err != nil {
 		return false
 	}
-	signers := append(slices.Clone(d.signers), certificate)
-	return slices.EqualFunc(suite.IndexCertificates(d.decision.Index), signers, func(c policy.Certificate, fingerprint string) bool {
+	fingerprints := append(slices.Clone(d.signers), certificate)
+	return slices.EqualFunc(suite.IndexCertificates(d.decision.Index), fingerprints, func(c policy.Certificate, fingerprint string) bool {
 		return c.Fingerprint == fingerprint
 	})
 }
