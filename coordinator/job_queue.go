@@ -15,6 +15,7 @@ import (
 // The pending jobs themselves are in the store. It is unrelated to the queue of release
 // requests.
 type jobQueue struct {
+	// topic labels the queue's failures in the metrics.
 	topic Topic
 	kind  string // release, index or approval
 	// slots has one unit for each job that may run concurrently.

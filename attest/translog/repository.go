@@ -19,7 +19,7 @@ type indexDecisionState struct {
 	signers  []string    // fingerprints of the certificates that have signed under it
 	repeats  bool        // it removes and bars no files, and keeps the number of packages
 	late     bool        // its policy had ended when it was logged
-	reported attest.Time // when the index was last decided under [attest.IndexReport], or zero
+	reported attest.Time // time of the last decision under [attest.IndexReport], the rule that requires no rebuilds; or zero
 }
 
 // IndexState is a logged decision about a repository index, together with its signing
@@ -168,6 +168,9 @@ func (f *Fact) IndexSigned() (attest.IndexSigned, error) {
 	return attest.ParseIndexSigned(f.Index.Payload)
 }
 
+// learnIndexDecision adds the decision in fact, which is log entry number at, to the state.
+// It returns errInconsistentFact if the decision is known, or does not follow the newest
+// one.
 func (x *followerState) learnIndexDecision(at int64, fact *Fact) error {
 	d, err := fact.IndexDecision()
 	if err != nil {
@@ -201,6 +204,7 @@ func (x *followerState) learnIndexDecision(at int64, fact *Fact) error {
 	return nil
 }
 
+// learnIndexSigned records in the state that a certificate has signed a decided index.
 func (x *followerState) learnIndexSigned(fact *Fact) error {
 	s, err := fact.IndexSigned()
 	if err != nil {

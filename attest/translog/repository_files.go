@@ -6,12 +6,12 @@ import (
 )
 
 // DecidedFile returns the SHA-256 of the decided file called name in suite, or false if
-// there is none. A file is decided if the log has a decision to sign it. If several
-// decisions contain the name, the methods in this file use the one to which the name is
-// bound: the first, unless a later decision has replaced a void one.
+// there is none. A file is decided if the log has a decision to sign it. DecidedFile
+// ignores a void decision: one that is unsigned, and whose policy had ended or whose
+// request has a later attempt.
 //
-// DecidedFile ignores a void decision: one that is unsigned, and whose policy had ended or
-// whose request has a later attempt.
+// If several decisions contain the name, the methods in this file use the first. The
+// exception is a void decision, which a later decision can replace.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.state
 	owner, known := x.names[suite][name]

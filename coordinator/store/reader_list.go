@@ -66,8 +66,8 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	hasFilters := len(c.args) > 0
 	// The filter determines which view to read. The column followed is true if a later try
 	// exists, that is, another release for the same build of the same version. f.LastTries
-	// leaves out such releases unless they are decided; the empty case has none to leave
-	// out.
+	// leaves out such releases unless they are decided. The case without a body needs no
+	// condition: f.LastTries is off, or f.State selects only decided releases.
 	from := "listing"
 	switch {
 	case f.Published == standing.Refused:
@@ -110,9 +110,10 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 }
 
 // Two query plans for the releases that one rebuilder was invited to. The format arguments
-// are the number of the rebuilder's parameter and the view to read. With other filters, the
-// query must start from that view to use its indexes. Left to choose, the planner would
-// read all of the rebuilder's invitations.
+// are the number of the rebuilder's parameter and the view to read. invitationsFirst is for
+// a query without other filters. With other filters, listingFirst starts from the view, in
+// order to use its indexes. Left to choose, the planner would read all of the rebuilder's
+// invitations.
 const (
 	invitationsFirst = `(
 		SELECT i.release AS id, l.suite, l.source, l.version, l.architecture, l.state, i.opened_at, l.deadline, l.followed

@@ -5,7 +5,8 @@ import (
 	"net"
 )
 
-// HostOptions describe a server on a host of its own, whose accounts are in another file.
+// HostOptions describe a NATS server that runs on its own host, and reads its accounts from
+// a separate file.
 type HostOptions struct {
 	ServerOptions
 
@@ -45,7 +46,7 @@ func (w *configWriter) cluster(o HostOptions) {
 	w.line("name: reprosign")
 	w.line("listen: %s", w.quoted(net.JoinHostPort(host, port)))
 	w.line("advertise: %s", w.quoted(o.Route))
-	w.line("no_advertise: true") // clients have all names, and may not reach the hosts' own addresses
+	w.line("no_advertise: true") // clients already know the names of all servers, and may not reach the hosts' own addresses
 	w.line(`ping_interval: "1s"`)
 	w.line("ping_max: 3")
 	w.open("tls")

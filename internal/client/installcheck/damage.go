@@ -30,8 +30,8 @@ func (m *Machine) adviseOnDisk(err error) error {
 }
 
 // checkStateHasRoom returns an error if not even root can store a file in the state
-// directory. On such a disk the hook cannot record why it refused a transaction, so the
-// status has to test for this itself.
+// directory. On such a disk the package manager's hook cannot record why it refused a
+// transaction, so the status report has to test for this itself.
 func (m *Machine) checkStateHasRoom() error {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(m.State, &disk); err != nil {
@@ -53,11 +53,11 @@ type Plan interface {
 	IsRemoval() bool
 }
 
-// ExcuseRemoval returns the error for a check that could not run because of damage, which
-// is a disk fault or a damaged state directory. If p is a removal, or is nil because there
-// is nothing to check, the error wraps [ErrOnlyWarn] and does not stop the transaction.
-// Users remove packages in order to repair such a machine. Callers must not pass an error
-// that a server can provoke.
+// ExcuseRemoval returns the error for a check that could not run. damage is the cause: a
+// disk fault or a damaged state directory. If p is a removal, or is nil because there is
+// nothing to check, the error wraps [ErrOnlyWarn] and does not stop the transaction,
+// because users remove packages in order to repair such a machine. Otherwise the error is
+// damage itself. Callers must not pass an error that a server can provoke.
 func ExcuseRemoval(p Plan, damage error) error {
 	if p == nil || p.IsRemoval() {
 		return fmt.Errorf("%w: %w", ErrOnlyWarn, damage)
@@ -65,9 +65,9 @@ func ExcuseRemoval(p Plan, damage error) error {
 	return damage
 }
 
-// checkWithoutSettings handles a hook whose settings are unavailable for the reason damage.
-// The returned error stops the transaction, unless that is a removal or has nothing to
-// check.
+// checkWithoutSettings handles a run of the hook in which the settings are unavailable,
+// with damage as the reason. The returned error stops the transaction, unless that is a
+// removal or has nothing to check.
 func (m *Machine) checkWithoutSettings(ctx context.Context, manager policy.IndexFormat, input io.Reader, damage error) error {
 	t, err := m.begin(ctx, manager, input)
 	if errors.Is(err, ErrOnlyWarn) {

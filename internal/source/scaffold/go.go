@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-// describeIgnoredGo returns a sentence about how the programs of the built-in rule for Go,
-// which applies without a build file, differ from those of the project's own release
-// scripts. It returns "" if it finds no difference.
+// describeIgnoredGo returns a sentence about what the project's own release scripts do that
+// reprosign would not. It applies to a project whose programs are built by the built-in
+// rule for Go, which needs no build file. It returns "" if it finds no difference.
 func describeIgnoredGo(t *tree) string {
 	if !t.rules.GoPrograms {
 		return ""
@@ -33,9 +33,9 @@ func describeIgnoredGo(t *tree) string {
 	return ""
 }
 
-// draftGo is the template for Go modules. It drafts a build file from the project's
-// goreleaser configuration, or else from its build scripts. It returns nil if there is no
-// go.mod or no program, or if the built-in rule seems to suffice.
+// draftGo drafts a build file for a Go module, from the project's goreleaser configuration,
+// or else from its build scripts. It returns nil if there is no go.mod or no program, or if
+// the built-in rule seems to suffice.
 func draftGo(t *tree) (*draft, error) {
 	if !t.has("go.mod") {
 		return nil, nil
@@ -144,7 +144,9 @@ func goreleaserFiles(t *tree) []string {
 
 const maxGoreleaserFiles = 64
 
-// goreleaserFlag matches the configuration that a script or GitHub's action gives to goreleaser.
+// goreleaserFlag matches goreleaser's --config or -f flag in a script or a GitHub workflow.
+// Its group is the path of the configuration file.
 var goreleaserFlag = regexp.MustCompile(`(?i:goreleaser|args:\W*release).* (?:--config|-f)[ =]["']?([^\s"']+)`)
 
+// goreleaserRun matches a CI step that runs goreleaser.
 var goreleaserRun = regexp.MustCompile(`goreleaser-action|goreleaser (release|--clean|--rm-dist)`)

@@ -120,6 +120,7 @@ func (c *call) replacePassphrase(name string, stored *passphrase) reply {
 	if refusal := checkPassphrase("passphrase", request.New); refusal != nil {
 		return *refusal
 	}
+	// first is true if the client sets the passphrase for the first time.
 	if first := stored.Hash == nil && *request.Current == ""; !first && !stored.matches(*request.Current) {
 		return message(http.StatusForbidden, "%s passphrase is incorrect.", name)
 	}
