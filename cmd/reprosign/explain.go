@@ -257,8 +257,8 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if x.Page != "" {
 		a.Printf("  page: %s", x.Page)
 	}
-	// x.Uncovered means that the user's file is in no decided release, and that release is
-	// only related to it.
+	// x.Uncovered means that the user's file is in no decided release. The release shown is
+	// then only related to the file.
 	switch {
 	case release.State != "signed":
 		a.Hintf("%s", release.Advice())

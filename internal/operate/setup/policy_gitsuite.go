@@ -46,6 +46,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 			return Added{}, err
 		}
 	}
+	// Do not warn that existing clients distrust the new key.
 	item.noClients = true
 	// An RSA key suggests that an index for rpm will be added later.
 	item.signsRPMs = item.signsRPMs || rpmOnly || a.Type.impliesRPM()
