@@ -124,13 +124,13 @@ func (c *Coordinator) hasEnoughAdmins(r StoredRollback) bool {
 	}
 	signers := r.Envelope.SignedBy(under.Admins.Keys)
 	for _, later := range c.trust.Since(under.Serial) {
-		left := len(signers)
+		notStolen := len(signers)
 		for _, key := range signers {
 			if _, stolen := later.StolenAt(key, r.LogIndex); stolen {
-				left--
+				notStolen--
 			}
 		}
-		if left < under.Admins.Threshold {
+		if notStolen < under.Admins.Threshold {
 			return false
 		}
 	}

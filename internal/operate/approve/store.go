@@ -18,7 +18,7 @@ import (
 // checkOut returns an error if the approval must not be written to p.Out, for example
 // because that would overwrite a file without p.Force. approved is the path of the approved
 // file, which is never overwritten. It may be empty.
-func (p Approver) checkOut(approved string) error {
+func (p Approver) checkOut(approvedPath string) error {
 	existing, err := os.Stat(p.Out)
 	if errors.Is(err, os.ErrNotExist) {
 		// The file is new, so only its directory must exist. The result is nil if it does.
@@ -28,9 +28,9 @@ func (p Approver) checkOut(approved string) error {
 	if err != nil {
 		return failure.New(failure.Usage, err)
 	}
-	switch approvedInfo, _ := os.Stat(approved); {
+	switch approvedInfo, _ := os.Stat(approvedPath); {
 	case os.SameFile(existing, approvedInfo):
-		return failure.Usagef("--out names %s, the file that is approved", approved)
+		return failure.Usagef("--out names %s, the file that is approved", approvedPath)
 	case !existing.Mode().IsRegular():
 		return failure.Usagef("--out names %s, which is not a regular file", p.Out)
 	case !p.Force:
@@ -41,9 +41,9 @@ func (p Approver) checkOut(approved string) error {
 
 // checkReplaced is like checkOut for a later approver, whose result may replace the
 // approval at path.
-func (p Approver) checkReplaced(path, approved string) error {
+func (p Approver) checkReplaced(path, approvedPath string) error {
 	if p.Out != "" && p.Out != path {
-		return p.checkOut(approved)
+		return p.checkOut(approvedPath)
 	}
 	if userfile.IsPiped(path) {
 		return failure.Usagef("%s cannot be replaced; pass --out", path)

@@ -91,7 +91,7 @@ func (f *fetcher) withHistory(ctx context.Context, r *repository, want packReque
 		url = fileURL(url) // git ignores --filter for a plain path
 	}
 	f.announce("the history", url)
-	whole, err := f.newRepository(ctx, url, formatOf(want.commit), r.fetchEnv)
+	downloaded, err := f.newRepository(ctx, url, formatOf(want.commit), r.fetchEnv)
 	if err != nil {
 		return nil, err
 	}
@@ -99,16 +99,16 @@ func (f *fetcher) withHistory(ctx context.Context, r *repository, want packReque
 	if want.full {
 		filter = "--no-filter"
 	}
-	if err := whole.fetch(ctx, filter, "--", url, allBranches, allTags); err != nil {
+	if err := downloaded.fetch(ctx, filter, "--", url, allBranches, allTags); err != nil {
 		return nil, r.adviseOnHistory(ctx, downloadError(url, err))
 	}
 	// Set the alternate only after the fetch. Otherwise git would assume that the commits
 	// of r have their full history.
-	whole.alternate, err = r.output(ctx, "rev-parse", "--git-path", "objects")
-	if !filepath.IsAbs(whole.alternate) {
-		whole.alternate = filepath.Join(r.dir, whole.alternate)
+	downloaded.alternate, err = r.output(ctx, "rev-parse", "--git-path", "objects")
+	if !filepath.IsAbs(downloaded.alternate) {
+		downloaded.alternate = filepath.Join(r.dir, downloaded.alternate)
 	}
-	return whole, err
+	return downloaded, err
 }
 
 // isShallow reports whether r is a shallow clone. It returns false if git fails; later
@@ -154,14 +154,14 @@ func (r *repository) completingCommand(ctx context.Context) string {
 
 // listHistory returns the ancestors of a pack's commit, and the objects of these ancestors that the pack lacks:
 // the trees of the parents, or for a full history the trees and files of all ancestors.
-func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (ancestors, contents []string, err error) {
-	if len(own.parents()) == 0 {
+func (r *repository) listHistory(ctx context.Context, commitPack *pack, full bool) (ancestors, contents []string, err error) {
+	if len(commitPack.parents()) == 0 {
 		return nil, nil, nil
 	}
 	// COMMIT^@ means all parents. The limit cannot silently truncate a history: that many
 	// commits and the list of tags together exceed maxHistoryObjects, so writing the pack
 	// fails.
-	commits, err := r.output(ctx, "rev-list", "--max-count="+strconv.Itoa(maxHistoryObjects), own.commit+"^@", "--")
+	commits, err := r.output(ctx, "rev-list", "--max-count="+strconv.Itoa(maxHistoryObjects), commitPack.commit+"^@", "--")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -171,10 +171,10 @@ func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (anc
 	if full {
 		selectionArgs = []string{"--max-count=" + strconv.Itoa(maxHistoryObjects)}
 	}
-	objects, err := r.output(ctx, slices.Concat([]string{"rev-list", "--objects", "--no-object-names"}, selectionArgs, []string{own.commit + "^@", "--"})...)
+	objects, err := r.output(ctx, slices.Concat([]string{"rev-list", "--objects", "--no-object-names"}, selectionArgs, []string{commitPack.commit + "^@", "--"})...)
 	contents = slices.DeleteFunc(strings.Fields(objects), func(id string) bool {
 		_, isAncestor := slices.BinarySearch(ancestors, id)
-		return isAncestor || own.byID[id] != nil
+		return isAncestor || commitPack.byID[id] != nil
 	})
 	return ancestors, contents, err
 }

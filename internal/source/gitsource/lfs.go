@@ -88,11 +88,11 @@ func (l *loader) findLFSPointers(dir *node, usesLFS bool) ([]*node, error) {
 	if dir.repository != nil {
 		usesLFS = false
 	}
-	if own := dir.child(".gitattributes"); own != nil && own.mode.IsRegular() {
-		if err := l.readBlob(own.blob); err != nil {
+	if attributes := dir.child(".gitattributes"); attributes != nil && attributes.mode.IsRegular() {
+		if err := l.readBlob(attributes.blob); err != nil {
 			return nil, err
 		}
-		usesLFS = usesLFS || lfsFilter.Match(own.blob.data)
+		usesLFS = usesLFS || lfsFilter.Match(attributes.blob.data)
 	}
 	var pointers []*node
 	for _, n := range dir.children {

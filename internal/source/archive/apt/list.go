@@ -122,7 +122,7 @@ func (b *binary) build() string { return b.sourceVersion + b.rebuild() }
 // readBinaries parses a Packages list. It skips irregular entries, such as those with
 // capital letters in the package's name: their names must not become paths or arguments,
 // and rebuilders would reject them.
-func readBinaries(r io.Reader, of *list) ([]*binary, error) {
+func readBinaries(r io.Reader, owner *list) ([]*binary, error) {
 	var all []*binary
 	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {
 		e, err := p.Entry()
@@ -130,7 +130,7 @@ func readBinaries(r io.Reader, of *list) ([]*binary, error) {
 			return err
 		}
 		all = append(all, &binary{
-			list: of, place: len(all),
+			list: owner, place: len(all),
 			name: e.Name, version: e.Version, architecture: e.Architecture, source: e.Source, sourceVersion: e.SourceVersion,
 			path: e.File, size: e.Size, sha256: e.SHA256,
 			essential: p.Get("Essential") == "yes", protected: p.Get("Protected") == "yes", multiArch: p.Get("Multi-Arch"), priority: p.Get("Priority"),
