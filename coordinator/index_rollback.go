@@ -114,9 +114,10 @@ func (c *Coordinator) usableRollbacks(ctx context.Context, name bus.IndexName) (
 	return usable, nil
 }
 
-// hasEnoughAdmins reports whether r still reaches the admins' threshold under each later
-// policy, without the keys that this policy declares to have been stolen when r was logged.
-// It returns false if r's own policy is unknown.
+// hasEnoughAdmins reports whether the signatures on r still reach the admins' threshold of
+// r's own policy. For each later policy, it leaves out the keys which that policy declares
+// to have been stolen by the time r was logged. It returns false if r's own policy is
+// unknown.
 func (c *Coordinator) hasEnoughAdmins(r StoredRollback) bool {
 	under, known := c.trust.ByDigest(r.Policy)
 	if !known {

@@ -52,7 +52,9 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 		if err := checkKey(key); err != nil {
 			return rule{}, err
 		}
-		s.key, s.sizeConfirmed = key, false // its witnesses may know a larger tree
+		// The new log's witnesses may know a larger tree than the database has, so they
+		// must be asked again.
+		s.key, s.sizeConfirmed = key, false
 	}
 	r := rule{key: s.key, set: translog.WitnessesOf(newest.Witnesses), urls: map[string]string{}, interval: newest.CheckpointInterval.Duration()}
 	for _, w := range newest.Witnesses.Keys {
@@ -94,9 +96,9 @@ func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Check
 	return translog.Checkpoint{}, errUnknownKey
 }
 
-// newSeen returns the [coordinator.Seen] for the checkpoint note, which a quorum had
-// cosigned at the time at. The store uses it to confirm the decisions that this checkpoint
-// is the first to cover.
+// newSeen returns the [coordinator.Seen] for note, a signed checkpoint. at is when a quorum
+// of witnesses had cosigned it. The store uses the result to confirm the decisions that
+// this checkpoint is the first to cover.
 func (s *Sequencer) newSeen(note []byte, at attest.Time) coordinator.Seen {
 	// Cache each policy that accepts the checkpoint, so that its signatures are not
 	// verified again for each decision.

@@ -16,8 +16,9 @@ const (
 	fileMode = 0o600
 )
 
-// file is the append-only file of a [Book], which records the decision that each signature
-// names. One process holds it. Each line's checksum includes that of the previous line.
+// file is the append-only file of a [Book]. Each line holds promises, which record the
+// decision under which the signer signs given bytes. One process holds the file's lock.
+// Each line's checksum includes that of the previous line.
 type file struct {
 	f    *durable.Locked
 	last attest.Digest // the checksum of the last line
@@ -47,6 +48,8 @@ func (c *file) load(visit func(line) error) (cut int64, err error) {
 			break
 		}
 		end := intact + int64(len(data))
+		// A crash can also leave the last line with its full length, but not all of its
+		// content.
 		if end == info.Size() && hasHoles(data) {
 			break
 		}

@@ -16,8 +16,8 @@ import (
 )
 
 // checkOut returns an error if the approval must not be written to p.Out, for example
-// because that would overwrite a file without p.Force. approved is the path of the approved
-// file, which is never overwritten. It may be empty.
+// because that would overwrite a file without p.Force. approvedPath is the file that is
+// being approved, which is never overwritten. It may be empty.
 func (p Approver) checkOut(approvedPath string) error {
 	existing, err := os.Stat(p.Out)
 	if errors.Is(err, os.ErrNotExist) {
@@ -39,8 +39,8 @@ func (p Approver) checkOut(approvedPath string) error {
 	return nil
 }
 
-// checkReplaced is like checkOut for a later approver, whose result may replace the
-// approval at path.
+// checkReplaced is like checkOut for an approver who adds a signature to the existing
+// approval at path. Unless p.Out names another file, the result replaces that approval.
 func (p Approver) checkReplaced(path, approvedPath string) error {
 	if p.Out != "" && p.Out != path {
 		return p.checkOut(approvedPath)

@@ -44,8 +44,8 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	tags := f.chooseTags(tagsByName, newTagRules(want, release.tag, ancestors))
 	// An empty path means the top repository, not a submodule.
 	if want.path == "" {
-		// The origin has an annotated tag where the checkout has a lightweight one, and
-		// originalTagObject has not restored it.
+		// Refuse if the released tag is lightweight in the checkout, but annotated at the
+		// origin. originalTagObject has not been able to restore the annotated tag then.
 		if release.replaces(tagsByName[release.tag]) {
 			return attest.Source{}, commitRepo.adviseOnReplacedTag(ctx, replacedTagError(release.tag))
 		}
@@ -73,10 +73,9 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	return historyRepo.writePack(ctx, f.dir, content)
 }
 
-// withHistory returns a repository with the history and tags that want requests. That is r,
-// if r is the user's checkout and was not cloned in a way that omits them. Otherwise
-// withHistory downloads them from r's origin into a temporary repository, which uses the
-// objects of r as an alternate.
+// withHistory returns a repository with the history and tags that want requests. It returns
+// r if r is the user's checkout and has them. Otherwise it downloads them from r's origin
+// into a temporary repository, which also reads the objects of r as a Git alternate.
 func (f *fetcher) withHistory(ctx context.Context, r *repository, want packRequest) (*repository, error) {
 	lacksFiles := want.full && r.isPartial(ctx)
 	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) && !lacksFiles {

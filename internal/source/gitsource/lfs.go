@@ -17,8 +17,9 @@ const maxLFSPointer = 1024
 var (
 	// lfsPointer matches the first line of a pointer, including outdated forms.
 	lfsPointer = regexp.MustCompile(`^\s*version (https://(git-lfs|hawser)\.github\.com/spec/v1|http://git-media\.io/v/2)\r?\n`)
-	// plainLFSPointer matches a pointer exactly as Git LFS writes it. With an extension, a pointer has further
-	// lines, and its digest is not the digest of the file that developers see.
+	// plainLFSPointer matches a pointer exactly as Git LFS writes it, without LFS
+	// extensions. An extension transforms the file, so the pointer's digest would not be
+	// that of the file that developers see.
 	plainLFSPointer = regexp.MustCompile(`\Aversion https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize ([1-9][0-9]{0,17})\n\z`)
 	// lfsFilter matches a line of .gitattributes that sets filter=lfs and is not a comment.
 	lfsFilter = regexp.MustCompile(`(?m)^[ \t]*[^#\s].*[ \t]filter=lfs(\s|$)`)
