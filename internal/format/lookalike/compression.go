@@ -56,7 +56,7 @@ func hasAt(data []byte, offset int, text string) bool {
 // concatMembers returns the concatenated content of consecutive compressed streams in r,
 // each of which begins with magic. next opens one stream. Other trailing data is ignored,
 // as in libarchive.
-func concatMembers(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.Reader {
+func concatMembers(r *bufio.Reader, magic string, openStream func() (io.Reader, error)) io.Reader {
 	var member io.Reader
 	return readFunc(func(p []byte) (int, error) {
 		for {
@@ -68,7 +68,7 @@ func concatMembers(r *bufio.Reader, magic string, next func() (io.Reader, error)
 				if string(head) != magic {
 					return 0, io.EOF
 				}
-				opened, err := next()
+				opened, err := openStream()
 				if err != nil {
 					return 0, err
 				}

@@ -95,8 +95,8 @@ func (d *directory) scan() error {
 
 // filesIn returns the files whose evidence is in the subdirectory part, which is named
 // after the first two hex digits of their digests.
-func (d *directory) filesIn(part string) ([]attest.Digest, error) {
-	dir, err := os.Open(filepath.Join(d.path(), part))
+func (d *directory) filesIn(subdir string) ([]attest.Digest, error) {
+	dir, err := os.Open(filepath.Join(d.path(), subdir))
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (d *directory) filesIn(part string) ([]attest.Digest, error) {
 	files := make([]attest.Digest, 0, len(names))
 	for _, name := range names {
 		name, isJSON := strings.CutSuffix(name, ".json")
-		if file, err := attest.ParseDigest(name); err == nil && isJSON && strings.HasPrefix(name, part) {
+		if file, err := attest.ParseDigest(name); err == nil && isJSON && strings.HasPrefix(name, subdir) {
 			files = append(files, file)
 		}
 	}

@@ -198,9 +198,9 @@ func (r *scheduler) checkAllowed(p archive.Plan) error {
 }
 
 // awaitRoom waits until another release may be opened. An urgent release does not wait.
-func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
+func (r *scheduler) awaitRoom(ctx context.Context, nextSource string) error {
 	for len(r.open) >= r.maxOpen && !r.client.Urgent {
-		r.client.Progress.Activityf("%d of %d done; %d releases are open; next is %s", r.done, r.all, len(r.open), next)
+		r.client.Progress.Activityf("%d of %d done; %d releases are open; next is %s", r.done, r.all, len(r.open), nextSource)
 		if err := r.poll(ctx); err != nil {
 			return err
 		}
@@ -211,7 +211,7 @@ func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
 			}
 		}
 	}
-	r.client.Progress.Activityf("%d of %d done; %s", r.done, r.all, next)
+	r.client.Progress.Activityf("%d of %d done; %s", r.done, r.all, nextSource)
 	return nil
 }
 

@@ -107,7 +107,7 @@ nextNeed:
 // readContents reads the Contents files of x and records the packages that own needed files
 // in into. It returns the names of the Contents files that the mirror lacks or that do not
 // match the index.
-func (a *Catalog) readContents(ctx context.Context, x *index, into owners) (unread []string, err error) {
+func (a *Catalog) readContents(ctx context.Context, x *index, owned owners) (unread []string, err error) {
 	release, err := repoindex.ParseRelease(x.text)
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (a *Catalog) readContents(ctx context.Context, x *index, into owners) (unre
 		if err != nil {
 			return nil, err
 		}
-		if err := into.readFile(file); err != nil {
+		if err := owned.readFile(file); err != nil {
 			return nil, err
 		}
 	}
