@@ -19,7 +19,7 @@ const (
 	gzipMagic = "\x1f\x8b\x08"
 	lzipMagic = "LZIP"
 
-	// In a header of LZMA.
+	// Values in the header of an LZMA stream.
 	minWindow   = 4 << 10
 	unknownSize = 1<<64 - 1
 )
@@ -54,8 +54,8 @@ func hasAt(data []byte, offset int, text string) bool {
 }
 
 // concatMembers returns the concatenated content of consecutive compressed streams in r,
-// each of which begins with magic. next opens one stream. Other trailing data is ignored,
-// as in libarchive.
+// each of which begins with magic. openStream opens one stream. Other trailing data is
+// ignored, as in libarchive.
 func concatMembers(r *bufio.Reader, magic string, openStream func() (io.Reader, error)) io.Reader {
 	var member io.Reader
 	return readFunc(func(p []byte) (int, error) {
@@ -112,14 +112,16 @@ func isLzma(head []byte) bool {
 	size := binary.LittleEndian.Uint64(head[5:])
 	hasDefaults := (head[0] == 0x5d || head[0] == 0x5e) && size == unknownSize
 	// Require a plausible window, which is a power of two unless the other fields have
-	// their defaults, and enough content to hold the field of a database.
+	// their defaults. Also require enough content to hold the field %FILENAME% of a pacman
+	// database.
 	if window < minWindow || window > decompress.MaxWindow || bits.OnesCount32(window) != 1 && !hasDefaults || size < uint64(len(fileNameField)) {
 		return false
 	}
 	if size <= maxUnpacked || size == unknownSize {
 		return true
 	}
-	// Other files have such a header by chance. Their first bytes cannot be decoded.
+	// With such a huge size, the file may only look like LZMA by chance. Accept it only if
+	// its first byte can be decoded.
 	z, err := decompress.Files.RawLZMA(bytes.NewReader(head[header:]), head[0], minWindow)
 	if err == nil {
 		_, err = z.Read(make([]byte, 1))

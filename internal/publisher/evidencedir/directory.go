@@ -93,8 +93,8 @@ func (d *directory) scan() error {
 	return err
 }
 
-// filesIn returns the files whose evidence is in the subdirectory part, which is named
-// after the first two hex digits of their digests.
+// filesIn returns the files whose evidence is in subdir, which is named after the first two
+// hex digits of their digests.
 func (d *directory) filesIn(subdir string) ([]attest.Digest, error) {
 	dir, err := os.Open(filepath.Join(d.path(), subdir))
 	if err != nil {

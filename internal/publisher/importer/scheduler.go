@@ -180,8 +180,8 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 }
 
 // checkAllowed checks the request for p against the policy, if the publisher is limited to
-// certain sources. A local refusal skips only this source. A refusal by the coordinator
-// would end this run, and every later run at the same source.
+// certain sources. If this check refuses a source, the run skips only that source. If the
+// coordinator refused it, this run and every later run would stop at that source.
 func (r *scheduler) checkAllowed(p archive.Plan) error {
 	own, err := r.client.Policy.Publisher(r.template.Publisher)
 	if err != nil || slices.Contains(own.Sources, "*") {

@@ -104,9 +104,9 @@ nextNeed:
 	return result, nil
 }
 
-// readContents reads the Contents files of x and records the packages that own needed files
-// in into. It returns the names of the Contents files that the mirror lacks or that do not
-// match the index.
+// readContents reads the Contents files of x, and records in owned which packages contain
+// the needed files. It returns the names of the Contents files that the mirror lacks or
+// that do not match the index.
 func (a *Catalog) readContents(ctx context.Context, x *index, owned owners) (unread []string, err error) {
 	release, err := repoindex.ParseRelease(x.text)
 	if err != nil {
