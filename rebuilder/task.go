@@ -188,12 +188,12 @@ func (a *Agent) runJob(ctx context.Context, j *job, mode queueing) (again time.D
 			return 0, nil
 		}
 	}
-	t, err := a.Spool.tries(j.id)
+	tries, err := a.Spool.tries(j.id)
 	if err != nil {
 		return 0, err
 	}
 	// The bus can deliver a task before its next try is due, for example after a crash.
-	if wait := time.Until(t.Next.Time()); wait > 0 {
+	if wait := time.Until(tries.Next.Time()); wait > 0 {
 		return wait, nil
 	}
 	err = a.makeFinalStatement(ctx, j)
@@ -202,9 +202,9 @@ func (a *Agent) runJob(ctx context.Context, j *job, mode queueing) (again time.D
 	case err == nil:
 		return 0, a.publishFinalStatement(ctx, j.id)
 	case isFault:
-		v, again := a.scheduleRetry(ctx, j, fault.report)
-		if len(v.Data()) > 0 {
-			a.publishStatement(ctx, j.id, v)
+		faultReport, again := a.scheduleRetry(ctx, j, fault.report)
+		if len(faultReport.Data()) > 0 {
+			a.publishStatement(ctx, j.id, faultReport)
 		}
 		return again, nil
 	case isBlameless(err), errors.Is(err, errOutlived), errors.Is(err, errAnswered):
@@ -271,10 +271,10 @@ func (a *Agent) publishStatement(ctx context.Context, release attest.Digest, v b
 func (a *Agent) build(ctx context.Context, j *job) backend.Report {
 	log := a.Log.With(slog.Any("release", j.id), slog.String("source", j.request.Source), slog.String("version", j.request.Version))
 	log.InfoContext(ctx, "building", slog.String("backend", j.request.Recipe.Backend), slog.Any("isolation", a.Sandbox.Level()))
-	busy := prometheus.Labels{"release": j.id.Short(), "source": j.request.Source, "version": j.request.Version}
-	a.metrics.building.With(busy).SetToCurrentTime()
+	labels := prometheus.Labels{"release": j.id.Short(), "source": j.request.Source, "version": j.request.Version}
+	a.metrics.building.With(labels).SetToCurrentTime()
 	report := a.runWithSpace(ctx, j)
-	a.metrics.building.Delete(busy)
+	a.metrics.building.Delete(labels)
 	if report.Outcome != attest.Built && isBlameless(context.Cause(ctx)) {
 		return report
 	}

@@ -38,8 +38,8 @@ func (r *restore) checkAuthor() error {
 	if !r.mustUnpack() { // The files are there already.
 		return nil
 	}
-	shown := r.showPrograms()
-	if !shown && !errors.Is(whyUnverified, errContradicts) {
+	hasPrograms := r.showPrograms()
+	if !hasPrograms && !errors.Is(whyUnverified, errContradicts) {
 		return nil
 	}
 	if r.DryRun && trusted == nil { // Such a dry run only tests whether the file can be read.

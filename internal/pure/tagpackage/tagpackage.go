@@ -77,25 +77,25 @@ func spellingsOf(kind, tagged string) []string {
 	// metadata.
 	end := strings.IndexAny(tagged+"+", "-+")
 	release := tagged[:end]
-	rests := []string{tagged[end:]}
+	suffixes := []string{tagged[end:]}
 	if pre, ok := strings.CutPrefix(tagged[end:], "-"); ok {
 		underscored := strings.ReplaceAll(pre, "-", "_")
 		switch {
 		case kind != pacman:
-			rests = []string{"~" + pre, "~" + underscored}
+			suffixes = []string{"~" + pre, "~" + underscored}
 		case strings.IndexFunc(pre, unicode.IsLetter) == 0:
-			rests = []string{underscored}
+			suffixes = []string{underscored}
 		default:
 			// pacman's pre-releases have no separator, so 1.2-1 would become the different version 1.21.
 			return nil
 		}
 	}
 	var all []string
-	for _, rest := range rests {
-		all = append(all, release+rest)
+	for _, suffix := range suffixes {
+		all = append(all, release+suffix)
 		// nfpm writes three numbers without leading zeros, so the tag 1.02 becomes 1.2.0.
 		if m := numbers.FindStringSubmatch(release); m != nil {
-			all = append(all, m[1]+"."+cmp.Or(m[2], "0")+"."+cmp.Or(m[3], "0")+rest)
+			all = append(all, m[1]+"."+cmp.Or(m[2], "0")+"."+cmp.Or(m[3], "0")+suffix)
 		}
 	}
 	return all
