@@ -17,25 +17,25 @@ import (
 // package. After a key is stolen, the admins use these records to find the files that the
 // thief brought into a repository.
 type undecidedStore interface {
-	// UnreadIndexes returns the decision about the last signed version of each index,
-	// unless NoteListedFiles has recorded that version.
+	// UnreadIndexes returns the decision about the last signed version of each index, if
+	// NoteListedFiles has not yet recorded the files of that version.
 	UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error)
 	// NoteListedFiles records those files of a signed index that have no decision in any of
 	// suites. It does nothing if this version of the index, or a later one, is already
 	// recorded.
 	NoteListedFiles(ctx context.Context, decision attest.Digest, suites []string, files []search.ListedFile) error
-	// FilesBroughtIn returns up to limit files without a decision that the indexes or
-	// exemptions in by have brought in. They are items of kind [bus.ItemFile], ordered by
-	// digest and starting after the digest after.
+	// FilesBroughtIn returns up to limit undecided files that entered a repository through
+	// one of the signed indexes or exemptions in by. They are items of kind [bus.ItemFile],
+	// ordered by digest and starting after the digest after.
 	FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error)
 }
 
 // filesAtOnce bounds one page of [Coordinator.filesBroughtIn].
 const filesAtOnce = 2000
 
-// filesBroughtIn returns a page of the files without a decision that the indexes or
-// exemptions in by have brought in. It first records any signed index that is not recorded
-// yet.
+// filesBroughtIn returns a page of the undecided files that entered a repository through
+// one of the signed indexes or exemptions in by. It first records any signed index that is
+// not recorded yet.
 func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte) (*bus.Items, error) {
 	if len(by.IDs) > bus.MaxListed {
 		return nil, bus.Errorf(bus.KindInvalid, "%d indexes and exemptions, at most %d allowed", len(by.IDs), bus.MaxListed)

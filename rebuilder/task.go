@@ -41,8 +41,8 @@ func (a *Agent) handleTask(ctx, builds context.Context, m bus.TaskMessage) {
 	m.Done()
 }
 
-// queueing says whether the agent may defer the task of a decided release, so that it builds open releases
-// first.
+// queueing says whether the agent may defer the task of a release whose outcome is already
+// decided, so that it first builds the releases that still need votes.
 type queueing int
 
 const (
@@ -207,6 +207,8 @@ func (a *Agent) runJob(ctx context.Context, j *job, mode queueing) (again time.D
 			a.publishStatement(ctx, j.id, faultReport)
 		}
 		return again, nil
+	// No statement is due: the release has ended or run out of time, or another agent has
+	// answered.
 	case isBlameless(err), errors.Is(err, errOutlived), errors.Is(err, errAnswered):
 		return 0, a.drop(ctx, j.id, err)
 	}

@@ -17,6 +17,8 @@ func (l *Ledger) Verified(ctx context.Context) (checkpoint []byte, newest *polic
 	}
 	defer l.unlock()
 	checkpoint = l.note
+	// If the ledger has emptied its file and is reading the log again, the checkpoint from
+	// before that is the newest until the ledger has caught up.
 	if l.awaited.reached.Size > l.follower.Confirmed().Size {
 		checkpoint = l.awaited.Checkpoint
 	}

@@ -18,9 +18,11 @@ var errContradicts = errors.New("it contradicts the trust file")
 
 // checkAuthor verifies who has written the backup, using the policy in the user's trust
 // files. An unverified backup is rejected if r.SignedBy is set, and otherwise causes a
-// warning. If it has yet to be unpacked, and would install programs or contradicts the
-// trust file, the user must also confirm it. A dry run without a trust file needs no
-// confirmation.
+// warning.
+//
+// The user must also confirm an unverified backup that would install programs or
+// contradicts the trust file. No confirmation is needed if the backup is already unpacked,
+// or for a dry run without a trust file.
 func (r *restore) checkAuthor() error {
 	trusted, err := r.trustedPolicy()
 	if err != nil {
@@ -99,7 +101,9 @@ func (r *restore) findAuthor(trusted *policy.Version) (string, error) {
 	party, _ := r.result.Party()
 	key := r.manifest.signedBy
 	switch {
-	// Before is the newest of the backup's policies and those added by --trust.
+	// Before is the newest of the backup's policies and those added by --trust. If it is
+	// not the trusted policy, the backup has a policy that the trusted chain did not
+	// accept.
 	case trusted != nil && r.result.RunsCoordinator() && r.result.Before.Digest != trusted.Digest:
 		return "", fmt.Errorf("%w, because its policies do not follow from that", errContradicts)
 	case key.IsZero():

@@ -28,6 +28,7 @@ type serverState struct {
 }
 
 func (a Admin) inspect(ctx context.Context) (s serverState, err error) {
+	// The last two roles hold the privileges of the two logins.
 	roles := []string{owner, CoordinatorLogin, DashboardLogin, "reprosign_coordinator", "reprosign_dashboard"}
 	err = a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `
