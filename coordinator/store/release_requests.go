@@ -153,10 +153,10 @@ func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission) err
 // first, and the number of each attempt. It omits queued and paused requests. It also omits
 // a first attempt until the request is older than fresh, because the submitting coordinator
 // normally opens it at once.
-func (w *Writer) Unopened(ctx context.Context, limit int, fresh time.Duration) ([]coordinator.Submission, []int, error) {
+func (w *Writer) Unopened(ctx context.Context, limit int, minAge time.Duration) ([]coordinator.Submission, []int, error) {
 	rows, err := w.pool.Query(ctx, selectSubmission+`
 		 WHERE p.wanted AND NOT p.paused AND (p.next_at IS NULL OR p.next_at <= clock_timestamp()) AND `+notQueued+`
-		   AND (p.attempts > 0 OR q.stored_at <= clock_timestamp() - $2::interval) ORDER BY q.stored_at LIMIT $1`, limit, fresh)
+		   AND (p.attempts > 0 OR q.stored_at <= clock_timestamp() - $2::interval) ORDER BY q.stored_at LIMIT $1`, limit, minAge)
 	submissions, attempts, err := collectSubmissions(rows, err)
 	return submissions, attempts, wrap("reading requests that wait for an attempt", err)
 }

@@ -72,18 +72,18 @@ func (c *collector) add(l linkage) error {
 }
 
 func (c *collector) require(r requirement) {
-	number := glibcSymbolVersion.FindStringSubmatch(r.version)
+	glibcVersion := glibcSymbolVersion.FindStringSubmatch(r.version)
 	switch {
 	case r.library == "libgcc_s.so.1" && !newer(strings.TrimPrefix(r.version, "GCC_"), baselineGCC):
 		// All listed distributions provide these versions, and Rust programs routinely need
 		// them.
-	case r.library == "libgcc_s.so.1" && number != nil:
+	case r.library == "libgcc_s.so.1" && glibcVersion != nil:
 		// On some architectures, the oldest symbols of libgcc_s have versions that are
 		// named after glibc.
 	case !glibcLibrary.MatchString(r.library):
 		c.libraries[r.library] = true
-	case number != nil:
-		c.requireGlibc(number[1])
+	case glibcVersion != nil:
+		c.requireGlibc(glibcVersion[1])
 	// glibc 2.36 introduced this feature, packed relative relocations.
 	case r.version == "GLIBC_ABI_DT_RELR":
 		c.requireGlibc("2.36")
