@@ -15,8 +15,8 @@ import (
 )
 
 // Publish stores note, the signed checkpoint of tree. In the same transaction, it moves the
-// decided releases that the checkpoint newly covers to the state logged, and creates their
-// signing jobs.
+// decided releases that the checkpoint newly covers from the state agreed to the state
+// logged, and creates their signing jobs.
 func (w *Writer) Publish(ctx context.Context, tree coordinator.Tree, note []byte) error {
 	return w.publish(ctx, tree, note, nil, func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
@@ -111,6 +111,7 @@ func checkSameCheckpoint(ctx context.Context, tx pgx.Tx, tree coordinator.Tree, 
 	if err := tx.QueryRow(ctx, `SELECT note FROM log_checkpoints WHERE size = $1`, tree.Size).Scan(&stored); err != nil {
 		return err
 	}
+	// In a signed note, an empty line separates the text from the signatures.
 	withoutSignatures := func(note []byte) []byte { return note[:bytes.LastIndex(note, []byte("\n\n"))+1] }
 	if !bytes.Equal(withoutSignatures(stored), withoutSignatures(note)) {
 		return fmt.Errorf("%w: another checkpoint of this size is stored", coordinator.ErrForked)

@@ -13,8 +13,8 @@ import (
 )
 
 // Submit stores the request s, and reports whether it is new. Each attempt at a request is
-// a release, which starts with an opening. If the request already has releases, Submit
-// returns the newest.
+// a release, which starts with an opening, a statement of the coordinator. If the request
+// already has releases, Submit returns the newest.
 //
 // quota limits the publisher's unfinished requests. Unless the request is already under
 // way, Submit returns [coordinator.ErrQuota] if the quota is reached,
@@ -22,9 +22,9 @@ import (
 // [bus.KindConflict] error if the version is already open or decided with another Git
 // commit.
 //
-// The commit is asynchronous, so that the publisher's lock is held only briefly. The
-// opening that follows makes the request durable, and the publisher gets no reply before
-// that.
+// The transaction commits asynchronously, so that the publisher's lock is held only
+// briefly. The opening that follows makes the request durable, and the publisher gets no
+// reply before that.
 func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int) (newest *coordinator.Release, created bool, err error) {
 	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
@@ -63,7 +63,9 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 	}
 	release, err := newestOf(ctx, tx, s.Digest)
 	if err == nil {
-		_, err := tx.Exec(ctx, awaitStandby) // no opening follows that would wait for the standby
+		// The request has a release already, so no opening follows that would wait for the
+		// standby database. Wait for it here.
+		_, err := tx.Exec(ctx, awaitStandby)
 		return storedRequest{newest: release}, err
 	}
 	if !errors.Is(err, pgx.ErrNoRows) {
@@ -151,8 +153,8 @@ func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission) err
 
 // Unopened returns up to limit requests whose next attempt is due to be opened, oldest
 // first, and the number of each attempt. It omits queued and paused requests. It also omits
-// a first attempt until the request is older than fresh, because the submitting coordinator
-// normally opens it at once.
+// a first attempt until the request is older than minAge, because the submitting
+// coordinator normally opens it at once.
 func (w *Writer) Unopened(ctx context.Context, limit int, minAge time.Duration) ([]coordinator.Submission, []int, error) {
 	rows, err := w.pool.Query(ctx, selectSubmission+`
 		 WHERE p.wanted AND NOT p.paused AND (p.next_at IS NULL OR p.next_at <= clock_timestamp()) AND `+notQueued+`

@@ -13,7 +13,7 @@ import (
 // because their signatures are too long, and adds advice. Signers make signatures in a long
 // or a short form, depending on a setting.
 func (c *Client) warnOfLongSignatures(ctx context.Context, names []string) {
-	// Without a response, there are no findings, which gives general advice.
+	// If this fails, there are no findings, and the advice is general.
 	h, _ := c.Conn.Health(ctx, bus.HealthRequest{})
 	c.Progress.Warnf("%s, cannot install %s, because the signature is too long for them; %s",
 		health.OldRPM, abbreviateList(names), words.Plain(adviseOnLongSignatures(h.Findings)))

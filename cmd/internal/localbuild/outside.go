@@ -16,8 +16,8 @@ import (
 const outsidePrefix = "reprosign-build-"
 
 // newOutsideWorkDir creates a work directory in parent, outside the cache, and returns its
-// path. It adds a symlink to it to the scratch directory, so that the next run can remove
-// it if this run is killed.
+// path. A symlink in the scratch directory points to the new directory, so that the next
+// run can remove it if this run is killed.
 func (m *machine) newOutsideWorkDir(parent string) (string, error) {
 	dir, err := os.MkdirTemp(parent, outsidePrefix)
 	if err != nil {

@@ -21,12 +21,12 @@ type Needs struct {
 	// none uses glibc.
 	Glibc string
 	// Depends is the highest version of glibc that a deb declares as a dependency. It is
-	// empty unless Glibc is set and older.
+	// set only if Glibc is set, and that version is newer than Glibc.
 	Depends string
 	// Musl is set if a program is linked dynamically with musl.
 	Musl bool
-	// Libraries are the shared libraries that the programs which use glibc need and the
-	// release lacks, sorted. A feature of glibc without a version number appears as
+	// Libraries are the shared libraries, sorted, that the release does not contain but
+	// that its glibc programs need. A feature of glibc without a version number appears as
 	// "LIBRARY with FEATURE".
 	Libraries []string
 }
@@ -71,6 +71,7 @@ func (c *collector) add(l linkage) error {
 	return nil
 }
 
+// require records that a program needs a library, in a symbol version if r has one.
 func (c *collector) require(r requirement) {
 	glibcVersion := glibcSymbolVersion.FindStringSubmatch(r.version)
 	switch {

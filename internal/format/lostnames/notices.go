@@ -28,10 +28,10 @@ func IsNotices(file string) bool {
 	return filepath.Base(file) == filepath.Base(repoevidence.NoticesPath(""))
 }
 
-// InNotices recovers withdrawals, which a restore may have lost from the log, from a
-// repository's notices. It returns those that an admin or a publisher of one of the
-// policies has signed, and whose accompanying opening and decisions are valid. It names the
-// others in the error, so both results may be non-nil.
+// InNotices reads a repository's notices from file, to recover withdrawals that a restore
+// may have lost from the log. It returns those that are signed by an admin or a publisher
+// of one of the policies, and whose accompanying opening and decisions are valid. It names
+// the others in the error, so both results may be non-nil.
 func InNotices(file string, policies []*policy.Version) ([]attest.LostWithdrawal, error) {
 	data, err := userfile.ReadFile(file, repoevidence.MaxNotices)
 	if err != nil {
@@ -118,7 +118,8 @@ func splitWithdrawal(w attest.LostWithdrawal) (items []attest.LostWithdrawal) {
 	return items
 }
 
-// Reason returns the reason that people see for a lost withdrawal.
+// Reason returns the text to display as the reason for a withdrawal that was lost in a
+// restore.
 func Reason(w attest.LostWithdrawal) string {
 	const unknown = "for an unknown reason, before a restore"
 	if w.Signed == nil {

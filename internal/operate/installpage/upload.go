@@ -80,9 +80,9 @@ func unpublishedSuites(dir string, newest *policy.Version) []string {
 	return names
 }
 
-// isWeaker reports whether served is an older policy than newest that has suite too, and
-// either requires fewer votes for it or is outdated according to
-// [policyedit.OutdatedTrust].
+// isWeaker reports whether the policy served is weaker for suite than the policy newest.
+// served must be older and have the suite too. It is then weaker if it requires fewer votes
+// for the suite, or is outdated according to [policyedit.OutdatedTrust].
 func isWeaker(served, newest *policy.Version, suite *policy.Suite) bool {
 	earlier, err := served.Suite(suite.Name)
 	if err != nil || served.Serial >= newest.Serial {

@@ -101,12 +101,15 @@ func Translate(text string, p Project) (*Release, error) {
 			return nil, err
 		}
 	}
+	// top is the outermost scope for templates, and env has the assignments that the script
+	// exports.
 	top, env := t.projectScope(p).withEnv(config.Get("env"))
 	builds := t.builds(top)
 	if len(builds) == 0 && len(t.Warnings) == 0 {
 		return nil, nil
 	}
 	t.readPreparations(p.Workflows)
+	// start collects the commands that run before the loop over the targets.
 	var start, hooks block
 	t.addSourceArchive(&start, top)
 	t.addHooks(&hooks, top, config.Get("before").Get("hooks"))
@@ -145,6 +148,7 @@ const MaxWork = 64 << 20
 // spend charges one step that processes the given number of bytes, and reports whether the
 // total is still within [MaxWork].
 func (t *translator) spend(bytes int) bool {
+	// step is a nominal cost in bytes, so that steps without text count too.
 	const step = 128
 	t.work += step + bytes
 	return t.work <= MaxWork
