@@ -14,8 +14,7 @@ import (
 // records it.
 type indexContent struct {
 	// listed has one element for each entry of the package lists, so a file can occur more
-	// than once. A Span can also say which versions of the index listed the file, but here
-	// only File and Component are set.
+	// than once. Only File and Component are set in each Span.
 	listed []*indexrecord.Span
 	keep   int // how many versions of a package the index is set to list
 	// needed lists the uploads that must stay stored: the index file and its package lists.

@@ -18,13 +18,14 @@ const maxAgents = 64
 const caughtUpAfter = time.Minute
 
 // NoteWork stores the heartbeat of one of rebuilder's agents, for
-// [coordinator.ExplainStore]. It also deletes that rebuilder's agents that were last seen
-// or expected more than a day ago, and the oldest agents beyond maxAgents.
+// [coordinator.ExplainStore]. It also deletes that rebuilder's oldest agents beyond
+// maxAgents, and those that were last seen more than a day ago. An agent that runs on a
+// schedule is kept until a day after its next expected run (next_at).
 func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {
 	return w.txAsync(ctx, "storing the heartbeat of "+rebuilder, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
-		// A gap between heartbeats resets idle_since, because the agent was not available
-		// then.
+		// A gap of caughtUpAfter between heartbeats resets idle_since (see below), because
+		// the agent was not available then.
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)
 			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now(), stopped = false,

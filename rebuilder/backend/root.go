@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// environmentOf returns the source that pins the job's build environment, if there is one.
+// environmentOf returns the source file that lists the packages of the build environment,
+// if sources has one.
 func environmentOf(sources []attest.Source) (attest.Source, bool) {
 	i := slices.IndexFunc(sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 	if i < 0 {
@@ -26,7 +27,7 @@ func environmentOf(sources []attest.Source) (attest.Source, bool) {
 }
 
 // imageOf returns the container image that a Git recipe builds in, or "" if there is none.
-// In other back-ends the parameter has a different meaning.
+// It ignores the parameter image of other back-ends, where it has a different meaning.
 func imageOf(recipe attest.Recipe) string {
 	source, _ := recipe.Git()
 	return source.Image

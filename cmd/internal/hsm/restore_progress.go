@@ -19,7 +19,7 @@ type restoreProgress struct {
 	// URL and Trust are the address and the TLS trust setting of the target device.
 	URL    string                `json:"url"`
 	Trust  string                `json:"trust"`
-	Moved  bool                  `json:"moved"` // the settings had another URL or trust
+	Moved  bool                  `json:"moved"` // the restore changes the URL or trust in the signer's settings
 	File   string                `json:"file"`
 	SHA256 attest.Digest         `json:"sha256"` // the digest of the backup in File
 	Backup hsmbackup.Description `json:"backup"`

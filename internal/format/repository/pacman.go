@@ -55,8 +55,8 @@ func (p pacman) neighbours(dir string) ([]string, error) {
 }
 
 // describe reads a package's metadata with the same reader as the rebuilders. That reader
-// supports only zstd, so the metadata of other packages is recompressed first. It must not
-// gain other compressions, because rebuilders of all versions have to vote alike.
+// supports only zstd, so the metadata of other packages is recompressed first. Do not add
+// other compressions to that reader, because rebuilders of all versions have to vote alike.
 func (p pacman) describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error) {
 	if ending == "."+packaging.Pacman {
 		return packaging.ReadFields(f, size, packaging.Pacman)
@@ -165,11 +165,12 @@ var databaseFields = []struct{ field, pkginfoKey string }{
 // line as a field name.
 var singleFields = []string{"DESC", "ISIZE", "URL", "BUILDDATE", "PACKAGER"}
 
-// blanks matches runs of white space. In a list they become one space, as with repo-add and
-// in the relations that rebuilders vote on.
+// blanks matches runs of white space. In a field that holds a list, each run becomes one
+// space, as in repo-add and in the dependencies that rebuilders vote on.
 var blanks = regexp.MustCompile(`[[:space:]]+`)
 
-// looksLikeFieldName reports whether a line looks like the name of a field. The signer refuses it as a value.
+// looksLikeFieldName reports whether line has the form %NAME%, which starts a field in a
+// database entry. The signer refuses such a line as a value.
 func looksLikeFieldName(line string) bool {
 	return strings.HasPrefix(line, "%") && strings.HasSuffix(line, "%")
 }
@@ -291,7 +292,8 @@ func eachMember(archive io.Reader, each func(*tar.Header, io.Reader) error) erro
 	}
 }
 
-// write writes the database as a plain archive, and the much larger files database packed.
+// write writes the database as an uncompressed archive, and the much larger files database
+// compressed with gzip.
 func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, date, _ time.Time, find func(string) string) error {
 	for i, pkg := range packages {
 		if pkg.contents != "" {

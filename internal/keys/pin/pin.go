@@ -58,8 +58,9 @@ type Guard struct {
 	lastUnanswered *Try          // the last try, if it got no answer and left no mark
 }
 
-// NewGuard returns a guard that keeps its mark in directory, which it creates when needed. With an
-// empty name the mark lasts only as long as the guard. That suits a command that a person runs.
+// NewGuard returns a guard that keeps its mark in directory, which it creates when needed.
+// If directory is empty, the mark is kept in memory and lasts only as long as the guard.
+// That suits a command that a person runs.
 func NewGuard(directory string) *Guard {
 	return &Guard{directory: directory, turn: make(chan struct{}, 1)}
 }
@@ -102,10 +103,11 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, triesLeft int) (*Try, err
 // End records the outcome, and must be called exactly once. It returns nil if a PIN may be
 // sent again.
 //
-// The error wraps [ErrWithheld] after [Refused]. It also does after [Unknown], unless the
-// device accepted the same PIN at this guard's previous try, not counting [Unchecked]
-// tries. So pulling out a card while it checks a known PIN needs no manual step. If the PIN
-// was changed meanwhile, [Guard.Begin] detects that from the device's counter.
+// The error wraps [ErrWithheld] if the outcome is [Refused] or [Unknown]. The exception is
+// Unknown for a PIN that the device accepted at this guard's previous try, not counting
+// [Unchecked] tries. So pulling out a card while it checks a known PIN needs no manual
+// step. If the PIN was changed meanwhile, [Guard.Begin] detects that from the device's
+// counter.
 func (t *Try) End(outcome Outcome) error {
 	defer t.release()
 	g := t.guard
@@ -235,7 +237,8 @@ func (g *Guard) lock(ctx context.Context) (release func(), err error) {
 	}, nil
 }
 
-// lockDirectory locks the directory itself: a lock file that root creates would shut out the service.
+// lockDirectory locks the directory itself, because the service could not open a lock file
+// that root had created.
 func lockDirectory(ctx context.Context, directory string) (*durable.Locked, error) {
 	if err := os.MkdirAll(directory, 0o700); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// maxHostName is the limit of DNS, in bytes.
+// maxHostName is the maximum length of a DNS name, in bytes.
 const maxHostName = 253
 
 // hostNamePattern matches a lowercase host name. The last label must begin with a letter,

@@ -37,8 +37,8 @@ func (p Place) RunsNATS() bool { return osfile.NameExists(p.natsKey()) }
 // that they are replaced atomically.
 func (p Place) natsKey() string { return p.Private(busName, "server.pem") }
 
-// addServer adds nats-server to the plan m. It also returns the wanted content of the
-// server's files, because a plan does not replace files that exist.
+// addServer adds nats-server to plan. It also returns the wanted content of the server's
+// files, because a plan does not replace files that exist.
 func (h busHost) addServer(ctx context.Context, plan *rolePlan) ([]fileContent, error) {
 	o, err := h.serverOptions(ctx)
 	if err != nil {
