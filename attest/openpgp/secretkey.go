@@ -155,14 +155,14 @@ func (k SecretKey) Use(passphrase []byte, f func(crypto.Signer) error) error {
 }
 
 func (k SecretKey) decrypt(passphrase []byte) (crypto.Signer, error) {
-	locked, err := parseWithGoCrypto[*pgp.PrivateKey](k.packet)
+	parsed, err := parseWithGoCrypto[*pgp.PrivateKey](k.packet)
 	if err != nil {
 		return nil, err
 	}
-	if locked.Encrypted && locked.Decrypt(passphrase) != nil {
+	if parsed.Encrypted && parsed.Decrypt(passphrase) != nil {
 		return nil, ErrPassphrase // go-crypto's error cannot tell the two causes apart either
 	}
-	switch private := locked.PrivateKey.(type) {
+	switch private := parsed.PrivateKey.(type) {
 	case *rsa.PrivateKey:
 		return private, nil
 	case *eddsa.PrivateKey:

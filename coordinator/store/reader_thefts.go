@@ -80,8 +80,8 @@ func (t *thefts) causes(ctx context.Context, q querier, releases []attest.Digest
 		_, known := t.judged.Load(release)
 		return known
 	})
-	for some := range slices.Chunk(unknown, judgeBatchSize) {
-		if err := t.judge(ctx, q, some); err != nil {
+	for batch := range slices.Chunk(unknown, judgeBatchSize) {
+		if err := t.judge(ctx, q, batch); err != nil {
 			return nil, err
 		}
 	}

@@ -38,10 +38,10 @@ func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 // lockJob ends the job's lease, or returns [coordinator.ErrTooLate] if the release is no
 // longer in the state Logged.
 func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err error) {
-	var release coordinator.State
+	var releaseState coordinator.State
 	b := &pgx.Batch{}
 	b.Queue(`SELECT state FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]).
-		QueryRow(func(row pgx.Row) error { return row.Scan(&release) })
+		QueryRow(func(row pgx.Row) error { return row.Scan(&releaseState) })
 	b.Queue(`SELECT state = 'done' FROM signing_jobs WHERE release = $1 AND certificate = $2`, j.Release[:], j.Certificate).
 		QueryRow(func(row pgx.Row) error { return row.Scan(&done) })
 	if err := send(ctx, tx, b); err != nil {
@@ -50,7 +50,7 @@ func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err 
 	if done {
 		return true, nil
 	}
-	if release != coordinator.Logged {
+	if releaseState != coordinator.Logged {
 		return false, coordinator.ErrTooLate
 	}
 	return false, releaseLease(j).end(ctx, tx)
@@ -78,7 +78,7 @@ func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error 
 		m.Job.Release[:], m.Job.Certificate, string(kind), names, signatures); err != nil {
 		return err
 	}
-	var others int
+	var conflicting int
 	var unsigned []string
 	if err := tx.QueryRow(ctx, `
 		SELECT count(*) FILTER (WHERE u.name IS NOT NULL AND s.signature IS DISTINCT FROM u.signature),
@@ -87,11 +87,11 @@ func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error 
 		  LEFT JOIN unnest($4::text[], $5::bytea[]) AS u (name, signature) ON u.name = a.name
 		  LEFT JOIN signatures s ON s.sha512 = a.sha512 AND s.certificate = $2 AND s.kind = $3
 		 WHERE a.release = $1`,
-		m.Job.Release[:], m.Job.Certificate, string(kind), names, signatures).Scan(&others, &unsigned); err != nil {
+		m.Job.Release[:], m.Job.Certificate, string(kind), names, signatures).Scan(&conflicting, &unsigned); err != nil {
 		return err
 	}
-	if others > 0 {
-		return fmt.Errorf("%d artifacts have another signature by certificate %s already: %w", others, m.Job.Certificate, coordinator.ErrExists)
+	if conflicting > 0 {
+		return fmt.Errorf("%d artifacts have another signature by certificate %s already: %w", conflicting, m.Job.Certificate, coordinator.ErrExists)
 	}
 	if missing := slices.DeleteFunc(unsigned, func(name string) bool { return !kind.Signs(name) }); len(missing) > 0 {
 		return fmt.Errorf("%d artifacts would stay without a signature by certificate %s", len(missing), m.Job.Certificate)

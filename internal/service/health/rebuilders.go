@@ -25,7 +25,7 @@ func OfRebuilders(p *policy.Policy, online, upToDate func(rebuilder string) bool
 }
 
 func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(string) bool, now attest.Time) Finding {
-	var offline []string
+	var cannotVote []string
 	operators := map[string]map[string]bool{} // by architecture and operator: whether the operator can vote
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]
@@ -34,7 +34,7 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 		}
 		canVote := online(r.Key.Name()) && r.ValidFrom <= now && now < r.ValidUntil
 		if !canVote {
-			offline = append(offline, r.Key.Name())
+			cannotVote = append(cannotVote, r.Key.Name())
 		}
 		for _, architecture := range r.Architectures {
 			if operators[architecture] == nil {
@@ -45,7 +45,7 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 	}
 	// fewest becomes the lowest number of operators who can vote for an architecture. The
 	// number of rebuilders that can vote is an upper bound.
-	fewest := len(s.Rebuilders) - len(offline)
+	fewest := len(s.Rebuilders) - len(cannotVote)
 	for _, canVoteByOperator := range operators {
 		if len(canVoteByOperator) >= s.Threshold {
 			fewest = min(fewest, countTrue(canVoteByOperator))
@@ -55,15 +55,15 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 		Level: OK, Topic: Rebuilders, Name: s.Name,
 		Text: fmt.Sprintf("suite %s has %s online, and requires %d", s.Name, words.Count(fewest, "operator"), s.Threshold),
 	}
-	if len(offline) > 0 {
+	if len(cannotVote) > 0 {
 		f.Level = Note
-		f.Text += "; offline or without a valid key: " + strings.Join(offline, ", ")
+		f.Text += "; offline or without a valid key: " + strings.Join(cannotVote, ", ")
 	}
 	if fewest < s.Threshold {
 		f.Level = Problem
 		f.Advice = "ask their operators to run `reprosign doctor`; releases wait until their deadline"
 		// A rebuilder that halts reports only that it has stopped, and not why.
-		mayBeTooOld := slices.ContainsFunc(offline, func(name string) bool { return !upToDate(name) })
+		mayBeTooOld := slices.ContainsFunc(cannotVote, func(name string) bool { return !upToDate(name) })
 		if format := p.Format(); format > 1 && mayBeTooOld {
 			f.Advice += fmt.Sprintf("; a rebuilder that is too old for policy format %d halts, and needs an upgrade", format)
 		}
