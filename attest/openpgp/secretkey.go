@@ -114,9 +114,10 @@ func certificateOf(public []byte, signing string) (*Certificate, error) {
 }
 
 // readProtection reports whether secret, the secret part of a key packet, is encrypted with
-// a passphrase (RFC 9580 §3.7.2.1). Of the encryption methods it accepts only the one that
-// gpg exports, with a SHA-1 checksum, because other methods may demand any amount of
-// memory.
+// a passphrase (RFC 9580 §3.7.2.1). Its first byte is the protection method, and for an
+// encrypted key its third byte is the string-to-key (S2K) type. Of the encryption methods
+// it accepts only the one that gpg exports, with a SHA-1 checksum, because other methods
+// may demand any amount of memory.
 func readProtection(secret []byte) (locked bool, err error) {
 	const (
 		unprotected  = 0

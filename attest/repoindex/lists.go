@@ -50,7 +50,8 @@ func listOf(file string) string {
 	return strings.TrimSuffix(file, ending)
 }
 
-// listsOf finds the lists of packages among the files. lines has the line of each file, for errors.
+// listsOf finds the lists of packages among the files that a Release file names. lines[i]
+// is the line number of files[i], for errors.
 func listsOf(files []File, lines []int) ([]List, error) {
 	named := make(map[string]File, len(files))
 	for _, f := range files {

@@ -18,10 +18,11 @@ import (
 // judgeBatchSize limits the decisions that one query reads.
 const judgeBatchSize = 500
 
-// thefts finds the releases whose decisions needed a key that the policy with the given
-// serial declares stolen. The database does not store this, so thefts computes it from the
-// decisions. A logged decision never changes, so the results are cached, and a request that
-// times out leaves its progress to the next one. thefts is safe for concurrent use.
+// thefts finds the releases whose decisions needed a stolen key. serial is the number of
+// the newest stored policy; policies declare which keys are stolen. The database does not
+// store these releases, so thefts computes them from the decisions. A logged decision never
+// changes, so the results are cached, and a request that times out leaves its progress to
+// the next one. thefts is safe for concurrent use.
 type thefts struct {
 	serial uint64
 	// newest is the newest policy that this program can parse.

@@ -125,8 +125,8 @@ func insertStatementOfSignatures(ctx context.Context, tx pgx.Tx, m coordinator.M
 	return notify(ctx, tx, coordinator.TopicOutbox)
 }
 
-// finishJob stores the certificate, the links and the evidence, and marks the job as done. The release becomes
-// signed when its last job is done.
+// finishJob stores the certificate, the links (see [queueLinks]) and the evidence, and
+// marks the job as done. The release becomes signed when its last job is done.
 func finishJob(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	release := m.Job.Release[:]
 	b := &pgx.Batch{}
@@ -154,9 +154,9 @@ func finishJob(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	return notify(ctx, tx, coordinator.TopicSign)
 }
 
-// queueLinks queues the SQL that stores links, the attestations for rebuilderd's clients,
-// which are keyed by the artifact's SHA-256. It also marks their release to be catalogued
-// again, so that dashboards notice the links.
+// queueLinks queues the SQL that stores links: in-toto attestations in the format of
+// rebuilderd, another rebuild service, keyed by the artifact's SHA-256. It also marks their
+// release to be cataloged again, so that dashboards notice the links.
 func queueLinks(b *pgx.Batch, release attest.Digest, links map[attest.Digest][]byte) {
 	var files, documents [][]byte
 	for file, document := range links {

@@ -39,10 +39,12 @@ func isEvidenceName(name string) bool {
 }
 
 // completeBundle returns b, which was read from path, merged with the other evidence file
-// of its release in the same directory. A reduced bundle gets its short signatures back
-// from the matching whole bundle. A whole bundle that lacks a proof (that its decision was
-// logged before its policy ended) gets the reduced bundle's proof, because scripts pass
-// only *.evidence.json to reprosign evidence update.
+// of its release in the same directory:
+//
+//   - A reduced bundle gets its short signatures back from the matching whole bundle.
+//   - A whole bundle that lacks a proof (that its decision was logged before its policy
+//     ended) gets the reduced bundle's proof. Scripts pass only *.evidence.json to
+//     reprosign evidence update, so only that file may have received one.
 //
 // The result contains all of b, so verifying it also verifies the file at path.
 func completeBundle(b *evidence.Bundle, path string) *evidence.Bundle {

@@ -11,13 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/pgserver"
 )
 
-// readServers validates the flags for a separate bus, and reads the login of a separate
-// database's admin into o.admin and o.Answers.Database.
+// readServers validates the flags for a separate bus, which is a NATS server that the
+// coordinator does not run itself. If the database is separate, it reads the login of its
+// admin into o.admin and o.Answers.Database.
 func (o *InitOptions) readServers() (err error) {
 	if o.BusCA != "" && o.Answers.OwnBus() {
 		return failure.Usagef("--bus-ca requires --bus")
 	}
-	// failure.New returns nil for a nil error, as when there is only no database to read.
+	// Return if the flags are invalid, or if there is no database login to read. In the
+	// second case, failure.New returns nil.
 	if err := o.Answers.checkBus(); err != nil || o.Database == "" {
 		return failure.New(failure.Usage, err)
 	}
@@ -26,7 +28,8 @@ func (o *InitOptions) readServers() (err error) {
 	return err
 }
 
-// checkServerFlags refuses flags that name other servers than an installation has.
+// checkServerFlags returns an error if given, the answers from the flags, names another bus
+// or database than a, the answers of the existing installation.
 func (a Answers) checkServerFlags(given Answers) error {
 	if !given.OwnBus() && given.Bus != a.Bus {
 		return failure.Advise(failure.Usagef("--bus is %s, but this installation has %s", given.Bus, a.BusURL()), "reprosign address --bus changes it")
@@ -52,8 +55,8 @@ func (in Installation) checkGivenBusCA(file string) error {
 	return failure.Advise(failure.Usagef("--bus-ca differs from %s", in.busCertificate()), "omit the flag; reprosign address --bus URLS --bus-ca FILE changes the authority")
 }
 
-// planServers checks the separate bus and database servers, and stores the data for
-// accessing them in in.busCA and in.access. It changes no file and no server.
+// planServers checks the separate bus and database servers, and sets the fields busCA and
+// access of in, which are needed to connect to them. It changes no file and no server.
 func (i Installer) planServers(ctx context.Context, in *Installation, o InitOptions) (err error) {
 	if !in.OwnBus() && !osfile.NameExists(in.busCertificate()) {
 		if in.busCA, err = in.readBusCA(o.BusCA); err != nil {

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// The paths of the private keys inside a rebuilder's CI secret. They are the paths that
-// reprosign join uses.
+// The paths of the private keys inside a rebuilder's CI secret: the key that signs its
+// votes, and the seed with which it logs in to NATS. They are the paths that reprosign join
+// uses.
 const (
 	packedAttestationKey = "private/rebuilder/" + attestationFile
 	packedRebuilderSeed  = "private/rebuilder/" + seedFile
@@ -68,10 +69,11 @@ func portableSettings(s settings.Rebuilder) settings.Rebuilder {
 	return portable
 }
 
-// checkRebuilderKeys returns an error unless s names the rebuilder's own keys, as listed in
-// the policy pinned or in the join request that is stored at p. This keeps an admin key out
-// of the secret. Refusing the admin keys of pinned would not be enough, because pinned does
-// not yet list an operator who has just joined as an admin.
+// checkRebuilderKeys returns an error unless s names the rebuilder's own keys. They must be
+// listed in pinned, the policy that the rebuilder trusts, or in the join request that is
+// stored at p. This keeps an admin key out of the secret. Refusing the admin keys of pinned
+// would not be enough, because pinned does not yet list an operator who has just joined as
+// an admin.
 func (p Place) checkRebuilderKeys(s settings.Rebuilder, pinned *policy.Version) error {
 	key, err := config.LoadKey(s.Key, s.Name)
 	if err != nil {
