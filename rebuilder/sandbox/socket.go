@@ -56,7 +56,7 @@ func (b *Sandbox) visible(spec Spec) []string {
 // resolve resolves the symlinks in an absolute path, including symlinks whose target is
 // missing.
 func resolve(path string) string {
-	links := 40 // the kernel's limit
+	linksLeft := 40 // the kernel's limit
 	var follow func(string) string
 	follow = func(path string) string {
 		if filepath.Dir(path) == path {
@@ -65,10 +65,10 @@ func resolve(path string) string {
 		dir := follow(filepath.Dir(path))
 		path = filepath.Join(dir, filepath.Base(path))
 		target, err := os.Readlink(path)
-		if err != nil || links == 0 {
+		if err != nil || linksLeft == 0 {
 			return path
 		}
-		links--
+		linksLeft--
 		if !filepath.IsAbs(target) {
 			target = filepath.Join(dir, target)
 		}

@@ -80,8 +80,8 @@ func readHeader(file *io.SectionReader, start int64, regionTag, maxEntries, maxD
 	if count > maxEntries || dataSize > maxData {
 		return header{}, fmt.Errorf("it is too large: %d entries and %d bytes, at most %d and %d allowed", count, dataSize, maxEntries, maxData)
 	}
-	data := start + introSize + int64(count)*entrySize
-	end := data + int64(dataSize)
+	dataStart := start + introSize + int64(count)*entrySize
+	end := dataStart + int64(dataSize)
 	last, err := readAt(file, end-entrySize, entrySize)
 	if err != nil {
 		return header{}, err
@@ -95,7 +95,7 @@ func readHeader(file *io.SectionReader, start int64, regionTag, maxEntries, maxD
 	if first, trailer := region(regionTag, count, dataSize); dataSize < entrySize || entries[0] != first || string(last) != string(trailer.appendTo(nil)) {
 		return header{}, errors.New("it is not one region: the package is damaged, or of the obsolete format 3")
 	}
-	return header{start: start, end: end, entries: entries[1:], data: io.NewSectionReader(file, data, int64(dataSize))}, nil
+	return header{start: start, end: end, entries: entries[1:], data: io.NewSectionReader(file, dataStart, int64(dataSize))}, nil
 }
 
 func readAt(r *io.SectionReader, offset, size int64) ([]byte, error) {

@@ -15,11 +15,11 @@ import (
 // a .dsc: the unpacked source package, or the directory that has the .dsc. It returns an
 // improved error, or nil if it does not recognize the mistake.
 func (c Command) explainSourceDirectory(err error) error {
-	submits := errors.Is(err, publisher.ErrOtherDirectory)
+	isSubmitMistake := errors.Is(err, publisher.ErrOtherDirectory)
 	// With --init, the user wants a build file for a Git project, so advice about a .dsc
 	// would mislead.
-	builds := c.Path == "reprosign build" && c.Flags["init"] == "" && errors.Is(err, gitsource.ErrNoRepository)
-	if !submits && !builds {
+	isBuildMistake := c.Path == "reprosign build" && c.Flags["init"] == "" && errors.Is(err, gitsource.ErrNoRepository)
+	if !isSubmitMistake && !isBuildMistake {
 		return nil
 	}
 	dir := "."
@@ -33,7 +33,7 @@ func (c Command) explainSourceDirectory(err error) error {
 	if len(sources) > 0 {
 		return failure.Advise(err, "name the source package in it: %s", words.Shell(sources[0]))
 	}
-	if submits {
+	if isSubmitMistake {
 		return failure.Advise(err, "name a .dsc, the top directory of a checkout, or git+URL@TAG")
 	}
 	return nil

@@ -21,9 +21,9 @@ func AddApproved(p *policy.Policy, suite string, key Signing) error {
 	if err != nil {
 		return err
 	}
-	if has := s.ApprovedCertificates(); has != nil {
-		return failure.Advise(failure.Usagef("suite %s signs what is approved with certificate %s already", s.Name, has[0].Fingerprint),
-			"to replace it, begin with reprosign policy edit --add-certificate NEW.asc --beside %s", has[0].Fingerprint)
+	if existing := s.ApprovedCertificates(); existing != nil {
+		return failure.Advise(failure.Usagef("suite %s signs what is approved with certificate %s already", s.Name, existing[0].Fingerprint),
+			"to replace it, begin with reprosign policy edit --add-certificate NEW.asc --beside %s", existing[0].Fingerprint)
 	}
 	c, err := key.entry(p, policy.UseApproved, "")
 	if err != nil {
