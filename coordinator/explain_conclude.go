@@ -22,6 +22,7 @@ func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 	if f, c := leadingComparison(d.Files); c.Cause != "" {
 		kind = comparisons[slices.IndexFunc(comparisons, func(v ComparisonView) bool { return v.Number == c.Number })].Cause.Kind
 		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
+		// A cause without a known kind gets the general code.
 		d.CauseCode = cmp.Or(bus.Code(kind), bus.CodeOther)
 	} else if i := slices.IndexFunc(d.Files, func(f bus.DifferingFile) bool { return len(f.Versions) == 1 }); i >= 0 {
 		// No comparison has a cause, but this file has one version, so it differs only in
@@ -32,9 +33,9 @@ func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 	d.RetryUseless = retryUseless(d, kind)
 }
 
-// leadingComparison returns the first comparison that has a cause, and its file. It prefers
-// any other file to debug symbols, which differ whenever their package does and are less
-// informative.
+// leadingComparison returns the first comparison that has a cause, and its file. It picks a
+// package of debug symbols only if no other file has a cause, because debug symbols differ
+// whenever their package does, and are less informative.
 func leadingComparison(files []bus.DifferingFile) (file bus.DifferingFile, found bus.ComparisonOf) {
 	for _, f := range files {
 		for _, c := range f.Comparisons {
@@ -66,7 +67,8 @@ func causeOf(files []bus.DifferingFile, f bus.DifferingFile, c bus.ComparisonOf)
 	return text
 }
 
-// onlyPublished reports whether no rebuilder built the version v.
+// onlyPublished reports whether no rebuilder built v, one variant of a file's content, so
+// that only the publisher has it.
 func onlyPublished(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
 
 // retryUseless reports whether the same request would probably end in the same way. kind is

@@ -30,11 +30,12 @@ type ReasonCode struct {
 // ReasonKind is the main reason for the state of a release.
 type ReasonKind string
 
-// The kinds of reasons. [Evaluate] never returns the last three.
+// The kinds of reasons. [Evaluate] never returns ReasonFileBlocked, ReasonSignerRefuses or
+// ReasonPaused.
 const (
 	ReasonOther            ReasonKind = "other"
 	ReasonEnoughAgree      ReasonKind = "enough-agree"
-	ReasonPublishedDiffers ReasonKind = "published-differs" // the build differs from a public claim
+	ReasonPublishedDiffers ReasonKind = "published-differs" // the build differs from the files that are already published
 	// The build differs from the publisher's own build.
 	ReasonClaimDiffers ReasonKind = "claim-differs"
 	// The policy does not allow the release.

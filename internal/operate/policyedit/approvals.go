@@ -81,6 +81,7 @@ func (a Approvals) Apply(p *policy.Policy) error {
 		if err := a.change(p); err != nil {
 			return err
 		}
+		// The change may allow the policy to drop its insecure flag.
 		tighten(p, 0)
 	}
 	for s, rule := range approvalRules(p) {
