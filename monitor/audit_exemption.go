@@ -73,7 +73,7 @@ func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 	withdrawn := log.WithdrawnFiles("")
 	for _, file := range x.files {
 		newest, _ := log.Exemption(file)
-		if _, is := withdrawn[file]; !is && newest.Approval == x.approval {
+		if _, isWithdrawn := withdrawn[file]; !isWithdrawn && newest.Approval == x.approval {
 			files = append(files, file.Short())
 		}
 	}

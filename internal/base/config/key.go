@@ -199,27 +199,27 @@ func isOnlyBlock(block *pem.Block, rest []byte, blockType string) bool {
 // such a file for a key, the error says what the file is, and what to do.
 func notAKey(path string, data []byte, block *pem.Block) error {
 	const advice = "create a key with reprosign keygen"
-	is := ""
+	description := ""
 	switch {
 	// The private key of a NATS user, called a seed, begins with SU.
 	case block == nil && bytes.HasPrefix(data, []byte("SU")):
-		is = "is the seed of an nkey, which is for the message bus"
+		description = "is the seed of an nkey, which is for the message bus"
 	case block == nil:
 	case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
 		return fmt.Errorf("%s is encrypted with a passphrase, which is not supported; decrypt it with openssl pkey -in %s -out NEW, and give NEW mode 0600", path, path)
 	case block.Type == "OPENSSH PRIVATE KEY":
 		return fmt.Errorf("%s is an OpenSSH key; add it to ssh-agent with ssh-add, and name its .pub file instead", path)
 	case block.Type == "PGP PRIVATE KEY BLOCK":
-		is = "is an OpenPGP key"
+		description = "is an OpenPGP key"
 	case block.Type == "EC PRIVATE KEY" || block.Type == "RSA PRIVATE KEY":
 		return fmt.Errorf("%s is a private key in an older format; convert it with openssl pkcs8 -topk8 -nocrypt -in %s -out NEW, and give NEW mode 0600", path, path)
 	case block.Type == "PUBLIC KEY" || block.Type == "CERTIFICATE":
-		is = "holds a public key, not the private one"
+		description = "holds a public key, not the private one"
 	}
-	if is == "" {
+	if description == "" {
 		return fmt.Errorf("%s is not one PEM block of type %q; "+advice, path, pemType)
 	}
-	return fmt.Errorf("%s %s; "+advice, path, is)
+	return fmt.Errorf("%s %s; "+advice, path, description)
 }
 
 // WriteKey writes a private key for [LoadKey], to a new file with mode 0600.

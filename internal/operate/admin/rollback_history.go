@@ -32,18 +32,18 @@ const notFound = -1
 // matches is true, or notFound. Position 0 is the last signed index, and higher positions
 // are older. It reads no further than the first decision that is older than since.
 func (h *indexHistory) find(ctx context.Context, from int, since attest.Time, matches func(attest.IndexDecision) bool) (int, error) {
-	for at := from; ; at++ {
-		for at >= len(h.decisions) && !h.hasEnded {
+	for position := from; ; position++ {
+		for position >= len(h.decisions) && !h.hasEnded {
 			if err := h.readEarlier(ctx); err != nil {
 				return notFound, err
 			}
 		}
 		switch {
-		case at >= len(h.decisions):
+		case position >= len(h.decisions):
 			return notFound, nil
-		case matches(h.decisions[at]):
-			return at, nil
-		case h.decisions[at].Decided < since:
+		case matches(h.decisions[position]):
+			return position, nil
+		case h.decisions[position].Decided < since:
 			return notFound, nil
 		}
 	}

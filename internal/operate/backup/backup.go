@@ -159,10 +159,10 @@ func (b *writer) prepare() ([]age.Recipient, error) {
 // continue the log. It fails if the installation is already blocked, unless the same move
 // is repeated.
 func (b *writer) blockForMove(ctx context.Context) error {
-	blocked := checkBlocked(b.in)
-	repeatsMove := b.MoveTo != "" && reason.MoveTicket(blocked) == b.MoveTo
-	if blocked != nil && !repeatsMove {
-		return blocked
+	blockErr := checkBlocked(b.in)
+	repeatsMove := b.MoveTo != "" && reason.MoveTicket(blockErr) == b.MoveTo
+	if blockErr != nil && !repeatsMove {
+		return blockErr
 	}
 	if b.MoveTo == "" {
 		return nil
