@@ -29,13 +29,15 @@ type exemption struct {
 // learnExemption records the exemption in fact, if there is one.
 func (a *auditor) learnExemption(fact *translog.Fact) {
 	if r := fact.Record; r != nil && fact.Problem == "" && len(r.Exempts)+len(r.Packages) > 0 {
+		// Bodies[0] is the digest of the approval.
 		a.exemptions = append(a.exemptions, exemption{r.Bodies[0], r.Exempts, r.Suite, r.Packages, r.Until})
 	}
 }
 
 // auditExemptions raises an [ExemptionEnds] alarm for each exemption that expires within
-// exemptionNotice and still applies to a file or package, and resolves the other such
-// alarms. It skips exemptions of single files if all indexes keep such files anyway.
+// exemptionNotice and still applies to a file or package. It resolves all other alarms of
+// that kind. It skips exemptions of single files if all indexes keep such files after the
+// exemption ends.
 func (w *watch) auditExemptions() {
 	now, ending := w.time(), []string(nil)
 	for _, x := range w.auditor.exemptions {
@@ -69,7 +71,8 @@ func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 	if len(x.packages) > 0 {
 		return x.activePackages(log)
 	}
-	// The withdrawals are those that apply whichever publisher requests an index.
+	// An empty publisher selects the withdrawals that apply to the indexes of all
+	// publishers.
 	withdrawn := log.WithdrawnFiles("")
 	for _, file := range x.files {
 		newest, _ := log.Exemption(file)
@@ -84,8 +87,8 @@ func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 const maxExemptNames = 10
 
 // activePackages returns the names of the packages for which x is neither superseded nor
-// void. The end of an exemption is zero if it became void because an admin's key was
-// stolen. Names beyond maxExemptNames are replaced by their count.
+// void. An exemption becomes void if an admin's key is declared stolen, and the log then
+// reports its Until as zero. Names beyond maxExemptNames are replaced by their count.
 func (x exemption) activePackages(log *translog.Follower) (names []string) {
 	for _, name := range x.packages {
 		newest, _ := log.NameExemption(x.suite, name)

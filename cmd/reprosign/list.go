@@ -238,7 +238,7 @@ func (a *app) hintAtLift(items []bus.Item) {
 	if len(liftable) == 0 {
 		return
 	}
-	// A withdrawal cannot itself be withdrawn, but the digest is also the argument of
+	// WithdrawAs returns false for a withdrawal, but its digest is the argument for
 	// withdraw lift.
 	newest, _ := admin.WithdrawAs(liftable[0])
 	a.Hintf("a withdrawal stays in force even if its key is declared stolen; the admins lift each withdrawal that a thief has signed, such as the newest of %s with `%s`",

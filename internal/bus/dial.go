@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/proxy"
 )
 
-// proxyTimeout bounds the wait for a tunnel. A proxy must first resolve the name and connect.
+// proxyTimeout bounds the wait for a tunnel through a proxy, which must first resolve the
+// server's name and connect to it.
 const proxyTimeout = 5 * time.Second
 
 // Servers parses a comma-separated list of URLs. It skips items that are not URLs with a
@@ -37,7 +38,8 @@ func proxyOptions(addresses string) []nats.Option {
 	if !slices.ContainsFunc(all, proxied) {
 		return nil
 	}
-	// Only the proxy may be able to resolve names, and its rules and NO_PROXY are about names.
+	// Pass host names to the dialer unresolved. The proxy may be the only machine that can
+	// resolve them, and its rules and NO_PROXY refer to names.
 	return []nats.Option{nats.SkipHostLookup(), nats.SetCustomDialer(proxyDialer{proxyFor: proxy.For, greets: all[0].Scheme != "wss"})}
 }
 
@@ -51,7 +53,7 @@ type proxyDialer struct {
 // Dial implements [nats.CustomDialer]. If both the tunnel and the direct connection fail,
 // it returns the tunnel's error.
 func (d proxyDialer) Dial(network, address string) (net.Conn, error) {
-	ctx := context.Background() // the library has none
+	ctx := context.Background() // the NATS client passes no context
 	direct := net.Dialer{Timeout: connectTimeout}
 	via := d.proxyFor(address)
 	if via == nil {

@@ -28,9 +28,9 @@ type indexHistory struct {
 // notFound is the position that [indexHistory.find] returns if no decision matches.
 const notFound = -1
 
-// find returns the position of the newest decision at or after the position from for which
-// matches is true, or notFound. Position 0 is the last signed index, and higher positions
-// are older. It reads no further than the first decision that is older than since.
+// find searches the decisions from the position from towards older ones. It returns the
+// position of the first for which matches is true, or notFound. Position 0 is the last
+// signed index. It reads no further than the first decision that is older than since.
 func (h *indexHistory) find(ctx context.Context, from int, since attest.Time, matches func(attest.IndexDecision) bool) (int, error) {
 	for position := from; ; position++ {
 		for position >= len(h.decisions) && !h.hasEnded {
@@ -69,7 +69,7 @@ func (h *indexHistory) readEarlier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The evidence is for another decision than the predecessor.
+	// The evidence is not for the decision that the later one names as its predecessor.
 	if !wanted.IsZero() && bundle.Decision.Envelope.Digest() != wanted {
 		return nil
 	}
@@ -82,8 +82,9 @@ func (h *indexHistory) readEarlier(ctx context.Context) error {
 	return nil
 }
 
-// findEarlier returns the request of the next decision to read, or zero if there is none. It also returns
-// the digest of that decision, except for the last signed index.
+// findEarlier returns the digests of the next decision to read and of its request. request
+// is zero if there is none. decision is zero for the last signed index, where the history
+// starts.
 func (h *indexHistory) findEarlier(ctx context.Context) (request, decision attest.Digest, err error) {
 	if len(h.decisions) == 0 {
 		last, err := h.conn.LastIndex(ctx, h.name)

@@ -48,14 +48,14 @@ type Options struct {
 	Dir string // of the installation, as in [setup.InitOptions]
 	// File is the path of the backup. An earlier backup at that path is replaced. If File
 	// is a directory, the backup gets a timestamped name in it, and only the newest Keep
-	// backups there stay; zero keeps all.
+	// backups there stay. If Keep is zero, all stay.
 	File string
 	Keep int
 	// Recipients are age public keys, and RecipientFiles contain one on each line.
 	Recipients, RecipientFiles []string
 	// MoveTo is set to move the installation to another place. It is the ticket, a one-time
-	// age public key, that [Prepare] returned there. The installation must then be stopped,
-	// and is blocked from starting again.
+	// age public key, that [Prepare] returned there. The installation must be stopped
+	// before a move, and Write blocks it from starting again.
 	MoveTo string
 	// Warn reports problems that do not stop the backup, such as a file that cannot be
 	// included. It is required.
@@ -66,7 +66,7 @@ type Options struct {
 type Written struct {
 	Record
 
-	Log     string `json:"log"`     // origin; empty on a machine without a coordinator
+	Log     string `json:"log"`     // the log's origin (its name); empty on a machine without a coordinator
 	Entries int64  `json:"entries"` // lower bound on the log entries in the backup
 	Bytes   int64  `json:"bytes"`
 	// Device is the address of an HSM whose keys are not in the backup.
@@ -255,8 +255,9 @@ func (b *writer) areas() []area {
 	list := []area{
 		{settingsArea, b.in.Public(""), isOmittedSetting},
 		{hsmArea, b.in.Data.HSM, func(string) bool { return false }},
-		// Leave out the copies of ended logs. With a private database, the dump has the
-		// current log, so the signer's copy of it is needed only for a move.
+		// Leave out the signer's files about ended logs, which a later log has replaced.
+		// With a private database, the dump has the current log, so the signer's copy of
+		// that is needed only for a move.
 		{signerArea, b.in.Data.Signer, func(name string) bool {
 			return strings.HasSuffix(name, endedSuffix) || hasPrivateDatabase && !isMove && slices.Contains(ledgerFiles, name)
 		}},

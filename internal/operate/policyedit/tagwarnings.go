@@ -26,6 +26,8 @@ func EndingTagKeys(p *policy.Policy, now attest.Time) (warnings []string) {
 	return warnings
 }
 
+// tagKeyFault describes why key needs attention, such as "expired at TIME". It returns ""
+// if the key is usable and does not expire within renewalNotice.
 func tagKeyFault(key policy.TagKey, now attest.Time) string {
 	end, err := gitsource.CheckKey(key)
 	switch at := attest.At(end); {
@@ -42,7 +44,8 @@ func tagKeyFault(key policy.TagKey, now attest.Time) string {
 
 // BypassableTagRules returns a warning, and the command that fixes it, if s has tag rules
 // but also releases sources without a tag rule. The packages of such a source can take any
-// name. Otherwise both results are empty.
+// name, including that of a protected package. If s has no such gap, both results are
+// empty.
 func BypassableTagRules(s *policy.Suite) (warning, command string) {
 	if s.Tags == nil || s.RequiresSignedTags() {
 		return "", ""
@@ -101,8 +104,9 @@ func indexTagWarnings(p *policy.Policy, owner string, x policy.Index) (warnings 
 	return warnings
 }
 
-// weakerRule returns the source of the first tag rule of s for which the suite other has no
-// tag keys, or accepts a key that the rule lacks.
+// weakerRule looks for a tag rule of s that the suite other does not enforce, and returns
+// the source of the first one. other does not enforce a rule if it has no tag keys for that
+// source, or accepts a key that the rule lacks.
 func weakerRule(s, other *policy.Suite) (source string, found bool) {
 	for _, rule := range s.Tags {
 		if !rule.HasAll(other.TagKeys(rule.Source)) {
