@@ -120,13 +120,13 @@ func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 			index = len(t.operators)
 			t.operators = append(t.operators, operator{name: r.Operator})
 		}
-		s := &t.rebuilders[i]
-		s.operator = index
-		s.lapsed = t.at >= r.ValidUntil
+		rt := &t.rebuilders[i]
+		rt.operator = index
+		rt.lapsed = t.at >= r.ValidUntil
 		if r.ValidFrom > since {
-			s.lapsed = true // the key became valid too late for this release
+			rt.lapsed = true // the key became valid too late for this release
 		}
-		if !s.lapsed {
+		if !rt.lapsed {
 			t.operators[index].hasValidKey = true
 			t.nextKeyExpiry = min(t.nextKeyExpiry, r.ValidUntil)
 		}
@@ -148,8 +148,8 @@ func (t *tally) count() {
 		}
 	}
 	for i := range t.rebuilders {
-		s := &t.rebuilders[i]
-		t.operators[s.operator].addRebuilder(s)
+		rt := &t.rebuilders[i]
+		t.operators[rt.operator].addRebuilder(rt)
 	}
 	t.chooseCandidate()
 	for i := range t.operators {
@@ -160,19 +160,19 @@ func (t *tally) count() {
 
 // addRebuilder merges one rebuilder's reports into its operator. The most recoverable
 // failure takes precedence.
-func (o *operator) addRebuilder(s *rebuilderTally) {
-	moreRecoverable := s.ended > o.ended
-	sameButLater := s.last != nil && s.ended == o.ended && s.last.after(o.last)
+func (o *operator) addRebuilder(rt *rebuilderTally) {
+	moreRecoverable := rt.ended > o.ended
+	sameButLater := rt.last != nil && rt.ended == o.ended && rt.last.after(o.last)
 	if moreRecoverable || sameButLater {
-		o.ended = s.ended
-		o.last = s.last
+		o.ended = rt.ended
+		o.last = rt.last
 	}
-	if s.lapsed || s.voted {
+	if rt.lapsed || rt.voted {
 		return
 	}
-	if s.ended == noFailure {
+	if rt.ended == noFailure {
 		o.unanswered = true
-	} else if !s.noRetry {
+	} else if !rt.noRetry {
 		o.retriesBuild = true
 	}
 }
@@ -216,46 +216,46 @@ func (t *tally) addStatement(v *Vote) {
 		t.ignore(v.Statement, reason)
 		return
 	}
-	s := &t.rebuilders[i]
+	rt := &t.rebuilders[i]
 	isVote := v.Outcome == attest.Built
 	// A vote under a lapsed key is kept, because its dissent still counts (rule 2).
-	if s.lapsed && !isVote {
+	if rt.lapsed && !isVote {
 		t.ignore(v.Statement, reasonLapsed)
 		return
 	}
 	t.accepted = append(t.accepted, accepted{statement: v.Statement, rebuilder: i, vote: isVote, set: v.Set, finished: v.Finished})
 	if isVote {
-		t.addVote(s, v)
+		t.addVote(rt, v)
 	} else {
-		t.addReport(s, v)
+		t.addReport(rt, v)
 	}
 }
 
 // addReport records a rebuilder's failure report. The least recoverable failure takes
 // precedence, and among equal failures the latest report.
-func (t *tally) addReport(s *rebuilderTally, v *Vote) {
+func (t *tally) addReport(rt *rebuilderTally, v *Vote) {
 	ended := endingOf(v.Outcome)
-	if s.last == nil || ended < s.ended || ended == s.ended && v.after(s.last) {
-		s.ended = ended
-		s.last = v
+	if rt.last == nil || ended < rt.ended || ended == rt.ended && v.after(rt.last) {
+		rt.ended = ended
+		rt.last = v
 	}
 	// A source that fails to build would fail again, so a retry cannot help. Again is the
 	// time of the retry that the report announces.
 	if ended == endedFailed || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline {
-		s.noRetry = true
+		rt.noRetry = true
 	}
 }
 
 // addVote records a rebuilder's vote for its operator, and detects equivocation (rule 2).
-func (t *tally) addVote(s *rebuilderTally, v *Vote) {
-	o := &t.operators[s.operator]
+func (t *tally) addVote(rt *rebuilderTally, v *Vote) {
+	o := &t.operators[rt.operator]
 	if o.voted && o.set != v.Set {
 		o.equivocated = true
 	}
 	o.set = v.Set
 	o.voted = true
-	s.voted = true
-	if s.lapsed {
+	rt.voted = true
+	if rt.lapsed {
 		return
 	}
 	if !o.hasValidVote || v.Finished < o.finished {

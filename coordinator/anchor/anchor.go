@@ -243,13 +243,13 @@ func (a *Anchorer) drain(ctx context.Context, limit int) error {
 // anchor adds the decision u to the external log, and stores its anchor. On failure it
 // records the reason and schedules a retry, unless ctx has ended.
 func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
-	made, err := a.prove(ctx, u)
+	anchor, err := a.prove(ctx, u)
 	if err == nil {
-		err = a.store.Anchored(ctx, made)
+		err = a.store.Anchored(ctx, anchor)
 	}
 	if err == nil {
 		a.metrics.anchored.Inc()
-		a.log.InfoContext(ctx, "decision anchored", slog.Any("release", u.Release), slog.Int64("index", made.Index))
+		a.log.InfoContext(ctx, "decision anchored", slog.Any("release", u.Release), slog.Int64("index", anchor.Index))
 		return nil
 	}
 	if ctx.Err() != nil {
