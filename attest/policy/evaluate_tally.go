@@ -26,7 +26,7 @@ type tally struct {
 	// ignored maps the digest of each statement that does not count to the reason.
 	ignored map[attest.Digest]string
 
-	candidate    attest.Digest // the leading or claimed set; zero if there is none
+	candidate    attest.Digest // the set with the most support, or the claimed set; zero if there is none
 	agree        int           // A: operators that support the candidate or, in a tie, each leading set
 	againstClaim int           // most operators that support one set that does not fit the publisher's claim
 	dissent      int           // D: operators that equivocated or voted for a set that is not the candidate

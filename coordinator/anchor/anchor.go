@@ -18,11 +18,13 @@ import (
 )
 
 const (
-	// inFlight limits the concurrent requests. The server replies only with its next
-	// checkpoint, so this also limits the decisions that are anchored per checkpoint.
+	// inFlight limits the concurrent requests. The server replies only when it publishes
+	// its next checkpoint, so this also limits the decisions that are anchored per
+	// checkpoint.
 	inFlight = 64
 
-	// lease is longer than anchoring one decision may take.
+	// lease is how long a claimed decision is reserved for this anchorer. It is longer than
+	// anchoring one decision may take.
 	lease = 2 * requestTime
 
 	// pollInterval is how often the store is polled, in case a notification was lost.
@@ -33,8 +35,8 @@ const (
 	firstPause = time.Second
 	longPause  = 10 * time.Minute
 
-	// These are the limits of the backoff for a single decision that failed for another
-	// reason than an outage.
+	// These are the limits of the backoff for a single decision that failed for a reason
+	// other than an outage.
 	firstRefusalPause   = time.Minute
 	longestRefusalPause = 6 * time.Hour
 )

@@ -13,7 +13,7 @@ import (
 // (Debian's "any" or "all" packages).
 const mostTries = 100
 
-// summaries returns releases as lists show them.
+// summaries converts views into the rows that a list of releases shows.
 func (b *Board) summaries(ctx context.Context, views []*coordinator.View) ([]Summary, error) {
 	all := make([]Summary, len(views))
 	if len(views) == 0 {
@@ -49,7 +49,7 @@ func (b *Board) summaries(ctx context.Context, views []*coordinator.View) ([]Sum
 	return all, nil
 }
 
-// listed returns at most limit releases as lists show them, newest first.
+// listed returns the summaries of at most limit releases that match f, newest first.
 func (b *Board) listed(ctx context.Context, f coordinator.Filter, limit int) ([]Summary, error) {
 	views, err := b.reader.Releases(ctx, f, limit)
 	if err != nil {

@@ -37,6 +37,7 @@ func newMetrics() *metrics {
 // Collectors returns the sequencer's metrics.
 func (s *Sequencer) Collectors() []prometheus.Collector { return s.metrics.Collectors() }
 
+// recordDrain records whether err, the result of a round of sequencing, reports a fork.
 func (m *metrics) recordDrain(err error) {
 	m.forked.Set(gaugeValue(errors.Is(err, coordinator.ErrForked)))
 }
