@@ -95,15 +95,15 @@ func (c *checker) checkList(list string) error {
 	defer f.Close()
 	// A list called FILE.sha256 may hold a bare digest, which is then about FILE. If list
 	// has no such ending, subject is the list itself; if FILE was not built, it is zero.
-	subject, _ := c.files.Find(digestName.ReplaceAllString(list, ""))
+	describedFile, _ := c.files.Find(digestName.ReplaceAllString(list, ""))
 	isList := c.scope == AllText || listName.MatchString(list)
 	for e, err := range Entries(list, f) {
 		isList = isList || e.Line == 1
 		if err != nil || !isList {
 			return err
 		}
-		if e.Name == "" && subject.Name != list {
-			e.Name = subject.Name
+		if e.Name == "" && describedFile.Name != list {
+			e.Name = describedFile.Name
 		}
 		if err := c.checkEntry(list, e); err != nil {
 			return err

@@ -42,22 +42,22 @@ func (s contributions) total() int {
 
 // indispensable returns, sorted, each organization other than own without which the total
 // falls below needed.
-func (s contributions) indispensable(needed int, own string) []string {
+func (s contributions) indispensable(needed int, logOperator string) []string {
 	spare := s.total() - needed
 	names := slices.Sorted(maps.Keys(s))
-	return slices.DeleteFunc(names, func(name string) bool { return name == own || s[name] <= spare })
+	return slices.DeleteFunc(names, func(name string) bool { return name == logOperator || s[name] <= spare })
 }
 
 // absentOperatorWarnings returns a warning for each architecture for which suite reaches
 // its threshold, but would miss it without one of the operators other than own.
-func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, own string) (warnings []string) {
+func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, logOperator string) (warnings []string) {
 	remedy := "add another operator"
 	if lower := suite.Threshold - 1; lower >= majority(p.Operators(suite)) {
 		remedy += fmt.Sprintf(", or pass --threshold %d", lower)
 	}
 	for _, architecture := range architecturesOf(p) {
 		votes := votesFor(p, suite, architecture)
-		names := votes.indispensable(suite.Threshold, own)
+		names := votes.indispensable(suite.Threshold, logOperator)
 		if len(names) == 0 || votes.total() < suite.Threshold { // understaffedArchitectureWarnings warns of the latter.
 			continue
 		}
@@ -70,25 +70,25 @@ func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, own string) (
 // absentWitnessWarnings returns a warning if the log cannot do without the witnesses of
 // some organization other than own. It also considers a restart: a starting coordinator
 // needs more witnesses than the quorum, unless the quorum is a majority.
-func absentWitnessWarnings(w policy.Witnesses, own string) []string {
+func absentWitnessWarnings(w policy.Witnesses, logOperator string) []string {
 	cosignatures := contributions{}
 	for _, k := range w.Keys {
 		cosignatures[k.Operator]++
 	}
 	needed := w.Quorum
 	effect := "nothing is signed, because the log requires"
-	if len(cosignatures.indispensable(needed, own)) == 0 {
+	if len(cosignatures.indispensable(needed, logOperator)) == 0 {
 		needed = witnesscount.ToStart(len(w.Keys), w.Quorum)
 		effect = "nothing is signed after a restart of the coordinator, which must then reach"
 	}
-	names := cosignatures.indispensable(needed, own)
+	names := cosignatures.indispensable(needed, logOperator)
 	if len(names) == 0 {
 		return nil
 	}
 	// No quorum lets a coordinator start with fewer witnesses than a simple majority does.
 	best := majority(len(w.Keys))
 	remedy := fmt.Sprintf("pass --witness-quorum %d", best)
-	if len(cosignatures.indispensable(best, own)) > 0 {
+	if len(cosignatures.indispensable(best, logOperator)) > 0 {
 		remedy = "add witnesses until each organization runs fewer than half of them"
 	}
 	return []string{fmt.Sprintf("if %s is absent, %s %d of %s; to avoid this, %s",

@@ -188,8 +188,8 @@ func (c *choice) checkNotNewer(q Request, wanted Span) error {
 func (j *jointChoice) checkNotOvertaken(q Request, offers, named []indexFile) error {
 	for _, offered := range offers {
 		overtakes := func(bad indexFile) bool {
-			if own := offered.index.highest(offered.index.signed.releaseOf(bad.File)); own != nil {
-				return offered.index.compare(offered.File, own.File) > 0
+			if highestBad := offered.index.highest(offered.index.signed.releaseOf(bad.File)); highestBad != nil {
+				return offered.index.compare(offered.File, highestBad.File) > 0
 			}
 			// This index never listed the bad release, so versions cannot be compared. If
 			// the order is unknown, assume that the offer is newer.
