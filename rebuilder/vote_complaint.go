@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// handleDecision handles the logged decision e. A decision lists the statements that the
-// signer considered. If it omits one for which the coordinator signed a receipt, the
-// rebuilder can prove that in the log with a complaint.
+// handleDecision handles the logged decision e. A decision lists the rebuilders'
+// statements, such as votes, that the signer considered. If it omits one for which the
+// coordinator signed a receipt, the rebuilder can prove that in the log with a complaint.
 //
 // If e is valid and omits the statement in the spool (the rebuilder's directory of state),
 // handleDecision stores e and calls dispute.
@@ -167,7 +167,7 @@ func (a *Agent) checkJustified(release attest.Digest, decision *attest.Envelope,
 }
 
 // complaintLoop sends complaints until ctx ends. It sends a new complaint at once, and
-// repeats it every Patience until it is in the log.
+// repeats it at intervals of a.Patience until it is in the log.
 func (a *Agent) complaintLoop(ctx context.Context) error {
 	for {
 		if err := a.sendComplaints(ctx); err != nil && ctx.Err() == nil {
@@ -231,7 +231,8 @@ func (a *Agent) handleRecord(e translog.Entry) error {
 		if err != nil {
 			return err
 		}
-		// A complaint record names three envelopes, in this order.
+		// A complaint record names three envelopes, in this order. Brings compares the
+		// envelope at a position with ours.
 		if !record.Brings(0, ours.Complaint) || !record.Brings(1, ours.Receipt) || !record.Brings(2, ours.Statement) {
 			continue
 		}

@@ -47,9 +47,10 @@ func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 // It omits diagnoses that are older than within, and releases that an admin has withdrawn.
 // A publisher's withdrawal does not count, because the publisher may be the suspect.
 func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
-	// TooFewBuilds counts only if the publisher's claim (the digests that it expects) comes
-	// from its own build: the files were not public before the rebuilds (blind), or the
-	// release is of a Git tag. For an imported package, it is common that a single
+	// TooFewBuilds means that no two builds are equal, but that there are too few to blame
+	// the source. It counts only if the publisher's claim (the digests that it expects)
+	// comes from its own build: the files were not public before the rebuilds (blind), or
+	// the release is of a Git tag. For an imported package, it is common that a single
 	// rebuilder differs from the published file.
 	rows, err := w.pool.Query(ctx, `
 		SELECT r.id, r.source, r.version, d.diagnosis, count(*) OVER ()

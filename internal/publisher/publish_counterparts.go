@@ -15,8 +15,8 @@ import (
 )
 
 // A repository can serve one release both as debs and as rpms. --remove takes out only the
-// files that it names, so the code in this file warns about their counterparts that remain
-// in the other index.
+// files that it names, so the code in this file warns about their counterparts: the same
+// release's packages that remain in the other index.
 //
 // It only gives advice. It ignores an index that it cannot read, because the run for that
 // index reports the error.

@@ -94,10 +94,13 @@ func (c *checker) checkList(list string) error {
 	}
 	defer f.Close()
 	// A list called FILE.sha256 may hold a bare digest, which is then about FILE. If list
-	// has no such ending, subject is the list itself; if FILE was not built, it is zero.
+	// has no such ending, describedFile is the list itself; if FILE was not built, it is
+	// zero.
 	describedFile, _ := c.files.Find(digestName.ReplaceAllString(list, ""))
 	isList := c.scope == AllText || listName.MatchString(list)
 	for e, err := range Entries(list, f) {
+		// Under PlainLists, a file without the name of a list is skipped unless its first
+		// line is an entry.
 		isList = isList || e.Line == 1
 		if err != nil || !isList {
 			return err

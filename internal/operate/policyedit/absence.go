@@ -40,8 +40,8 @@ func (s contributions) total() int {
 	return total
 }
 
-// indispensable returns, sorted, each organization other than own without which the total
-// falls below needed.
+// indispensable returns, sorted, each organization other than logOperator without which the
+// total falls below needed.
 func (s contributions) indispensable(needed int, logOperator string) []string {
 	spare := s.total() - needed
 	names := slices.Sorted(maps.Keys(s))
@@ -49,7 +49,7 @@ func (s contributions) indispensable(needed int, logOperator string) []string {
 }
 
 // absentOperatorWarnings returns a warning for each architecture for which suite reaches
-// its threshold, but would miss it without one of the operators other than own.
+// its threshold, but would miss it without one of the operators other than logOperator.
 func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, logOperator string) (warnings []string) {
 	remedy := "add another operator"
 	if lower := suite.Threshold - 1; lower >= majority(p.Operators(suite)) {
@@ -68,8 +68,8 @@ func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, logOperator s
 }
 
 // absentWitnessWarnings returns a warning if the log cannot do without the witnesses of
-// some organization other than own. It also considers a restart: a starting coordinator
-// needs more witnesses than the quorum, unless the quorum is a majority.
+// some organization other than logOperator. It also considers a restart: a starting
+// coordinator needs more witnesses than the quorum, unless the quorum is a majority.
 func absentWitnessWarnings(w policy.Witnesses, logOperator string) []string {
 	cosignatures := contributions{}
 	for _, k := range w.Keys {

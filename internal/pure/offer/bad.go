@@ -6,6 +6,9 @@ import "slices"
 // stores them in j and in its choices, of which there is one per index. A bad release is a
 // release that the rollback withdraws. A wanted file is a file that the user passed as the
 // version to go back to.
+//
+// Files of an index are represented by a [Span]: a file with the period during which the
+// index listed it.
 func (j *jointChoice) findBad(requests []Request) error {
 	// A request without a file names a bad release.
 	for _, q := range filter(requests, func(q Request) bool { return q.File == nil }) {
@@ -128,7 +131,8 @@ func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	wanted := own.spanFor(*q.File)
 	// For each index, find the higher version that the wanted release replaces. If there is
 	// none and an admin has withdrawn the index's last release, an earlier run has already
-	// rolled that index back.
+	// rolled that index back. In the other indexes, the wanted release is represented by
+	// its followers: the files of that release that those indexes can offer.
 	var replaced, rolledBack []indexFile
 	for _, c := range j.choices {
 		files := []Span{wanted}

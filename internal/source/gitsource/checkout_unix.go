@@ -9,13 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// setLinkTime sets the access and modification times of the symlink name in root to t.
 func setLinkTime(root *os.Root, name string, t time.Time) error {
 	dir, err := root.Open(".")
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
-	// Root.Chtimes would change the target.
+	// Root.Chtimes would follow the symlink, and change the times of its target.
 	at, err := unix.TimeToTimespec(t)
 	if err != nil {
 		return err
