@@ -164,8 +164,8 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	finish := func() error { return nil }
 	if response.AcceptsGzip(r.Header.Get("Accept-Encoding")) {
 		h.Set("Content-Encoding", "gzip")
-		packed := gzip.NewWriter(w)
-		out, finish = packed, packed.Close
+		compressor := gzip.NewWriter(w)
+		out, finish = compressor, compressor.Close
 	}
 	if r.Method == http.MethodHead {
 		return nil
@@ -194,7 +194,7 @@ func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part 
 	var sendDuration time.Duration
 	for len(part) > 0 {
 		all, next, err := b.readPart(r.Context(), q, part, values)
-		from := time.Now()
+		sendStart := time.Now()
 		extendDeadline(w, sendDuration) // extend the write deadline as long as the client keeps reading
 		for i := 0; i < len(all) && err == nil; i++ {
 			err = json.MarshalEncode(out, all[i])
@@ -202,7 +202,7 @@ func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part 
 		if err != nil {
 			return err
 		}
-		sendDuration += time.Since(from)
+		sendDuration += time.Since(sendStart)
 		part = next
 	}
 	extendDeadline(w, sendDuration)

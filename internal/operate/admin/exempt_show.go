@@ -110,7 +110,7 @@ func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string
 // nameCopies returns a description of each file in copies, keyed by its digest. It returns
 // an error if a copy's digest is not in files. statement names the kind of statement in
 // that error.
-func nameCopies(statement string, files []attest.Digest, copies []string) (map[attest.Digest]string, error) {
+func nameCopies(statementKind string, files []attest.Digest, copies []string) (map[attest.Digest]string, error) {
 	names := map[attest.Digest]string{}
 	for _, path := range copies {
 		digest, name, err := describeCopy(path)
@@ -118,7 +118,7 @@ func nameCopies(statement string, files []attest.Digest, copies []string) (map[a
 			return nil, err
 		}
 		if !slices.Contains(files, digest) {
-			return nil, failure.Advise(failure.Newf(failure.Refused, "the %s is not about %s, which has the SHA-256 %v", statement, path, digest),
+			return nil, failure.Advise(failure.Newf(failure.Refused, "the %s is not about %s, which has the SHA-256 %v", statementKind, path, digest),
 				"nothing was signed; check that you have the right file, and ask the first admin why the copies differ")
 		}
 		names[digest] = name
