@@ -28,8 +28,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Log holds the files that the log of an [evidencetest.World], a test fixture with a policy
-// and the keys of its parties, serves.
+// Log holds the files that the log of an [evidencetest.World] serves. A World is a test
+// fixture with a policy and the keys of its parties.
 type Log struct {
 	*evidencetest.World
 

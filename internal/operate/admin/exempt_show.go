@@ -81,6 +81,7 @@ func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string
 	if err != nil {
 		return "", err
 	}
+	// The holders are the decided releases that contain the file.
 	for _, h := range found.Holders {
 		s, err := statusOf(ctx, conn, h.Release)
 		if errors.Is(err, query.ErrUnknown) {
@@ -107,9 +108,9 @@ func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string
 	return "", nil
 }
 
-// nameCopies returns a description of each file in copies, keyed by its digest. It returns
-// an error if a copy's digest is not in files. statement names the kind of statement in
-// that error.
+// nameCopies returns a description of each file in copies, keyed by its digest. copies are
+// the paths of the admin's own copies. It returns an error if a copy's digest is not in
+// files. statementKind, such as "exemption", appears in that error.
 func nameCopies(statementKind string, files []attest.Digest, copies []string) (map[attest.Digest]string, error) {
 	names := map[attest.Digest]string{}
 	for _, path := range copies {

@@ -16,7 +16,9 @@ var (
 	// releaseFile matches RELEASING.md and prepare-release, but no source file and no notes of one version.
 	releaseFile = regexp.MustCompile(`(?i)\A[a-z_.-]*releas[a-z_-]*(\.(sh|bash|py|pl|[cm]?js|md|rst|txt|adoc))?\z`)
 	// distScript matches make-distcheck.sh and mkdist.
-	distScript   = regexp.MustCompile(`\A(make|mk|create|build)?[_-]?(dist(check|rib)?|tarballs?|tgz)(\.(sh|bash))?\z`)
+	distScript = regexp.MustCompile(`\A(make|mk|create|build)?[_-]?(dist(check|rib)?|tarballs?|tgz)(\.(sh|bash))?\z`)
+	// releaseNotes matches the paths to skip: release notes, histories, tests and vendored
+	// code.
 	releaseNotes = regexp.MustCompile(`(?i)notes|releases|history|(\A|/)(test\w*|vendor)/`)
 	// upload matches the steps of CI that attach files to a release.
 	upload = regexp.MustCompile(`(?m)^(artifacts:|[^#\n]*(\b(gh|glab|hub) release (create|upload)|action-gh-release|upload-release-a|/release-action|` +
