@@ -254,9 +254,9 @@ func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.Rece
 	reply := bus.ReceiptsReply{Envelopes: rejections}
 	receipt := attest.Receipt{Coordinator: c.key.Name(), Rebuilder: rebuilder}
 	for _, d := range r.Statements {
-		if at := dispositions[d]; at == Counted {
+		if disposition := dispositions[d]; disposition == Counted {
 			receipt.Counted = append(receipt.Counted, d)
-		} else if at == Late || at == Contradicts {
+		} else if disposition == Late || disposition == Contradicts {
 			receipt.Late = append(receipt.Late, d)
 		}
 	}
@@ -317,11 +317,11 @@ func (c *Coordinator) withdrawRelease(ctx context.Context, w attest.Withdrawal, 
 			return bus.Errorf(bus.KindDenied, "release was requested by another publisher than %q", w.By)
 		}
 	}
-	logged, err := c.newRecordEntry(attest.RecordWithdrawal, e)
+	entry, err := c.newRecordEntry(attest.RecordWithdrawal, e)
 	if err != nil {
 		return err
 	}
-	switch err := c.store.Withdraw(ctx, e.Digest(), w, e, logged); {
+	switch err := c.store.Withdraw(ctx, e.Digest(), w, e, entry); {
 	case errors.Is(err, ErrExists):
 		return nil // already withdrawn
 	case err != nil:

@@ -104,11 +104,11 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 // sequence number number. The two can differ, because an attempt that ended only because
 // its policy ended does not count toward the limit; the column excused names such an
 // attempt. The opening number-1 must exist.
-func (w *Writer) CountedAttempt(ctx context.Context, request attest.Digest, number int) (counted int, err error) {
+func (w *Writer) CountedAttempt(ctx context.Context, request attest.Digest, sequence int) (counted int, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT COALESCE(o.counted, o.attempt) + CASE WHEN p.excused = o.attempt THEN 0 ELSE 1 END
 		  FROM openings o JOIN request_progress p ON p.request = o.request
-		 WHERE o.request = $1 AND o.attempt = $2`, request[:], number-1).Scan(&counted)
+		 WHERE o.request = $1 AND o.attempt = $2`, request[:], sequence-1).Scan(&counted)
 	return counted, wrap("counting the attempts at request "+request.Short(), err)
 }
 

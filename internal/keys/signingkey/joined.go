@@ -25,24 +25,24 @@ const JoinedEnding = ".all.asc"
 // let the policy accept it for Git tags, and every subkey in it is then trusted.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
 	file := filepath.Join(filepath.Dir(c.File), c.primaryFingerprint()+JoinedEnding)
-	before, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	existing, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading the other subkeys: %w", err)
 	}
 	if err == nil {
-		merged, err := c.Merge(before)
+		merged, err := c.Merge(existing)
 		if err != nil {
 			return "", fmt.Errorf("%s: %w; replace it by primary-keys/%s.asc of reprosign trust export", file, err, c.primaryFingerprint())
 		}
 		c.Published = merged
 	}
 	joined := openpgp.Join(c.Published)[0]
-	joined.AddSubkeys(before)
+	joined.AddSubkeys(existing)
 	for _, keyring := range keyrings {
 		joined.AddSubkeys(keyring)
 	}
 	// Write nothing if there are no other subkeys, or if the file is up to date.
-	if len(joined.Binary()) == len(c.Binary()) || bytes.Equal(joined.Armor(), before) {
+	if len(joined.Binary()) == len(c.Binary()) || bytes.Equal(joined.Armor(), existing) {
 		return "", nil
 	}
 	return file, write(durable.File{Path: file, Data: joined.Armor(), Mode: public})

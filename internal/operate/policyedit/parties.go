@@ -77,15 +77,15 @@ func (o Operators) explainTakenName(p *policy.Policy, r policydiff.JoinRequest) 
 // addPublisher adds the publisher of r, with permission to request every source and index
 // of all suites.
 func addPublisher(p *policy.Policy, r policydiff.JoinRequest) {
-	b := policy.Publisher{Key: r.Key, NATS: r.NATS, Quota: Quota, Sources: []string{"*"}}
+	publisher := policy.Publisher{Key: r.Key, NATS: r.NATS, Quota: Quota, Sources: []string{"*"}}
 	for i := range p.Suites {
 		s := &p.Suites[i]
-		b.Suites = append(b.Suites, s.Name)
+		publisher.Suites = append(publisher.Suites, s.Name)
 		for j := range s.Indexes {
 			s.Indexes[j].Publishers = append(s.Indexes[j].Publishers, r.Party())
 		}
 	}
-	p.Publishers = append(p.Publishers, b)
+	p.Publishers = append(p.Publishers, publisher)
 }
 
 // replaceParty gives an existing party the keys in the join request r. The party keeps its
