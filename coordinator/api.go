@@ -66,6 +66,7 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 			if r.Dashboard {
 				reply.Dashboard = c.dashboard
 			}
+			// Add what the rebuilders are doing now, if the client asked for it.
 			if r.Work && reply.Release != nil && (!view.Final || view.Diagnosis.Pending) {
 				c.addWork(ctx, reply.Release)
 			}
@@ -242,7 +243,8 @@ func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.Pol
 
 // Receipts reports to rebuilder the outcome of the statements in r. The reply has the
 // stored rejections, and a newly signed receipt for the accepted statements, which lists
-// each as either counted or late.
+// each as either counted or late. A vote that contradicts its operator's earlier vote is
+// listed as late.
 func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) bus.ReceiptsReply {
 	if len(r.Statements) == 0 || len(r.Statements) > attest.MaxReceipt {
 		return bus.ReceiptsReply{Error: bus.Errorf(bus.KindInvalid, "%d statements, 1 to %d allowed", len(r.Statements), attest.MaxReceipt)}

@@ -52,7 +52,7 @@ type queuedRequest struct {
 	Architecture string        `json:"architecture"`
 	Publisher    string        `json:"publisher"`
 	State        string        `json:"state"`
-	// the request no longer waits
+	// Final is true if the request has left the queue without a release.
 	Final     bool        `json:"final"`
 	Reason    string      `json:"reason"`
 	Submitted attest.Time `json:"opened"`

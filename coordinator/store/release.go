@@ -23,25 +23,27 @@ type querier interface {
 // Open returns [coordinator.ErrSuperseded] if there is a newer policy than the opening's.
 // Otherwise, opening the same release again changes nothing. It returns
 // [coordinator.ErrTooLate] if the request was withdrawn after an earlier attempt, and
-// [coordinator.ErrExists] if the request already has another opening with this number. If
-// the request was withdrawn before its first attempt, the release is stored as withdrawn.
+// [coordinator.ErrExists] if the request already has another opening with the same sequence
+// number. If the request was withdrawn before its first attempt, the release is stored as
+// withdrawn.
 func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 	encoded, err := r.Envelope.Encode()
 	if err != nil {
 		return err
 	}
 	o := r.Opening
-	// The column attempt numbers all openings of a request. The signed attempt number can
-	// be lower (see CountedAttempt), and goes into the column counted.
+	// The column attempt holds the sequence number, which counts all openings of a request.
+	// The signed attempt number can be lower (see CountedAttempt), and goes into the column
+	// counted.
 	o.Attempt = cmp.Or(r.Number, o.Attempt)
 	rebuilders, operators := make([]string, len(r.Invited)), make([]string, len(r.Invited))
 	for i, v := range r.Invited {
 		rebuilders[i], operators[i] = v.Rebuilder, v.Operator
 	}
 	return w.tx(ctx, "opening release "+r.ID.Short(), func(tx pgx.Tx) error {
-		// Hold the policy, so that AddPolicy cannot miss this release when it schedules the
-		// open releases for expiry. Rebuilders would refuse the release, and it would wait
-		// for its deadline.
+		// Take the policy lock, so that AddPolicy cannot miss this release when it
+		// schedules the open releases for expiry. Rebuilders would refuse a release that it
+		// missed, which would then stay open until its deadline.
 		if held, err := holdPolicy(ctx, tx); err != nil {
 			return err
 		} else if held.serial > o.PolicySerial {
@@ -90,6 +92,7 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		if withdrawn { // withdrawn while queued; see WithdrawRequest
 			stopRequest(b, o.Request, reason)
 		}
+		// Also end the release if a restore has lost a withdrawal of its request.
 		if err := stopIfWithdrawnBefore(ctx, tx, b, o.Request); err != nil {
 			return err
 		}
@@ -100,10 +103,10 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 	})
 }
 
-// CountedAttempt returns the attempt number to sign in the request's opening with the
-// sequence number number. The two can differ, because an attempt that ended only because
-// its policy ended does not count toward the limit; the column excused names such an
-// attempt. The opening number-1 must exist.
+// CountedAttempt returns the attempt number to sign in the request's opening with the given
+// sequence number. The two numbers can differ, because an attempt that ended only because
+// its policy ended does not count toward the limit on attempts; the column excused names
+// such an attempt. The previous opening, sequence-1, must exist.
 func (w *Writer) CountedAttempt(ctx context.Context, request attest.Digest, sequence int) (counted int, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT COALESCE(o.counted, o.attempt) + CASE WHEN p.excused = o.attempt THEN 0 ELSE 1 END
@@ -156,6 +159,7 @@ func (w *Writer) UnpublishedTasks(ctx context.Context, limit int) ([]*coordinato
 func (w *Writer) TasksPublished(ctx context.Context, releases []attest.Digest) error {
 	return w.txAsync(ctx, "marking tasks as published", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
+		// Lock the rows in the order of their IDs, to avoid deadlocks.
 		exec(b, `SELECT FROM releases WHERE id = ANY($1) ORDER BY id FOR NO KEY UPDATE`, column(releases))
 		exec(b, `UPDATE releases SET announced_at = now() WHERE id = ANY($1) AND announced_at IS NULL`, column(releases))
 		return send(ctx, tx, b)

@@ -156,9 +156,9 @@ func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, signerKeys [
 }
 
 // examineOtherUsers reports other users who can use or delete signerKeys. Listing users
-// requires an administrator. Without asAdmin, it logs in as the namespace's administrator
-// if that passphrase is in a plain file and there is no sealed (encrypted) passphrase file,
-// and otherwise skips the check.
+// requires an administrator. If c.asAdmin is false, it logs in as the namespace's
+// administrator, but only if that passphrase is in a plain file and there is no sealed
+// (encrypted) passphrase file. Otherwise it skips the check.
 func (c *checker) examineOtherUsers(ctx context.Context, signerKeys []deviceKey) error {
 	logIn := c.Admin
 	if !c.asAdmin {

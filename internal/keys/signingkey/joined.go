@@ -16,13 +16,13 @@ import (
 // file's name is the fingerprint of the primary key followed by this suffix.
 const JoinedEnding = ".all.asc"
 
-// KeepSubkeys stores the other subkeys of c's primary key that keyrings contain, in a
-// [JoinedEnding] file beside c.File. Users need them to verify what these subkeys have
+// KeepSubkeys looks in keyrings for the other subkeys of c's primary key, and stores them
+// in a [JoinedEnding] file beside c.File. Users need them to verify what these subkeys have
 // signed. Valid subkeys that the file already has stay in it. KeepSubkeys returns the path
 // of the file if it writes it, and otherwise "".
 //
-// The certificate's own file must have no other subkey, because people give it to apt, or
-// let the policy accept it for Git tags, and every subkey in it is then trusted.
+// They cannot go into c.File itself, because people give that file to apt, or let the
+// policy accept it for Git tags, and every subkey in it is then trusted.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
 	file := filepath.Join(filepath.Dir(c.File), c.primaryFingerprint()+JoinedEnding)
 	existing, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)

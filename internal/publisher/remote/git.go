@@ -112,7 +112,7 @@ func (c clone) fetchBlobs(ctx context.Context, ids []string) error {
 		"fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", c.filter(), "--stdin", "origin")
 }
 
-// gitErrorContains reports whether err is a failure of git whose tidied messages contain
+// gitErrorContains reports whether err is a failure of git whose error output contains
 // text.
 func gitErrorContains(err error, text string) bool {
 	failed, ok := errors.AsType[*toolError](err)

@@ -135,7 +135,8 @@ func (d Device) addNamespace(ctx context.Context, rootAdmin *nethsm.Admin) error
 	if err != nil {
 		return err
 	}
-	// In this order: once a namespace exists, only its own administrator can add users to it.
+	// Add the administrator first: once a namespace exists, only its own administrator can
+	// add users to it.
 	if !slices.Contains(users, d.namespaceAdmin()) {
 		passphrase, err := d.NamespaceAdmin()
 		if err != nil {
