@@ -126,10 +126,10 @@ func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entr
 // 1 only with their permission, so they have approved the loss of version 2.
 func (c *restoreComparison) isPassedOver(e repoindex.Entry) bool {
 	isBad := func(other repoindex.Entry) bool { return c.isHigher(other, e) && c.isWithdrawnByAdmin(other) }
-	isTarget := func(other repoindex.Entry) bool {
+	isLower := func(other repoindex.Entry) bool {
 		return c.competes(other, e) && c.format.CompareVersions(other.Version, e.Version) < 0
 	}
-	goesBack := slices.ContainsFunc(c.signed.packages, isTarget) && !c.hasHigher(c.signed.packages, e)
+	goesBack := slices.ContainsFunc(c.signed.packages, isLower) && !c.hasHigher(c.signed.packages, e)
 	return goesBack && slices.ContainsFunc(c.served.packages, isBad)
 }
 

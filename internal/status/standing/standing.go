@@ -106,12 +106,12 @@ func Order(backend string) func(a, b string) int {
 	}
 	// Rewrite the version for Debian's order, in which ~ sorts a pre-release before its
 	// release: v1.0.0-rc.1 becomes 1.0.0~rc.1.
-	plain := func(version string) string {
+	toDebian := func(version string) string {
 		version = strings.TrimPrefix(version, "v")
 		if !strings.ContainsFunc(version, unicode.IsLetter) { // fast path: the pattern takes ten times as long as the comparison
 			return version
 		}
 		return preRelease.ReplaceAllString(version, "$1~$2")
 	}
-	return func(a, b string) int { return packaging.CompareVersions(plain(a), plain(b)) }
+	return func(a, b string) int { return packaging.CompareVersions(toDebian(a), toDebian(b)) }
 }

@@ -66,11 +66,11 @@ func changelogIn(file string, b *binary) ([]byte, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		// The first entry is enough.
-		begin, err := io.ReadAll(io.LimitReader(text, 2*maxEntry))
+		beginning, err := io.ReadAll(io.LimitReader(text, 2*maxEntry))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		return begin, nil
+		return beginning, nil
 	}
 	return nil, nil
 }
