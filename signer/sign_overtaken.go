@@ -7,10 +7,11 @@ import (
 
 // NoteEntry implements [ledger.Observer]. It detects that another signer has overtaken this
 // one: the log entry reports that signer's signature over bytes for which this signer has a
-// promise, the record that it stores just before it signs. The device may then have made
-// the same signature twice, so NoteEntry adds it to the metric of repeated signatures.
-// Otherwise monitors, which compare the device's count with the log, would take the second
-// for a secret signature (docs/design/invariants.md, 11).
+// promise, the record that it stores just before it signs. The signing device may then have
+// made the same signature twice, while the log reports it once. NoteEntry adds it to the
+// metric of repeated signatures. Otherwise monitors, which compare the device's count with
+// the log, would take the extra signature for one that was made in secret
+// (docs/design/invariants.md, 11).
 func (s *Signer) NoteEntry(log *translog.Follower, fact *translog.Fact, statement *attest.Envelope) {
 	countIfOvertaken := func(signer, certificate string, sha512 attest.Digest512, signatures int) {
 		_, promised := s.promises.Given(certificate, sha512)

@@ -21,9 +21,10 @@ type indexSummary struct {
 	packages []repoindex.Entry
 }
 
-// restoreComparison compares the index that a repository serves with the last signed index,
-// which a restore would adopt. Its methods find the changes for clients that the user has
-// not requested on the command line. It does no I/O.
+// restoreComparison compares the index that a repository serves with the last signed index.
+// A restore (publish --restore) resets the repository to the last signed index. The methods
+// find the resulting changes for clients that the user has not requested on the command
+// line. They do no I/O.
 //
 // The "next index" is the index that the restore would publish: the last signed index with
 // the changes of the current command, the run.
@@ -90,7 +91,8 @@ func (c *restoreComparison) adoptedFields() []fieldChange {
 func (c *restoreComparison) lostVersions() []repoindex.Entry {
 	next := byName(c.next())
 	mustStay := slices.DeleteFunc(slices.Clone(c.served.packages), func(e repoindex.Entry) bool {
-		// No index can list a withdrawn file, so a higher version replaces it whatever the index keeps.
+		// No index can list a withdrawn file, so one higher version replaces it, however
+		// many versions the index keeps.
 		isReplaced := c.isWithdrawn(e) && c.hasHigher(next[e.Name], e)
 		return isReplaced || c.isWithdrawnByAdmin(e) || c.isRemoved(e)
 	})

@@ -11,11 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// Limits of one round. A run, which applies one [Publication] to one index, adds many new
-// rpm packages in several rounds, each with its own signed index, because the signer reads
-// each new rpm package and has only 50 seconds per index. These limits leave the signer
-// enough time on a slow machine. A package above maxRoundBytes is the only new package of
-// its round.
+// Limits of one round. The signer reads each new rpm package, and has only 50 seconds per
+// index. So a run, which applies one [Publication] to one index, adds many rpm packages in
+// several rounds, each with its own signed index. These limits leave the signer enough time
+// on a slow machine. A package above maxRoundBytes is the only new package of its round.
 const (
 	maxRoundPackages = 1000
 	maxRoundBytes    = 256 << 20

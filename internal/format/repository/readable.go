@@ -25,6 +25,7 @@ func CheckPackage(file string) error {
 	if err != nil {
 		return err
 	}
+	// Only rpm, the format with SignerReadsPackages, needs the further checks.
 	if err := r.checkNew(file, p); err != nil || !r.format.SignerReadsPackages {
 		return err
 	}

@@ -25,7 +25,8 @@ var (
 	// These match the version in go.mod, go.work or .tool-versions.
 	toolchainLine = regexp.MustCompile(`(?m)^toolchain[ \t]+go(\S+)`)
 	goLine        = regexp.MustCompile(`(?m)^go(?:lang)?[ \t]+(\S+)`)
-	// exactGo matches one release. With 1.26, 1.26.x or stable, a job takes the newest release of its day.
+	// exactGo matches the version of one exact release. With 1.26, 1.26.x or stable, a job
+	// gets whichever release is the newest when it runs.
 	exactGo = regexp.MustCompile(`\A(?:v|go)?(1\.\d+(?:\.\d+|rc\d+))\z`)
 )
 

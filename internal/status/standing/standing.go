@@ -60,7 +60,8 @@ type Try struct {
 // there is none.
 func Counted(tries []Try) []Try {
 	var counted []Try
-	// The tries of a part are those that do not build only the other part.
+	// The first pass finds the best try of the part "any" by skipping the tries that build
+	// only "all". The second pass does the reverse.
 	for _, otherPart := range []string{"all", "any"} {
 		var best *Try
 		for i, t := range tries {

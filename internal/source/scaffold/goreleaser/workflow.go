@@ -43,6 +43,8 @@ func (t *translator) stepsBeforeRelease(workflows []string) []*node {
 			steps := workflow.Get("jobs").Get(job).Get("steps").Items()
 			for i, s := range steps {
 				call := s.Get("with").Text("args") + " " + s.Text("uses", "run")
+				// spend limits the work that a huge workflow can cause. With install-only,
+				// the action does not run goreleaser.
 				if t.spend(len(call)) && callsGoreleaser.MatchString(call) && !trialRun.MatchString(call) && s.Get("with").Text("install-only") != "true" {
 					return steps[:i]
 				}
