@@ -69,8 +69,8 @@ func openDevice(s settings.Signer, log *slog.Logger) (key.Device, error) {
 // probeDevice tests the device by reading the signature count of a key in list, which makes
 // no signature. Retired keys may have been deleted, so it tries each key until the result
 // is not ErrMisconfigured.
-func probeDevice(ctx context.Context, device key.Device, list []settings.Certificate) (err error) {
-	for _, c := range list {
+func probeDevice(ctx context.Context, device key.Device, certificates []settings.Certificate) (err error) {
+	for _, c := range certificates {
 		_, err = device.Signatures(ctx, c.Key)
 		if !errors.Is(err, key.ErrMisconfigured) {
 			break
@@ -84,9 +84,9 @@ func probeDevice(ctx context.Context, device key.Device, list []settings.Certifi
 
 // checkDevice returns a health check that fails if [probeDevice] does. A device that does
 // not count signatures passes.
-func checkDevice(device key.Device, list []settings.Certificate) func(context.Context) error {
+func checkDevice(device key.Device, certificates []settings.Certificate) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := probeDevice(ctx, device, list); !errors.Is(err, key.ErrNoCount) {
+		if err := probeDevice(ctx, device, certificates); !errors.Is(err, key.ErrNoCount) {
 			return err
 		}
 		return nil
