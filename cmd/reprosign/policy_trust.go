@@ -110,9 +110,9 @@ func (a *app) hintOutdatedTrust(before, current policy.Policy) {
 	}
 }
 
-// refreshTrust connects to the bus, which advances the trust file if possible, and warns if
-// the file is still outdated. Call it before copying the trust file. It does nothing if the
-// server is unreachable, because the file can be copied offline.
+// refreshTrust advances the trust file if possible, as a side effect of [app.connect], and
+// warns if the file is still outdated. Call it before copying the trust file. It does
+// nothing if the server is unreachable, because the file can be copied offline.
 func (a *app) refreshTrust(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, trustTimeout)
 	defer cancel()

@@ -28,8 +28,8 @@ type window struct {
 func newWindow() *window { return &window{capacity: semaphore.NewWeighted(windowPieces * MaxPiece)} }
 
 // acquire blocks until the window has room for request. It does not block if [pieceLength]
-// is 0. The caller must call leave when the request is done, with arrived set if it
-// succeeded; leave also updates the estimate of the link's speed.
+// is 0. The caller must call release when the request is done, with arrived set if it
+// succeeded; release also updates the estimate of the link's speed.
 func (w *window) acquire(ctx context.Context, request any) (release func(arrived bool), err error) {
 	length := min(pieceLength(request), MaxPiece)
 	if length == 0 {

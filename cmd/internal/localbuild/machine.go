@@ -47,7 +47,7 @@ type machine struct {
 	work         string       // the work directory of box
 	roots        *roots.Store // nil until an environment is needed
 	files        localFiles
-	catalog      archive.Catalog // nil unless a .buildinfo is built; it holds some of the files
+	catalog      archive.Catalog // nil unless a .buildinfo is rebuilt; some paths in files belong to it
 }
 
 // openMachine locks the cache, creates an empty scratch directory and opens the sandbox.

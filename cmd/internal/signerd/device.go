@@ -66,9 +66,9 @@ func openDevice(s settings.Signer, log *slog.Logger) (key.Device, error) {
 	return drivers[d.Kind](s, log)
 }
 
-// probeDevice tests the device by reading the signature count of a key in list, which makes
-// no signature. Retired keys may have been deleted, so it tries each key until the result
-// is not ErrMisconfigured.
+// probeDevice tests the device by reading the signature count of a key of certificates,
+// which makes no signature. Retired keys may have been deleted, so it tries each key until
+// the result is not ErrMisconfigured.
 func probeDevice(ctx context.Context, device key.Device, certificates []settings.Certificate) (err error) {
 	for _, c := range certificates {
 		_, err = device.Signatures(ctx, c.Key)

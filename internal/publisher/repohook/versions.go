@@ -131,8 +131,8 @@ type publication struct {
 }
 
 // resume publishes or discards the pending version of an interrupted call, if there is one.
-// The signer may have signed that index, and would then compare the next index with it
-// instead of with the served index.
+// That version cannot just be ignored: the signer may have signed it, and would then
+// compare the next index with it instead of with the served index.
 func (p publication) resume(ctx context.Context) error {
 	name, err := os.Readlink(p.versions.path(pending))
 	if err != nil {

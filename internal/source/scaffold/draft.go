@@ -99,7 +99,8 @@ func (d *draft) encode() []byte {
 		b.WriteString(line + "\n")
 	}
 	b.WriteString(d.goSettings())
-	// Reviewers of the file have not seen the warnings, so repeat these as comments.
+	// Reviewers of the file have not seen the warnings, so repeat the omissions as
+	// comments.
 	for _, omission := range d.omissions {
 		b.WriteString("# " + words.Plain(omission) + "\n")
 	}

@@ -35,12 +35,14 @@ var (
 // with two sets of sample values, and requires the same text as from substituting the
 // samples afterwards.
 func (s scope) evaluate(source string) (string, bool) {
+	// spend charges the translator's work budget, and returns false once that is used up.
 	if !s.t.spend(len(source)) || len(source) > maxText || unbounded.MatchString(source) {
 		return "", false
 	}
 	if !strings.Contains(source, "{{") {
 		return source, true
 	}
+	// .Now.Format is handled by the template function time.
 	parsed, err := template.New("").Option("missingkey=error").Funcs(s.functions()).Parse(strings.ReplaceAll(source, ".Now.Format ", "time "))
 	if err != nil {
 		return "", false
