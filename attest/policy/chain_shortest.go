@@ -19,7 +19,7 @@ import (
 // keeps the policies whose digests are in also. If the oldest of them is at most 64
 // policies before target, it keeps every later policy too, so that a verifier who pinned a
 // newer policy can walk back with [Chain.Precede].
-func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelope {
+func (c *Chain) To(target attest.Digest, required ...attest.Digest) []*attest.Envelope {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := slices.IndexFunc(c.versions, func(v *Version) bool { return v.Digest == target })
@@ -31,9 +31,9 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 	// runs holds the possible predecessors of the next policy. It starts at the newest
 	// policy that cannot be omitted.
 	runs := []adminRun{c.newAdminRun(0, 0)}
-	wanted := func(v *Version) bool { return slices.Contains(also, v.Digest) }
-	oldestWanted := slices.IndexFunc(c.versions[:last+1], wanted)
-	keepAllFromWanted := oldestWanted >= 0 && last-oldestWanted <= maxUnbroken
+	isRequired := func(v *Version) bool { return slices.Contains(required, v.Digest) }
+	oldestRequired := slices.IndexFunc(c.versions[:last+1], isRequired)
+	keepAllFromRequired := oldestRequired >= 0 && last-oldestRequired <= maxUnbroken
 	// Compute the shortest path to each policy in turn.
 	for i := 1; i <= last; i++ {
 		from, found := c.bestPredecessor(runs, c.versions[i])
@@ -41,18 +41,18 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 			first = i
 		}
 		predecessor[i] = from.best
-		own := c.newAdminRun(i, from.steps+1)
+		newRun := c.newAdminRun(i, from.steps+1)
 		switch current := &runs[len(runs)-1]; {
-		case !found || wanted(c.versions[i]) || keepAllFromWanted && i >= oldestWanted:
+		case !found || isRequired(c.versions[i]) || keepAllFromRequired && i >= oldestRequired:
 			// This policy cannot be omitted, so no later path may start before it.
-			runs = append(runs[:0], own)
+			runs = append(runs[:0], newRun)
 		// The admins changed, so a new run begins.
-		case own.Threshold != current.Threshold || !slices.Equal(own.fingerprints, current.fingerprints):
-			runs = append(runs, own)
+		case newRun.Threshold != current.Threshold || !slices.Equal(newRun.fingerprints, current.fingerprints):
+			runs = append(runs, newRun)
 		// The admins are the same, and the path to this policy is no longer than the run's
 		// best.
-		case own.steps <= current.steps:
-			*current = own
+		case newRun.steps <= current.steps:
+			*current = newRun
 		}
 	}
 	// Follow the shortest path backward from target.

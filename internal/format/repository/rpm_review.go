@@ -51,9 +51,9 @@ func (p *Preview) reviewRPM(path string) {
 	if err != nil {
 		return
 	}
-	doubts, _ := CheckDependencies(header)
-	for _, doubt := range doubts {
-		p.warnf("%s", doubt)
+	warnings, _ := CheckDependencies(header)
+	for _, warning := range warnings {
+		p.warnf("%s", warning)
 	}
 	if _, _, namesSource := rpmname.SplitSource(header.SourceRPM); namesSource || header.Architecture == rpmname.SourceArchitecture {
 		return
