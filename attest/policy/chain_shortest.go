@@ -16,7 +16,7 @@ import (
 //
 // Between the beginning and target, To omits as many policies as it can, provided that a
 // verifier who pinned any policy in that range can still reach target with [Chain.Add]. It
-// keeps the policies whose digests are in also. If the oldest of them is at most 64
+// keeps the policies whose digests are in required. If the oldest of them is at most 64
 // policies before target, it keeps every later policy too, so that a verifier who pinned a
 // newer policy can walk back with [Chain.Precede].
 func (c *Chain) To(target attest.Digest, required ...attest.Digest) []*attest.Envelope {

@@ -9,7 +9,8 @@ import (
 
 // history records the files that the decisions about one repository index list as having
 // left it. A decision lists such a file as removed if no other version took its place, and
-// as barred if one did. Files and packages are identified by an [attest.Key].
+// as barred if one did. A removed file may return, but a barred file normally may not,
+// because that would undo an upgrade. Files and packages are identified by an [attest.Key].
 //
 // The decisions are numbered from 1, so that a query can ask for the state as of any
 // earlier decision without replaying the decisions before it.
@@ -166,7 +167,7 @@ func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{
 }
 
 // SignedIndex reports whether the log has a signature on exactly this file for the named
-// index of suite. It ignores a signature under the decision with the digest except.
+// index of suite. except is the digest of a decision whose signatures do not count.
 func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, except attest.Digest) bool {
 	h := f.state.indexes[indexName{suite, index}]
 	return h != nil && slices.ContainsFunc(h.signed[file], func(d attest.Digest) bool { return d != except })

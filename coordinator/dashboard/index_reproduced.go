@@ -27,7 +27,7 @@ func (p *policyCache) history(envelopes []*attest.Envelope) policyHistory {
 // covered package of the index v, that is, on every package whose file has a logged
 // decision. It applies the verifier's rule: a package may have been decided under any
 // policy up to the policy of v, so all these policies must be known, and each must require
-// a second build in the covering suites.
+// a second build in the suites that [policyHistory.coveringSuites] returns.
 func (h policyHistory) provesReproduced(v coordinator.IndexView) bool {
 	suites := h.coveringSuites(v)
 	if suites == nil {

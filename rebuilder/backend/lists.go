@@ -15,8 +15,9 @@ import (
 
 // checkLists returns a build failure if one of files, which are in dir, is a checksum list
 // such as SHA256SUMS with an entry that matches none of files. A signature over that list
-// would vouch for bytes that nobody built. Before a vote, the check applies to every
-// back-end, because the publisher chooses the back-end.
+// would vouch for bytes that nobody built. If the build leads to a vote, the check applies
+// to every back-end, because the publisher chooses the back-end. noVote is true if it does
+// not, as in a local build.
 //
 // For a Git tag with version 2 or later of the built-in build rules, any file with a
 // checksum entry counts as a list. For other recipes, only a file that is named like a list

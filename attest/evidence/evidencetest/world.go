@@ -101,8 +101,8 @@ type World struct {
 	Log      *Log
 }
 
-// Certify returns the certificate of a holder, whose key is
-// Ed25519("openpgp " + holder).
+// Certify returns the test certificate for the name holder. Its key is Ed25519("openpgp " +
+// holder), so the same name always gives the same key.
 func Certify(tb testing.TB, holder string) *openpgp.Certificate {
 	tb.Helper()
 	return certify(tb, holder, Issued)

@@ -23,9 +23,10 @@ const (
 // fileNameField is the field without which pacman cannot fetch a package of a database.
 const fileNameField = "%FILENAME%"
 
-// checkPacman rejects a file that pacman could use as a repository database, because its
-// signature would also sign that index. It also rejects a file that cannot be checked, and
-// applies checkRepomd to each [layer].
+// checkPacman rejects a file that pacman could use as a repository database, because a
+// signature on the file would also be valid for it as an index. It also rejects a file that
+// cannot be checked, and applies checkRepomd, the same check for rpm's index, to each
+// [layer].
 //
 // pacman opens a database with libarchive, which accepts many archive formats and nested
 // compressions. A file can match several formats at once, so checkPacman tries all of them
@@ -136,7 +137,7 @@ func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 // directory has another path, so callers can stop at such a member.
 func namesPackage(member string) bool {
 	top, _, _ := strings.Cut(member, "/")
-	return top == "" || strings.Count(top, "-") >= 2 // an empty name makes pacman read out of bounds, so it may pass
+	return top == "" || strings.Count(top, "-") >= 2 // pacman reads out of bounds for an empty name, and so might accept it
 }
 
 // isDatabaseEntry reports whether pacman would read a package's fields from the member with

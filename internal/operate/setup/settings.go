@@ -55,7 +55,7 @@ func (in Installation) parts() []part {
 	return slices.DeleteFunc(all, func(p part) bool { return in.lacks(p.name) })
 }
 
-// part returns the process of the program reprosign-NAME.
+// part returns the part for the program reprosign-NAME.
 func (p Place) part(name, health string, settings any) part {
 	return part{name: name, program: "reprosign-" + name, file: p.Public(name + ".toml"), example: name + ".toml", health: health, settings: settings}
 }
@@ -111,7 +111,8 @@ func (in Installation) setDevice(s *settings.Signer) {
 	}
 }
 
-// setTable fills in the table of s that configures the device.
+// setTable fills in the section of s that configures the signing device, such as [nethsm]
+// in signer.toml.
 func (in Installation) setTable(s *settings.Signer) {
 	if !in.HasSigner() {
 		return
