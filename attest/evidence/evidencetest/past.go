@@ -128,12 +128,12 @@ func (p *pastWorld) entry() int64 {
 // prove returns a proof for the evidence under the current checkpoint. It presents the log
 // entry of p.policies[end] as the entry that replaced the first policy. An honest proof has
 // an end of 1.
-func (p *pastWorld) prove(tb testing.TB, end int) *evidence.Proof {
+func (p *pastWorld) prove(tb testing.TB, replacing int) *evidence.Proof {
 	tb.Helper()
 	return &evidence.Proof{
-		Inclusions: []evidence.Inclusion{evidence.NewInclusion(p.Log.Prove(tb, p.entry()), p.Log.Prove(tb, p.records[end]))},
+		Inclusions: []evidence.Inclusion{evidence.NewInclusion(p.Log.Prove(tb, p.entry()), p.Log.Prove(tb, p.records[replacing]))},
 		Policies:   slices.Clone(p.policies[1:]),
-		Record:     p.Log.Entries[p.records[end]].Envelope,
+		Record:     p.Log.Entries[p.records[replacing]].Envelope,
 	}
 }
 

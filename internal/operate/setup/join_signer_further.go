@@ -39,26 +39,26 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 		return rolePlan{}, err
 	}
 	g.useInvitedKeys(&s.Signer)
-	m := g.baseSignerPlan(s, invited.has(softHSMItem), invited.has(backupUserItem))
+	plan := g.baseSignerPlan(s, invited.has(softHSMItem), invited.has(backupUserItem))
 	// Under systemd, the unit gets the link key as a credential.
 	if invited.has(linkKeyItem) && g.System() {
 		dir := filepath.Join(unitPath, signerUnit+".d")
 		text := "[Service]\nLoadCredential=link:" + g.Private(signerName, linkKeyItem) + "\n"
-		m.Directories = append(m.Directories, Directory{dir, publicDir})
+		plan.Directories = append(plan.Directories, Directory{dir, publicDir})
 		files = append(files, File{filepath.Join(dir, "credential-link.conf"), "systemd drop-in", public, fixed(text)})
 	}
 	for _, f := range files {
 		if f.Secret() {
-			m.Directories = append(m.Directories, Directory{filepath.Dir(f.Path), privateDir})
+			plan.Directories = append(plan.Directories, Directory{filepath.Dir(f.Path), privateDir})
 		}
 	}
-	m.Files = slices.Concat(m.Files, files, []File{{s.file, "settings of reprosign-signer", public, s.encode}})
-	m.update = func(ctx context.Context) ([]fileContent, error) {
+	plan.Files = slices.Concat(plan.Files, files, []File{{s.file, "settings of reprosign-signer", public, s.encode}})
+	plan.update = func(ctx context.Context) ([]fileContent, error) {
 		stored, err := ReadSigner(s.file)
 		if err != nil {
 			return nil, err
 		}
-		if err := m.MakeDirectories(); err != nil {
+		if err := plan.MakeDirectories(); err != nil {
 			return nil, err
 		}
 		s.NATS = stored.NATS // the invitation may just have changed it
@@ -67,7 +67,7 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 		}
 		return contentsOf(ctx, files)
 	}
-	return m, nil
+	return plan, nil
 }
 
 // remainingMoveFiles returns the files that s still lacks, where s already administers its

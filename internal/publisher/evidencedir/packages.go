@@ -29,13 +29,13 @@ func (d decisions) isWaiting(file attest.Digest) bool {
 // withdrawn. The result has a key for every file, with a nil value if there is no decision.
 func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := make(decisions, len(files))
-	for some := range slices.Chunk(files, bus.MaxListed) {
+	for batch := range slices.Chunk(files, bus.MaxListed) {
 		u.reportProgress("looking for decisions", len(all), len(files))
-		found, err := u.Conn.FileDecisions(ctx, suites, some)
+		found, err := u.Conn.FileDecisions(ctx, suites, batch)
 		if err != nil {
 			return nil, err
 		}
-		for _, file := range some {
+		for _, file := range batch {
 			all[file] = nil
 		}
 		for _, d := range found {
@@ -52,7 +52,7 @@ func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []a
 // accept.
 func (u *update) awaitDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := decisions{}
-	end := time.Now().Add(min(signingTimeout, time.Until(u.Deadline)))
+	deadline := time.Now().Add(min(signingTimeout, time.Until(u.Deadline)))
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: time.Second}
 	for {
 		found, err := u.lookUpDecisions(ctx, suites, files)
@@ -61,7 +61,7 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 		}
 		maps.Copy(all, found)
 		files = slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool { return !all.isWaiting(file) || u.hasAcceptableEvidence(file) })
-		if len(files) == 0 || time.Now().After(end) {
+		if len(files) == 0 || time.Now().After(deadline) {
 			return all, nil
 		}
 		u.Progress.Wait("listed packages are decided, but not signed yet")
