@@ -35,8 +35,8 @@ func eachServer(all *pgx.ConnConfig) []*pgx.ConnConfig {
 		c.TLSConfig = target.TLSConfig
 		c.Fallbacks = nil
 		c.ValidateConnect = nil
-		c.DialFunc = dial // The pool's dial function rejects retired servers.
-		// These would close the connections of the pool.
+		c.DialFunc = dial // The pool's dial function would reject servers that the pool has stopped using.
+		// The pool's hooks would close the pool's connections.
 		c.Tracer = nil
 		c.OnPgError = nil
 		configs = append(configs, c)

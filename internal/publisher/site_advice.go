@@ -35,8 +35,8 @@ func (s *Site) warnOfSize() {
 // explainRefusals ends a failed [Site.Check], which tries one run (publication) for each
 // index. It passes the results of the refused runs to report, and returns their errors,
 // joined and with advice. passed holds the runs that the check has accepted. If another job
-// has had a refused index signed since the remote was downloaded, it returns only the error
-// that restarts the command.
+// has published a newer version of a refused index since the download of the remote, it
+// returns only the error that restarts the command.
 func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed []*publishRun, report func(*IndexResult) error) error {
 	var errs []error
 	var results []*IndexResult
@@ -65,10 +65,10 @@ func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed
 	return errors.Join(err, reportAll(results, report))
 }
 
-// nameBlockersInResults sets ToRollBack in each result to NAME=VERSION of its blockers, the
-// higher signed versions because of which the signer refuses the run's versions. The
-// default values are of no use for a remote: they are paths in the temporary copy, and a
-// version that a thief got signed is in no served index.
+// nameBlockersInResults sets ToRollBack in each result to NAME=VERSION of its blockers. A
+// blocker is a higher signed version that makes the signer refuse the run's version. The
+// default values of ToRollBack are of no use for a remote: they are paths in the temporary
+// copy, and no served index lists a version that was signed for a thief.
 func (s *Site) nameBlockersInResults(ctx context.Context, refused []refusedRun) {
 	for _, r := range refused {
 		if r.result == nil {

@@ -126,8 +126,8 @@ func (p *pastWorld) entry() int64 {
 }
 
 // prove returns a proof for the evidence under the current checkpoint. It presents the log
-// entry of p.policies[end] as the entry that replaced the first policy. An honest proof has
-// an end of 1.
+// entry of p.policies[replacing] as the entry that replaced the first policy. In an honest
+// proof, replacing is 1.
 func (p *pastWorld) prove(tb testing.TB, replacing int) *evidence.Proof {
 	tb.Helper()
 	return &evidence.Proof{

@@ -73,10 +73,10 @@ func (y Ceremony) Merge(m MergeOptions) error {
 	return nil
 }
 
-// keepSubkeys stores the other subkeys in additions beside the certificate, and reports
-// whether anything changed. It does so only if c.File is the signer's own file, for which
-// installCommand is empty. The signer takes revocations from the stored file, so a merge
-// into a mere copy must not write it.
+// keepSubkeys stores the primary key's other subkeys from additions in a file beside the
+// certificate, and reports whether anything changed. It does so only if c.File is the
+// signer's own file, for which installCommand is empty. The signer takes revocations from
+// the stored file, so a merge into a mere copy must not write it.
 func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
 	if len(additions) == 0 || y.installCommand(c) != "" {
 		return false, nil

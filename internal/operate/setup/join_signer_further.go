@@ -40,7 +40,8 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 	}
 	g.useInvitedKeys(&s.Signer)
 	plan := g.baseSignerPlan(s, invited.has(softHSMItem), invited.has(backupUserItem))
-	// Under systemd, the unit gets the link key as a credential.
+	// The link key signs attestations for repro-threshold. Under systemd, the unit gets it
+	// as a credential.
 	if invited.has(linkKeyItem) && g.System() {
 		dir := filepath.Join(unitPath, signerUnit+".d")
 		text := "[Service]\nLoadCredential=link:" + g.Private(signerName, linkKeyItem) + "\n"

@@ -137,9 +137,9 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 	return u.store(ctx, reply.Evidence, lacking)
 }
 
-// recount verifies the evidence that files share again, unless the [inventory], the record
-// of earlier runs, shows that it has enough operators. A run that was killed may have
-// written evidence that the inventory does not describe.
+// recount verifies the evidence that files share once more, to count its operators. It
+// skips that if the [inventory], the record of earlier runs, shows enough operators. A run
+// that was killed may have written evidence that the inventory does not describe.
 func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	u.mu.Lock()
 	inDoubt := slices.ContainsFunc(files, func(file attest.Digest) bool { return !u.inventory.meetsThreshold(file) })
