@@ -62,8 +62,8 @@ func (e *evaluation) findVotedRelations(p *listedFile) (voted attest.Digest, exc
 		if hasVote {
 			return decidedRelations, false
 		}
-		under := e.log.DecidedPolicy(suite, file)
-		if under != nil && !under.ComparesRelations(suite) {
+		decidedUnder := e.log.DecidedPolicy(suite, file)
+		if decidedUnder != nil && !decidedUnder.ComparesRelations(suite) {
 			excused = true
 		}
 	}

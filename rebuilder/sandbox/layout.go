@@ -61,14 +61,14 @@ func CheckLayout(root string, dirs ...string) error {
 
 // checkEntry returns a [*LayoutError] if the entry name exists in root and does not satisfy
 // is. kind describes what is expected.
-func checkEntry(root, name, kind string, is func(fs.FileInfo) bool) error {
+func checkEntry(root, name, kind string, isAllowed func(fs.FileInfo) bool) error {
 	info, err := os.Lstat(filepath.Join(root, name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
-	case !is(info):
+	case !isAllowed(info):
 		return &LayoutError{Path: name, Type: info.Mode().Type(), want: kind}
 	}
 	return nil

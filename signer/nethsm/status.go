@@ -47,21 +47,21 @@ const maxMessageBytes = 200
 
 // statusError returns nil for a successful response, and otherwise an error with advice.
 // The error quotes the device's message unless secret is true.
-func statusError(a *response, secret bool) error {
-	if succeeded(a.status) {
+func statusError(resp *response, secret bool) error {
+	if succeeded(resp.status) {
 		return nil
 	}
-	advice, kind := adviceForStatus(a.status)
-	words := deviceMessage(a.body)
-	if a.status == http.StatusBadRequest && strings.Contains(words, "ID may only contain alphanumeric characters.") {
+	advice, kind := adviceForStatus(resp.status)
+	message := deviceMessage(resp.body)
+	if resp.status == http.StatusBadRequest && strings.Contains(message, "ID may only contain alphanumeric characters.") {
 		return fmt.Errorf("%w: %w", kind, ErrOldFirmware)
 	}
-	if a.status == http.StatusInternalServerError && strings.HasPrefix(words, "Could not write to") {
+	if resp.status == http.StatusInternalServerError && strings.HasPrefix(message, "Could not write to") {
 		advice = "the device cannot write to its store, which is full or faulty: check its log, and delete keys that nobody needs"
 	}
-	err := fmt.Errorf("%w: status %d: %s", kind, a.status, advice)
-	if words != "" && !secret {
-		err = fmt.Errorf("%w (the device says: %q)", err, words)
+	err := fmt.Errorf("%w: status %d: %s", kind, resp.status, advice)
+	if message != "" && !secret {
+		err = fmt.Errorf("%w (the device says: %q)", err, message)
 	}
 	return err
 }
@@ -77,16 +77,16 @@ func succeeded(status int) bool {
 // Otherwise it returns err. The query needs no credentials, so it also works if the device
 // has refused them.
 func (c *client) explainByState(ctx context.Context, err error) error {
-	a, failed := c.exchange(ctx, stateRequest)
+	resp, stateErr := c.exchange(ctx, stateRequest)
 	var network *networkError
-	if errors.As(failed, &network) {
-		return failed
+	if errors.As(stateErr, &network) {
+		return stateErr
 	}
-	if failed != nil {
+	if stateErr != nil {
 		return err
 	}
-	h, failed := decodeResponse[health](a)
-	if failed != nil || h.State == operational {
+	h, stateErr := decodeResponse[health](resp)
+	if stateErr != nil || h.State == operational {
 		return err
 	}
 	return fmt.Errorf("%w: it is in state %.40q: %s", key.ErrLocked, h.State, adviceForState(h.State))
@@ -140,20 +140,20 @@ func deviceMessage(body []byte) string {
 	var decoded struct {
 		Message string `json:"message"`
 	}
-	words := string(body)
+	message := string(body)
 	if json.Unmarshal(body, &decoded) == nil {
-		words = decoded.Message
+		message = decoded.Message
 	}
-	words = strings.Map(func(r rune) rune {
+	message = strings.Map(func(r rune) rune {
 		if r == utf8.RuneError || !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, words)
-	if len(words) > maxMessageBytes {
-		words = strings.ToValidUTF8(words[:maxMessageBytes], "") + "…"
+	}, message)
+	if len(message) > maxMessageBytes {
+		message = strings.ToValidUTF8(message[:maxMessageBytes], "") + "…"
 	}
-	return strings.TrimSpace(words)
+	return strings.TrimSpace(message)
 }
 
 // readFull is like [io.ReadFull], but an early end of the input is not an error.
