@@ -12,10 +12,10 @@ import (
 // rebuilders vote on the relations in the package, and the index must match.
 const OtherRelations = "its relations in the index differ from those in the package"
 
-// compareRelations compares p's relations with the votes and with earlier, the same file in
-// the last signed index, and returns the updated status s. A file that a decision covers
-// loses that coverage if its relations fail the comparison. Call it only for an index whose
-// policy compares relations.
+// compareRelations compares p's relations with the votes and with earlier, and returns the
+// updated status s. earlier is the same file in the last signed index, or nil. r tells
+// whether a rollback permits p. A file that a decision covers loses that coverage if its
+// relations fail the comparison. Call it only for an index whose policy compares relations.
 func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverStatus) coverStatus {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
 	if !s.isCovered() {

@@ -37,11 +37,14 @@ var (
 
 // The rules of the demo's suites.
 const (
-	threshold  = 3 // of the four operators
-	deadline   = policy.Seconds(30 * 60)
+	threshold = 3 // of the four operators
+	deadline  = policy.Seconds(30 * 60)
+	// settleTime is how long after its opening a release waits for the remaining operators,
+	// even if enough agree.
 	settleTime = policy.Seconds(60)
 	policyLife = 365 * 24 * time.Hour
-	quota      = 10
+	// quota is how many releases the publisher may have open at one time.
+	quota = 10
 )
 
 // keyFile is the name of the private key of an admin, the publisher or a witness.

@@ -229,8 +229,8 @@ func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coord
 	return err
 }
 
-// renewals divides the maximum age of a checkpoint that signers accept. The newest
-// checkpoint is cosigned again when it has reached that fraction of the age.
+// renewals is how many times the newest checkpoint is cosigned within the maximum age that
+// signers accept: it is cosigned again when it reaches 1/renewals of that age.
 const renewals = 3
 
 // renew obtains new cosignatures for the newest checkpoint if its cosignatures are getting

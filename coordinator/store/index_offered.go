@@ -93,9 +93,9 @@ func replaceOffered(ctx context.Context, tx pgx.Tx, x standing.Index, suites []s
 		versions[i] = f.Version
 		architectures[i] = f.Architecture
 	}
-	// The CTE now has the versions that the index lists: those of the releases that built
-	// each file, or else the version from the index. before has the recorded versions, and
-	// changed has the difference between the two.
+	// The CTE named now holds the versions that the index lists: those of the releases that
+	// built each file, or else the version from the index. The CTE before holds the
+	// recorded versions, and changed holds the difference between the two.
 	//
 	// PostgreSQL never runs a full join as a nested loop, so a large index stays fast
 	// whatever the planner estimates.

@@ -18,8 +18,8 @@ import (
 // If that release needed a stolen key and another release of its suite has confirmed the
 // file, decidingRelease returns the confirming release.
 func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest) (attest.Digest, error) {
-	// Withdrawn releases sort last, before them expired ones, and before those the logged
-	// but unsigned ones.
+	// Prefer signed releases, then logged but unsigned ones, then expired ones, and
+	// withdrawn ones last.
 	newest, err := r.queryDigest(ctx, "looking for the newest release with a file", `
 		SELECT release FROM artifacts a
 		 WHERE sha256 = $2

@@ -59,8 +59,8 @@ func CheckLayout(root string, dirs ...string) error {
 	return nil
 }
 
-// checkEntry returns a [*LayoutError] if the entry name exists in root and does not satisfy
-// is. kind describes what is expected.
+// checkEntry returns a [*LayoutError] if the entry name exists in root and isAllowed
+// rejects it. kind describes what is expected.
 func checkEntry(root, name, kind string, isAllowed func(fs.FileInfo) bool) error {
 	info, err := os.Lstat(filepath.Join(root, name))
 	switch {
