@@ -55,8 +55,8 @@ func (w *Writer) StorePiece(ctx context.Context, publisher string, p bus.Piece) 
 }
 
 // reserveFile creates the row for a new file, or returns [coordinator.ErrQuota] if the
-// publisher has no room for it. A file is named once a request has referenced it; unnamed
-// files have a separate limit.
+// publisher has no room for it. The column named is true once a request has referenced the
+// file. Files that are not named yet have a separate limit.
 func reserveFile(ctx context.Context, tx pgx.Tx, publisher string, f bus.RepositoryFile) error {
 	// Serialize the publisher's new files, so that the limits are exact.
 	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "files of "+publisher); err != nil {

@@ -13,10 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// survey classifies the indexes that one package manager has downloaded. checked has the
-// indexes that the holder of a key of an enabled repository (one for which the user has
-// turned on the check) may have written. These must verify. others has the remaining stored
-// indexes.
+// survey classifies the indexes that one package manager has downloaded. A repository is
+// enabled if the user has turned on the check for it. checked has the indexes that may have
+// been written with an enabled repository's key, and that must therefore verify. others has
+// the remaining stored indexes.
 type survey struct {
 	store   Store
 	enabled []*repository // of this package manager
@@ -39,9 +39,9 @@ type source struct {
 	// unreadable is the error from reading the signature of an index whose location is not enabled.
 	unreadable error
 
-	// These are set by verifyIndex: signed, owner, pinned and rules once the index has
-	// valid evidence, and verified once its lists have passed too. owner is the candidate
-	// under which the evidence verified.
+	// verifyIndex sets signed, owner, pinned and rules once the index has valid evidence,
+	// and sets verified once its lists have passed too. owner is the candidate under which
+	// the evidence verified.
 	signed   *signedIndex
 	owner    *repository
 	pinned   attest.Digest // the policy that the owner trusted at that time
@@ -50,12 +50,12 @@ type source struct {
 	isNew    bool          // the copy was made just now
 }
 
-// newSurvey sorts the stored indexes into the indexes that the hook must check, and the others. The repositories
-// must be loaded.
+// newSurvey sorts the stored indexes into those that the install-time check must verify,
+// and the others. The repositories must be loaded.
 //
-// The location alone does not show who can write to a source: a second mirror has another URL, and apt and
-// pacman may accept one key for many sources. So the hook also checks an index if a key of an enabled
-// repository has signed it.
+// The location alone does not show who can write to a source: a second mirror has another
+// URL, and apt and pacman may accept one key for many sources. So an index is also checked
+// if a key of an enabled repository has signed it.
 func newSurvey(store Store, enabled []*repository) *survey {
 	s := &survey{store: store, enabled: enabled, configured: store.Indexes()}
 	for _, r := range enabled {
@@ -112,7 +112,7 @@ func (x *Index) readSigners() ([]issuer.KeyID, error) {
 	return issuer.KeyIDs(signature)
 }
 
-// ownersOf returns the enabled repositories that have any of some keys.
+// ownersOf returns the enabled repositories that have at least one of keys.
 func (s *survey) ownersOf(keys []issuer.KeyID) []*repository {
 	return s.enabledWhere(func(r *repository) bool { return slices.ContainsFunc(keys, r.hasKey) })
 }

@@ -34,8 +34,8 @@ func Findings(s settings.Monitor, now time.Time) []health.Finding {
 }
 
 // findingsOf returns the findings for the log l from the state directory state. The alarms
-// whose condition still holds come first, then those about past events, each in reverse
-// order. [health.Merge] keeps the first of each kind.
+// whose condition still holds come first, then those about past events, each newest first.
+// [health.Merge] keeps the first of each kind.
 func findingsOf(state string, l settings.WatchedLog, now time.Time) ([]health.Finding, error) {
 	source, err := sourceOf(l)
 	if err != nil {
@@ -71,6 +71,8 @@ func levelOf(kind monitor.Kind) health.Level {
 // not stop the monitor.
 func reportAlarms(ctx context.Context, s settings.Monitor, log *slog.Logger) {
 	s.Logs = s.Logs[:1] // do not disclose the alarms of other logs
+	// Setting Connecting makes Connect keep retrying while the bus does not know the
+	// monitor's key.
 	config := bus.Config{
 		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Identity: bus.Identity{Role: bus.RoleMonitor, Name: s.Name},
 		Logger: log, Connecting: func(error) {},

@@ -49,8 +49,8 @@ func (f *buildFile) readSubdirectories(n ast.Node) error {
 
 // checkSignedDirectory keeps a publisher from releasing an arbitrary directory of a signed
 // tag. It returns an error unless subdirectory is the directory that the top build file
-// assigns to source, or is the top if it assigns none. A name declared in the directory
-// itself is not enough, because examples and test data declare names too.
+// assigns to source. If the file assigns none, subdirectory must be empty. A name declared
+// in the directory itself is not enough, because examples and test data declare names too.
 func checkSignedDirectory(top fs.FS, rules Rules, source, subdirectory string) error {
 	f, err := readBuildFile(top, rules)
 	switch assigned := f.subdirectories[policy.NormalName(source)]; {
