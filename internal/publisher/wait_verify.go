@@ -71,11 +71,11 @@ func checkAllSigned(r *evidence.Report, b *evidence.Bundle) error {
 // policy or other files than the verified evidence r. Callers print these fields of s as
 // the description of a verified release.
 func checkStatus(r *evidence.Report, s *bus.ReleaseStatus) error {
-	q := r.Request
-	if r.Release != s.Release || r.Decision.Request != s.Request || q.Suite != s.Suite || q.Source != s.Source ||
-		q.Version != s.Version || q.Architecture != s.Architecture || r.Policy.Digest != s.Policy {
+	request := r.Request
+	if r.Release != s.Release || r.Decision.Request != s.Request || request.Suite != s.Suite || request.Source != s.Source ||
+		request.Version != s.Version || request.Architecture != s.Architecture || r.Policy.Digest != s.Policy {
 		return unverified("the coordinator's status does not match the evidence, which is about %s %s %s in suite %s",
-			q.Source, q.Version, q.Architecture, q.Suite)
+			request.Source, request.Version, request.Architecture, request.Suite)
 	}
 	if decided := len(r.Decision.Files()); len(s.Artifacts) != decided {
 		return unverified("the coordinator lists %d artifacts, the decision %d", len(s.Artifacts), decided)
@@ -126,9 +126,9 @@ func hasArtifact(r *evidence.Report, digest attest.Digest) bool {
 // the coordinator, adds it, and calls check again. It waits until c.Deadline for the proof
 // to be published. It returns the evidence that check accepted.
 func (c *Client) WithProof(ctx context.Context, data []byte, check func(data []byte) error) ([]byte, error) {
-	unproven := check(data)
-	if !errors.Is(unproven, evidence.ErrNeedsProof) {
-		return data, verify.Explain(unproven)
+	firstErr := check(data)
+	if !errors.Is(firstErr, evidence.ErrNeedsProof) {
+		return data, verify.Explain(firstErr)
 	}
 	f, err := evidencefile.Parse(data)
 	if err != nil {

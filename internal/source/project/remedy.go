@@ -34,9 +34,9 @@ var lockable = regexp.MustCompile(`\A[A-Za-z0-9][\w .*+!~<=>,;()\[\]"'-]*\z`)
 // LockCommand returns the shell command that locks the project's build requirements and
 // those in further, skipping any that lockable does not match. It returns "" if none is
 // left, or under version 1 of the built-in rules, which has no lock files.
-func (p *Project) LockCommand(further ...string) string {
+func (p *Project) LockCommand(extra ...string) string {
 	var all []string
-	for _, r := range slices.Concat(p.pythonRequires, further) {
+	for _, r := range slices.Concat(p.pythonRequires, extra) {
 		r = strings.ReplaceAll(strings.Join(strings.Fields(r), " "), "'", `"`)
 		if lockable.MatchString(r) && !slices.Contains(all, r) {
 			all = append(all, r)
@@ -52,18 +52,18 @@ func (p *Project) LockCommand(further ...string) string {
 // AdviseLock appends advice to err, an error about Python's build tools, after a semicolon.
 // The advice is the text step, such as "use a newer Debian". If [Project.LockCommand]
 // returns a command for further, locking the tools is offered as an alternative.
-func (p *Project) AdviseLock(err error, step string, further ...string) error {
-	command := p.LockCommand(further...)
+func (p *Project) AdviseLock(err error, advice string, extra ...string) error {
+	command := p.LockCommand(extra...)
 	if command == "" {
-		return fmt.Errorf("%w; %s", err, step)
+		return fmt.Errorf("%w; %s", err, advice)
 	}
-	step += ", or put locks: [" + PythonLock + "] in " + FileName + " and run"
-	if whole := step + ": " + command; len(whole) <= maxRemedy {
+	advice += ", or put locks: [" + PythonLock + "] in " + FileName + " and run"
+	if whole := advice + ": " + command; len(whole) <= maxRemedy {
 		return fmt.Errorf("%w; %s", err, whole)
 	}
 	// The command is too long for a rebuilder's statement, so attach it as separate advice,
 	// which the command line prints.
-	return failure.Advise(fmt.Errorf("%w; %s the command that reprosign build prints", err, step), "to write the lock, run: %s", command)
+	return failure.Advise(fmt.Errorf("%w; %s the command that reprosign build prints", err, advice), "to write the lock, run: %s", command)
 }
 
 // AdviseOnPackages adds advice to err, the reason why the plan's packages cannot be

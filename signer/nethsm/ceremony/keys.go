@@ -213,7 +213,7 @@ type OldKey interface {
 // device has that id already. It checks that the device's key matches old's certificate,
 // and signs a test text with it. Set tried if an earlier call succeeded: the test signature
 // is then skipped for an existing key, because the device counts each signature.
-func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) error {
+func (h *Held) Import(ctx context.Context, id string, old OldKey, alreadyTested bool) error {
 	had, err := h.hasKey(ctx, id)
 	if err != nil {
 		return err
@@ -240,7 +240,7 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 		return fmt.Errorf("key %q in the device is not %s: choose another id", id, c.Fingerprint())
 	case !same:
 		return fmt.Errorf("key %q: the device stored a different key from the imported key: delete it there, and do not use the device until this is understood", id)
-	case had && tried:
+	case had && alreadyTested:
 		return nil
 	case !had: // so that Certify never gives the key a second certificate
 		if err := h.admin.PutCertificate(ctx, id, c.Binary()); err != nil {
