@@ -100,9 +100,10 @@ func checkTarget(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error
 	case hasArtifact(r, t.Digest) || s.Release == t.Digest || r.Decision.Request == t.Digest:
 		return nil
 	}
-	// t can only name an earlier release that has expired, and the coordinator claims that
-	// this is a later attempt at the same request. That is accepted without verification,
-	// and [WaitResult.Caveats] warns about it. Attempts are counted from 1.
+	// t matches nothing in the evidence. It may name an earlier release that has expired,
+	// if the coordinator claims that this release is a later attempt at the same request.
+	// That is accepted without verification, and [WaitResult.Caveats] warns about it.
+	// Attempts are counted from 1.
 	if s.Attempt < 2 {
 		return unverified("it is about another release")
 	}

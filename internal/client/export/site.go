@@ -13,8 +13,8 @@ import (
 )
 
 // site contains the URLs of the repositories and of the installation page, which tells
-// users how to add them. No policy has these addresses, so each export passes them on to
-// the next export in its manifest.
+// users how to add them. The policy does not have these URLs, so each export stores them in
+// its manifest for the next export.
 type site struct {
 	Web       string     `json:"web,omitzero"` // where web/ is served; empty means at the first location
 	Locations []location `json:"locations"`
@@ -159,7 +159,8 @@ func (s *site) setLocation(l location) {
 // sourceOf returns the source after which the suite's downloads are named. It chooses among
 // the sources that have tag keys (the maintainers' keys that must have signed a Git tag),
 // and returns "" if there are none. A new suite starts with a copy of the first suite's tag
-// keys, so sourceOf prefers a source after which no location for the same clients is named.
+// keys, so sourceOf prefers a source that no location of the same kind (rpm or not) uses
+// yet.
 func (s *site) sourceOf(suite *policy.Suite, isRPM bool) string {
 	first := ""
 	for _, source := range namedSources(suite) {

@@ -54,8 +54,8 @@ type Result struct {
 // and advice.
 func (r *Result) Err() error { return r.err }
 
-// Unwitnessed reports whether the evidence is valid, but too few independent witnesses are
-// required to cosign its log. Witnesses are independent if their quorum must include two
+// Unwitnessed reports whether the evidence is valid, but its log need not be cosigned by
+// enough independent witnesses. There are enough if every quorum of witnesses includes two
 // operators other than the log's.
 func (r *Result) Unwitnessed() bool { return r.unwitnessed }
 
@@ -81,7 +81,8 @@ func (r *Result) stepf(what, format string, args ...any) {
 	r.Steps = append(r.Steps, Step{what, words.Plain(fmt.Sprintf(format, args...))})
 }
 
-// addSignature records a valid signature over the file, the index or the tag.
+// addSignature records a valid signature. over says what was signed, such as "file" or
+// "index".
 func (r *Result) addSignature(over, certificate, userID string, created time.Time) {
 	r.Signatures = append(r.Signatures, Signature{certificate, words.Plain(userID), created})
 	r.stepf("OpenPGP signature", "over the %s, by %s (%s), created %v", over, certificate, userID, attest.At(created))

@@ -49,9 +49,9 @@ type rotationKey struct {
 
 // Rotate has the keys of the certificates in oldFile and newFile certify each other and
 // sign an announcement. It writes old.asc, new.asc and announcement.asc to dir, which it
-// creates if necessary. Subkeys of the same primary key need no certification. Otherwise,
-// if a primary key is not in the device, Rotate prints the gpg commands for its
-// certification instead.
+// creates if necessary. Two subkeys of the same primary key need no certification. If a
+// primary key is not in the device, it cannot certify, and Rotate prints the gpg commands
+// that do so.
 func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) error {
 	old, err := y.openRotationKey(ctx, oldFile)
 	if err != nil {

@@ -32,8 +32,8 @@ func (p *Project) NewerTools() string {
 var lockable = regexp.MustCompile(`\A[A-Za-z0-9][\w .*+!~<=>,;()\[\]"'-]*\z`)
 
 // LockCommand returns the shell command that locks the project's build requirements and
-// those in further, skipping any that lockable does not match. It returns "" if none is
-// left, or under version 1 of the built-in rules, which has no lock files.
+// those in extra, skipping any that lockable does not match. It returns "" if none is left,
+// or under version 1 of the built-in rules, which has no lock files.
 func (p *Project) LockCommand(extra ...string) string {
 	var all []string
 	for _, r := range slices.Concat(p.pythonRequires, extra) {
@@ -49,9 +49,9 @@ func (p *Project) LockCommand(extra ...string) string {
 	return `printf '%s\n' ` + words.Shell(all...) + " | uv pip compile - --universal --python-version 3.11 -o " + PythonLock
 }
 
-// AdviseLock appends advice to err, an error about Python's build tools, after a semicolon.
-// The advice is the text step, such as "use a newer Debian". If [Project.LockCommand]
-// returns a command for further, locking the tools is offered as an alternative.
+// AdviseLock appends advice, such as "use a newer Debian", to err, an error about Python's
+// build tools, after a semicolon. If [Project.LockCommand] returns a command for extra,
+// locking the tools is offered as an alternative.
 func (p *Project) AdviseLock(err error, advice string, extra ...string) error {
 	command := p.LockCommand(extra...)
 	if command == "" {

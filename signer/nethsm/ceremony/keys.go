@@ -35,8 +35,8 @@ type Users struct {
 	Record func(id, purpose string) error
 }
 
-// Held is a device that [Hold] has prepared, and to which keys can be added. Close it after
-// use.
+// Held is a connection to a device that [Hold] has prepared, through which keys can be
+// added. Close it after use.
 type Held struct {
 	users       Users
 	admin       *nethsm.Admin  // logged in as the administrator
@@ -44,7 +44,8 @@ type Held struct {
 	operator    *nethsm.Device // logged in as the operator, to sign
 }
 
-// Enter opens a prepared namespace, to add keys. It sends no request.
+// Enter opens a namespace that [Hold] has prepared, so that keys can be added. It sends no
+// request.
 func Enter(u Users) (*Held, error) {
 	if u.Step == nil {
 		u.Step = func(string) {}
@@ -90,8 +91,9 @@ func (h *Held) hasKey(ctx context.Context, id string) (bool, error) {
 	return slices.Contains(ids, id), err
 }
 
-// tags returns the operator's tags. A key with tags can be used only by operators that have
-// one of them, so it fails if there are none.
+// tags returns the operator's tags, for a new key. A key with tags can be used only by
+// operators that have one of them. Any operator could use a key without tags, so it is an
+// error if the operator has none.
 func (h *Held) tags(ctx context.Context) ([]string, error) {
 	admin, operator := h.users.Admin, h.users.Operator.User
 	if Namespace(admin) != Namespace(operator) {
@@ -211,8 +213,8 @@ type OldKey interface {
 
 // Import imports old into the device as id and stores its certificate there, unless the
 // device has that id already. It checks that the device's key matches old's certificate,
-// and signs a test text with it. Set tried if an earlier call succeeded: the test signature
-// is then skipped for an existing key, because the device counts each signature.
+// and signs a test text with it. Set alreadyTested if an earlier call succeeded: the test
+// signature is then skipped for an existing key, because the device counts each signature.
 func (h *Held) Import(ctx context.Context, id string, old OldKey, alreadyTested bool) error {
 	had, err := h.hasKey(ctx, id)
 	if err != nil {
