@@ -55,7 +55,8 @@ var (
 	// additions matches the build metadata and the revision that may follow the version, as
 	// in +git1-2. The build files in the tagged commit choose them.
 	additions = regexp.MustCompile(`\A(\+[A-Za-z][\w.]*)?(-[0-9][\w.+~]*)?\z`)
-	numbers   = regexp.MustCompile(`\A0*([0-9]+)(?:\.0*([0-9]+))?(?:\.0*([0-9]+))?\z`)
+	// numbers matches a version of one to three numbers. Its groups omit leading zeros.
+	numbers = regexp.MustCompile(`\A0*([0-9]+)(?:\.0*([0-9]+))?(?:\.0*([0-9]+))?\z`)
 )
 
 // isSpellingOf reports whether version, the version of a package of the given kind, is one
