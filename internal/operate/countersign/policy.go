@@ -30,8 +30,8 @@ type Result struct {
 	Next     Step
 }
 
-// Policy signs the policy in file. It also submits the policy if it has enough signatures,
-// keeps the log's key, and isOnline is true.
+// Policy signs the policy in file. It also submits the policy if p.Submit is set, isOnline
+// is true, and the policy has enough signatures and keeps the log's key.
 //
 // p.Current is the policy to compare it with. isOnline is true if p.Current comes from the
 // coordinator, and false if it comes from a trust file (a local copy of the policies),
