@@ -391,20 +391,20 @@ func (w *Writer) FinishComparison(ctx context.Context, rebuilder string, r bus.C
 		if err != nil {
 			return fenced(err)
 		}
-		var text int64
+		var textFileID int64
 		if err := tx.QueryRow(ctx, `
 			INSERT INTO build_files (release, kind, name, sha256, size, builders, bringer, asked_at) VALUES ($1, $2, $3, $4, $5, ARRAY[$6::text], $6, now())
 			    ON CONFLICT (release, kind, name, sha256) DO UPDATE SET builders = excluded.builders, bringer = excluded.bringer, asked_at = now()
-			RETURNING id`, f.Release[:], f.Kind, f.Name, f.File.SHA256[:], f.File.Size, rebuilder).Scan(&text); err != nil {
+			RETURNING id`, f.Release[:], f.Kind, f.Name, f.File.SHA256[:], f.File.Size, rebuilder).Scan(&textFileID); err != nil {
 			return err
 		}
 		_, err = tx.Exec(ctx, `
 			UPDATE comparisons c SET outcome = $3, text = $4, claimable_at = CASE WHEN f.whole THEN NULL ELSE c.claimable_at END
-			  FROM build_files f WHERE c.release = $1 AND c.number = $2 AND f.id = $4`, r.Release[:], r.Number, r.Outcome, text)
+			  FROM build_files f WHERE c.release = $1 AND c.number = $2 AND f.id = $4`, r.Release[:], r.Number, r.Outcome, textFileID)
 		if err != nil {
 			return err
 		}
-		return touchListIfComparison(ctx, tx, text) // an earlier try may have uploaded the text
+		return touchListIfComparison(ctx, tx, textFileID) // an earlier try may have uploaded the text
 	})
 }
 

@@ -182,19 +182,19 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 // backup, which existing does not list. It also deletes temporary files and orphaned
 // descriptions.
 func prune(existing []Stored, afterChange bool, keep int) error {
-	var stay []string
+	var keptFiles []string
 	sameKind := 0
 	for _, s := range existing {
 		if s.isBackup && s.afterChange == afterChange {
 			sameKind++
 		}
 		if s.isBackup && (s.afterChange != afterChange || keep == 0 || sameKind < keep) {
-			stay = append(stay, s.Files()...)
+			keptFiles = append(keptFiles, s.Files()...)
 		}
 	}
 	var err error
 	for _, s := range existing {
-		if !slices.Contains(stay, s.File) {
+		if !slices.Contains(keptFiles, s.File) {
 			err = errors.Join(err, os.Remove(s.File))
 		}
 	}
