@@ -28,8 +28,9 @@ const (
 )
 
 // Unexplained returns those of releases for which logs and files should be collected from
-// the rebuilders, to explain why builds failed or differ. They may differ from each other
-// or from the publisher's claim (the digests that it expects).
+// the rebuilders, to explain why builds failed or differ. Builds may differ from each other
+// or from the publisher's claim (the digests that it expects). The column views has the
+// verdict on each rebuilder's build.
 //
 // It omits releases under embargo, whose digests are still secret, and releases for which
 // [Writer.WantFiles] has covered all statements. A call by an older coordinator, which did
@@ -56,6 +57,10 @@ func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]c
 // upload them to explain why builds differ. It skips uploads that would take the release
 // above perRelease bytes. If the files of all releases then exceed total bytes, it deletes
 // the oldest. It does nothing while the release is under embargo.
+//
+// Each file is a row of build_files, and its content arrives in pieces, the rows of
+// build_pieces. The column whole means that the content is complete, and dropped means that
+// it was deleted to make room.
 func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRelease, total int64) error {
 	return w.txAsync(ctx, "storing which files to request for release "+x.Release.Short(), func(tx pgx.Tx) error {
 		// This row's lock also serializes concurrent calls for the release.
@@ -193,10 +198,10 @@ func dropOldest(ctx context.Context, tx pgx.Tx, total int64) error {
 	return touchListIfComparison(ctx, tx, dropped...)
 }
 
-// touchListIfComparison advances the modification time of the package list, as its triggers
-// do, if one of files is the text of a comparison that was completed or dropped. The list
-// shows which packages have a comparison. Call it last in a transaction, because other
-// transactions wait for the row.
+// touchListIfComparison advances the modification time of the dashboard's package list if
+// one of files is the text of a comparison that was completed or dropped, because the list
+// shows which packages have a comparison. The database's triggers advance that time in the
+// same way. Call it last in a transaction, because other transactions wait for the row.
 func touchListIfComparison(ctx context.Context, tx pgx.Tx, files ...int64) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
@@ -210,8 +215,8 @@ func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []at
 	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput)
 }
 
-// AllWantedFrom is like [Writer.WantedFrom], but also includes .buildinfo files and
-// published files.
+// AllWantedFrom is like [Writer.WantedFrom], but also includes .buildinfo files, and files
+// that the publisher has published and no rebuilder has built.
 func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
 	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput, bus.FileBuildInfo, bus.FilePublished)
 }

@@ -58,9 +58,9 @@ func samePath(first, second string) bool {
 	return firstErr == nil && secondErr == nil && first == second
 }
 
-// StoppedInstallation returns the directory of configFile if init has created it for use
-// with reprosign run, and none of its processes with health checks runs. Otherwise it
-// returns "".
+// StoppedInstallation returns the directory of configFile if it holds an installation that
+// init has created for reprosign run, and that is not running. It looks only at the
+// processes that have health checks. In all other cases it returns "".
 func StoppedInstallation(configFile string) string {
 	dir := setup.DirOfSettings(configFile)
 	if dir == "" {

@@ -9,9 +9,9 @@ import (
 )
 
 // addSignerCertificates adds the certificates in a signer's join request r to the first
-// suite. A request has certificates if the signer has created the signing keys itself. It
-// does nothing if p already has one of them, and otherwise fails if the suite has a
-// certificate for its files.
+// suite. A request has certificates if the signer has created the signing keys itself. The
+// function does nothing if p already has one of them. Otherwise it fails if the suite
+// already has a certificate for signing artifacts.
 func addSignerCertificates(p *policy.Policy, r policydiff.JoinRequest) error {
 	s := &p.Suites[0]
 	known := func(c policy.Certificate) bool { return Uses(p, c.Fingerprint) > 0 }
@@ -31,8 +31,9 @@ func signsFiles(s *policy.Suite) bool {
 }
 
 // checkRemainingParties rejects a change that removes the last signer or the last
-// rebuilder. An insecure policy may lack them only so that the first ones can join. It also
-// rejects a first signer that leaves the first suite without a signing key.
+// rebuilder. An insecure policy may have none, but only so that a new installation can
+// exist before the first ones join. The function also rejects a change that adds the first
+// signer and leaves the first suite without a signing key.
 func checkRemainingParties(before, after *policy.Policy) error {
 	const advice = "nothing was written; add its successor in the same command, with --add"
 	switch {

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
-// parseRepomd parses a repomd.xml. The result ignores mayMiss, because the policy allows no
-// missing lists for this format.
+// parseRepomd parses a repomd.xml. The result's functions ignore their parameter mayMiss,
+// which selects the package lists that may be absent, because the policy allows none for
+// this format.
 func parseRepomd(content []byte) (*Index, error) {
 	r, err := rpmindex.ParseRepomd(content)
 	if err != nil {
@@ -24,7 +25,8 @@ func parseRepomd(content []byte) (*Index, error) {
 	return x, nil
 }
 
-// renewRepomd returns the index with a revision that is one second later.
+// renewRepomd returns the content of x with its revision, a timestamp, one second later.
+// That gives the same packages in different bytes, for [Index.Renewed].
 func renewRepomd(x *Index) ([]byte, error) {
 	r, err := rpmindex.ParseRepomd(x.Content)
 	if err != nil {
