@@ -137,14 +137,14 @@ func (w *Walk) Mark(s string, b *bool) {
 // none is the encoding of the value that writers omit, such as "0" or "null". When reading,
 // Has does not consume a member whose value begins with none, so that the next step rejects
 // that member.
-func (w *Walk) Has(before, none string, there bool) bool {
+func (w *Walk) Has(before, none string, present bool) bool {
 	if w.reading {
-		there = w.continuesWith(before) && string(w.ahead(len(before), len(before)+len(none))) != none
+		present = w.continuesWith(before) && string(w.ahead(len(before), len(before)+len(none))) != none
 	}
-	if there {
+	if present {
 		w.Text(before)
 	}
-	return there
+	return present
 }
 
 var errMissing = errors.New("a required part of the message is missing")

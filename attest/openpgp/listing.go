@@ -54,10 +54,10 @@ func ListKeys(certificate []byte) []ListedKey {
 // listKey describes key, whose packet and revocations are in own. described holds the parts
 // with its self-signatures: the user ids for a primary key, and the subkey's own part for a
 // subkey.
-func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part) ListedKey {
+func listKey(key *pgp.PublicKey, own part, issuer fingerprint, selfSigned ...part) ListedKey {
 	_, err := parsePublicKey(own.body)
 	k := ListedKey{Fingerprint: fingerprintOf(key), Created: key.CreationTime.UTC(), Supported: err == nil, Revoked: slices.ContainsFunc(own.signatures, revokesKey)}
-	for _, p := range described {
+	for _, p := range selfSigned {
 		signatures := slices.DeleteFunc(slices.Clone(p.signatures), func(s packet) bool { return !issuedBy(s, issuer) || revokesKey(s) })
 		if len(signatures) == 0 || slices.ContainsFunc(signatures, ofType(typeUserRevocation)) {
 			continue

@@ -177,8 +177,8 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 // decision and its signatures. It returns [errContentMismatch] if the digest differs. To
 // tell that from a wrong signature, it hashes the file at path, which must by then hold the
 // content that was read.
-func (o *outDir) checkArtifact(a attest.Artifact, from io.Reader, path string) error {
-	_, err := o.report.CheckFile(a.Name, from)
+func (o *outDir) checkArtifact(a attest.Artifact, content io.Reader, path string) error {
+	_, err := o.report.CheckFile(a.Name, content)
 	if errors.Is(err, evidence.ErrNotVerified) {
 		// If the digest matches, a signature is wrong.
 		if digest, _ := userfile.Digest(path); digest != a.SHA256 {
@@ -244,13 +244,13 @@ func isEvidenceOf(data []byte, release attest.Digest) bool {
 
 // putArtifact verifies the content that it reads from the reader from, and stores it as the
 // artifact a. It returns [errContentMismatch] if the content is not that of a.
-func (o *outDir) putArtifact(a attest.Artifact, from io.Reader) error {
+func (o *outDir) putArtifact(a attest.Artifact, content io.Reader) error {
 	mode := fs.FileMode(userfile.Mode)
 	if a.Kind == packaging.Executable {
 		mode = 0o755
 	}
 	return o.writeFile(outputname.Short(a.Name), mode, func(f *os.File) error {
-		if err := o.checkArtifact(a, io.TeeReader(from, f), f.Name()); err != nil {
+		if err := o.checkArtifact(a, io.TeeReader(content, f), f.Name()); err != nil {
 			return err
 		}
 		_, err := o.hasArtifact(a) // another command may have written it meanwhile
