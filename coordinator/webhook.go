@@ -64,10 +64,10 @@ type WebhookStore interface {
 	// repeated. KeepWebhook also deletes the notices of all receivers that are older than
 	// [WebhookPatience], and returns their number.
 	KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error)
-	// ClaimNotices leases receiver, and returns up to limit notices that are due for it,
-	// with the stored [Delivery].Failures. To keep the order, it holds back a notice while
-	// an earlier state change of the same release or approval is undelivered. If failures
-	// is not zero, it returns at most one notice.
+	// ClaimNotices leases receiver, and returns up to limit notices that are due for it.
+	// failures is the [Delivery].Failures that was stored last. If it is not zero, at most
+	// one notice is returned. To keep the order, ClaimNotices holds back a notice while an
+	// earlier state change of the same release or approval is undelivered.
 	//
 	// If no notice is due, or another replica holds the lease, wait is the time until the
 	// next call is worthwhile. It is zero if no notice is pending.

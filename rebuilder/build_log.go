@@ -44,10 +44,11 @@ func (l *buildLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// appendFailure appends the agent's own reason to the log, if the build failed because the
-// agent found something wrong with the source or the outputs. The build may have printed
-// nothing about it, as when it leaves a damaged file. Faults of the machine stay out of the
-// public log, because their errors can name paths and addresses.
+// appendFailure appends the rebuilder's own reason to the log, if the build failed because
+// the rebuilder found something wrong with the source or the outputs. The report then has
+// the key [attest.EnvironmentFound]. The build may have printed nothing about it, as when
+// it leaves a damaged file. Faults of the machine stay out of the public log, because their
+// errors can name paths and addresses.
 func (l *buildLog) appendFailure(report backend.Report) error {
 	if report.Outcome != attest.BuildFailed || report.Environment[attest.EnvironmentFound] == "" {
 		return nil

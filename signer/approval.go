@@ -52,8 +52,8 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	if err != nil {
 		return nil, err
 	}
-	// This comes before the approval is verified, because a signature stays valid after its
-	// approval expires.
+	// Look for an existing signature before verifying the approval, because a signature
+	// stays valid after its approval expires.
 	for _, d := range v.DecisionsOn(envelope.Digest()) {
 		if d.Signed {
 			return &bus.ApprovedAnswer{Signed: d.Statement}, checkNamedDecision(v, d)
@@ -146,7 +146,8 @@ func (s *Signer) verifyApproval(v ledger.View, c *approvedCase) (policy.Approved
 	if err != nil {
 		return approved, err
 	}
-	// Verifiers use the witnesses' time, which may be ahead of the signer's clock.
+	// Verifiers use v.Seen, the time at which witnesses cosigned the log, which may be
+	// ahead of the signer's clock.
 	if v.Seen > c.at {
 		if _, err := c.version.Approve(c.envelope, v.Seen); err != nil {
 			return approved, refusal(bus.KindDenied, "by the witnesses' time, %w", err)
@@ -162,7 +163,8 @@ func (s *Signer) approvedCertificate(suite *policy.Suite, at attest.Time) (Certi
 	if len(listed) == 0 {
 		return Certificate{}, refusal(bus.KindDenied, "suite %s has no certificate with use %s", suite.Name, policy.UseApproved)
 	}
-	// An approved file or tag gets one signature, so several is false.
+	// Pass false to get a single certificate, because an approved file or tag gets one
+	// signature.
 	usable, err := s.usableCertificates(listed, false, at)
 	if err != nil {
 		return Certificate{}, err

@@ -131,8 +131,9 @@ func (w *Walk) Mark(s string, b *bool) {
 	}
 }
 
-// Has reads or writes the text before an optional value, and reports whether the value
-// follows. When writing, the argument there determines whether the value is present.
+// Has reads or writes the text that precedes an optional value, and reports whether the
+// value follows. When writing, present says whether it does. When reading, present is
+// ignored.
 //
 // none is the encoding of the value that writers omit, such as "0" or "null". When reading,
 // Has does not consume a member whose value begins with none, so that the next step rejects

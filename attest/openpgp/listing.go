@@ -22,8 +22,8 @@ type ListedKey struct {
 	// Revoked is true if a revocation is attached to this key itself.
 	Revoked bool
 	// SHA1 is true if the newest self-signature of the subkey, or of an unrevoked user id
-	// of the primary key, uses SHA-1. SHA1Back is true if the back-signature does, by which
-	// a subkey confirms that it belongs to the primary key.
+	// of the primary key, uses SHA-1. SHA1Back is true if the back-signature uses SHA-1.
+	// With that signature, a subkey confirms that it belongs to the primary key.
 	SHA1, SHA1Back bool
 }
 
@@ -51,9 +51,9 @@ func ListKeys(certificate []byte) []ListedKey {
 	return keys
 }
 
-// listKey describes key, whose packet and revocations are in own. described holds the parts
-// with its self-signatures: the user ids for a primary key, and the subkey's own part for a
-// subkey.
+// listKey describes key. own has the key's packet and its revocations, and issuer is the
+// fingerprint of the primary key. selfSigned holds the parts with the key's
+// self-signatures: the user ids for a primary key, and the subkey's own part for a subkey.
 func listKey(key *pgp.PublicKey, own part, issuer fingerprint, selfSigned ...part) ListedKey {
 	_, err := parsePublicKey(own.body)
 	k := ListedKey{Fingerprint: fingerprintOf(key), Created: key.CreationTime.UTC(), Supported: err == nil, Revoked: slices.ContainsFunc(own.signatures, revokesKey)}

@@ -56,8 +56,9 @@ type attachedDevice struct {
 }
 
 // useExistingKey prints that the existing key is used instead of a new key. It returns an
-// error if wanted is set and names the other algorithm (Ed25519 or RSA), or if an RSA key
-// has fewer than 4096 bits although RSA-2048 is not wanted. deviceName is used in messages.
+// error if wanted is set and names the other algorithm (Ed25519 or RSA). It also refuses an
+// RSA key with fewer than 4096 bits, unless wanted is RSA-2048. deviceName is used in
+// messages.
 func (a *app) useExistingKey(deviceName, name string, existing key.Key, wanted setup.KeyType) error {
 	_, isEd25519 := existing.Public().(ed25519.PublicKey)
 	if wanted != "" && isEd25519 != (wanted == setup.Ed25519) {

@@ -13,7 +13,8 @@ import (
 // UnreadIndexes returns the decision about the last signed version of each index, unless
 // [Writer.NoteListedFiles] has recorded that version.
 func (w *Writer) UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error) {
-	// Among the signed versions of an index, the column reads is true only for the last.
+	// The column reads says that a version's files are kept for the signer to read. Among
+	// the signed versions of an index, it is true only for the last.
 	rows, err := w.pool.Query(ctx, `
 		SELECT b.envelope
 		  FROM index_progress p
@@ -24,10 +25,10 @@ func (w *Writer) UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error) 
 	return decisions, wrap("looking for signed indexes whose files are not noted", err)
 }
 
-// NoteListedFiles records which of files, the contents of the signed index of decision, are
-// undecided: no release in any of suites has a decision about them. An index can list such
-// files because of an exemption or a lenient rule, and admins must be able to find them in
-// order to withdraw them.
+// NoteListedFiles records the undecided files of the signed index of decision. files are
+// all files that the index lists. A file is undecided if no release in any of suites has a
+// decision about it. An index can list such files because of an exemption or a lenient
+// rule, and admins must be able to find them in order to withdraw them.
 //
 // A version whose files are recorded is called a read index. NoteListedFiles does nothing
 // if this or a later version of the index is already recorded.
@@ -58,9 +59,9 @@ func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, su
 		if err != nil {
 			return err
 		}
-		// The CTE now has the undecided files of this version, and before has those of the
-		// previous read version. The statement marks the files that are gone as unlisted,
-		// and inserts the new files.
+		// The CTE "now" has the undecided files of this version, and "before" has those of
+		// the previous read version. The statement marks the files that are gone as
+		// unlisted, and inserts the new files.
 		//
 		// PostgreSQL never runs a full join as a nested loop, so a large index stays fast
 		// whatever the planner estimates.
@@ -118,9 +119,9 @@ var undecidedFiles = itemQuery{
 // read version is then attributed to each of those versions whose rule or exemptions could
 // have admitted it.
 func (w *Writer) FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error) {
-	// The CTE requested maps the given index requests to the next read version of their
-	// index. brought lists each file with the decision that admitted it: first for those
-	// requests, then for the given exemptions.
+	// The CTE "requested" maps the given index requests to the next read version of their
+	// index. The CTE "brought" lists each file with the decision that admitted it: first
+	// for those requests, then for the given exemptions.
 	rows, err := w.pool.Query(ctx, `
 		WITH requested AS (
 		     SELECT next.leaf AS read, max(d.leaf) AS last, max(d.leaf) FILTER (WHERE p.verdict ->> 'rule' = 'report') AS last_reporting
@@ -137,8 +138,9 @@ func (w *Writer) FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []b
 		         OR (r.suite, f.package) IN (SELECT suite, name FROM exempt_names)
 		         OR f.sha256 IN (SELECT sha256 FROM index_exemptions)
 		     UNION ALL
-		     -- An exemption counts until the end that its own signers gave it, even if others have shortened it.
-		     -- The signer judges that end by its own clock, which may be behind.
+		     -- An exemption counts until the end that its own admins gave
+		     -- it, even if others have shortened it. The extra hour allows
+		     -- for the signer's clock, which may be behind.
 		     SELECT f.sha256, f.leaf, first.leaf
 		       FROM exempt_names x
 		       JOIN undecided_files f ON f.package = x.name

@@ -38,7 +38,7 @@ type outDir struct {
 	sidecars  []export.File   // files to write beside the artifacts: signatures, then evidence
 	attached  map[string]bool // names of the artifacts on disk that have embedded signatures
 	progress  Progress
-	temporary bool // the user cannot put files into the directory
+	temporary bool // the directory is not the user's, so advice must not tell them to put files there
 }
 
 // openOutDir prepares to write a verified release to options.OutDir. It creates the
@@ -173,10 +173,10 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 	return nil
 }
 
-// checkArtifact reads the content of a from the reader from, and verifies it against the
-// decision and its signatures. It returns [errContentMismatch] if the digest differs. To
-// tell that from a wrong signature, it hashes the file at path, which must by then hold the
-// content that was read.
+// checkArtifact reads content, and verifies it against the decision about a and its
+// signatures. It returns [errContentMismatch] if the digest differs. To tell that from a
+// wrong signature, it hashes the file at path, which must by then hold the bytes that were
+// read.
 func (o *outDir) checkArtifact(a attest.Artifact, content io.Reader, path string) error {
 	_, err := o.report.CheckFile(a.Name, content)
 	if errors.Is(err, evidence.ErrNotVerified) {
@@ -242,8 +242,8 @@ func isEvidenceOf(data []byte, release attest.Digest) bool {
 	return err == nil && b.Opening.Digest() == release
 }
 
-// putArtifact verifies the content that it reads from the reader from, and stores it as the
-// artifact a. It returns [errContentMismatch] if the content is not that of a.
+// putArtifact verifies content, and stores it as the artifact a. It returns
+// [errContentMismatch] if content does not have the digest of a.
 func (o *outDir) putArtifact(a attest.Artifact, content io.Reader) error {
 	mode := fs.FileMode(userfile.Mode)
 	if a.Kind == packaging.Executable {

@@ -8,9 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// lacksClaim reports whether s has no claim (the files of the publisher's own build),
-// although its suite signs only confirmed builds, in which a rebuilder has reproduced a
-// claim. It returns false if c.Policy is nil; the coordinator then refuses such a request.
+// lacksClaim reports whether s has no claim although its suite requires one. A claim names
+// the files of the publisher's own build, and a suite with ConfirmedBuilds signs only
+// claims that a rebuilder has reproduced. lacksClaim returns false if c.Policy is nil; the
+// coordinator then refuses such a request.
 func (c *Client) lacksClaim(s Source) bool {
 	if c.Policy == nil || len(s.Claim) > 0 || s.ClaimSet != "" {
 		return false
@@ -41,8 +42,8 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 		return err
 	}
 	// The request's signature proves that the claim comes from the current key, and not
-	// from the coordinator or a stolen key. A claim that led to a conflict would do so
-	// again.
+	// from the coordinator or a stolen key. Skip a claim that led to a conflict, because it
+	// would do so again.
 	i := slices.IndexFunc(all, func(e earlierRelease) bool {
 		return e.isSignedWith(c.Key) && e.request.Architecture == q.Architecture && !e.request.Claim.IsZero() && e.status.State != "conflict"
 	})
