@@ -78,7 +78,7 @@ func (m manifest) write(root *os.Root) error {
 //
 // A web server serves the export, or at least its Web Key Directory, so update tries to
 // make the files world-readable regardless of the umask.
-func update(o Options, files []File, next, before manifest) error {
+func update(o Options, files []File, next, previous manifest) error {
 	if err := webfile.MakeDirectory(o.Dir); err != nil {
 		return fmt.Errorf("creating the directory: %w", err)
 	}
@@ -94,12 +94,12 @@ func update(o Options, files []File, next, before manifest) error {
 		switch {
 		case err == nil && bytes.Equal(old, f.Data):
 			continue
-		case !errors.Is(err, fs.ErrNotExist) && !o.Force && !slices.Contains(before.Files, f.Name):
+		case !errors.Is(err, fs.ErrNotExist) && !o.Force && !slices.Contains(previous.Files, f.Name):
 			return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", f.Name), "choose another location, or pass --force")
 		}
 		changed = append(changed, f)
 	}
-	obsolete := slices.DeleteFunc(slices.Clone(before.Files), func(name string) bool { return slices.Contains(next.Files, name) })
+	obsolete := slices.DeleteFunc(slices.Clone(previous.Files), func(name string) bool { return slices.Contains(next.Files, name) })
 
 	// Until the end, the manifest lists old and new files, so that an interrupted export can be repeated.
 	interim := next

@@ -18,9 +18,9 @@ import (
 // password.
 func withXferCommand(command []string) downloader {
 	return func(ctx context.Context, transfers []*transfer, limit int64) {
-		for some := range slices.Chunk(transfers, parallel) {
+		for batch := range slices.Chunk(transfers, parallel) {
 			var running sync.WaitGroup
-			for _, t := range some {
+			for _, t := range batch {
 				running.Go(func() { t.err = runXferCommand(ctx, command, t, limit) })
 			}
 			running.Wait()

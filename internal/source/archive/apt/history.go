@@ -61,8 +61,8 @@ type findings struct {
 	versions map[string]int
 }
 
-func newHistory(a *Catalog, info *BuildInfo, s *source) *history {
-	h := &history{catalog: a, info: info, source: s, recorded: map[string][]relation{}, wanted: map[string]relation{}, outdated: map[string]bool{}}
+func newHistory(catalog *Catalog, info *BuildInfo, s *source) *history {
+	h := &history{catalog: catalog, info: info, source: s, recorded: map[string][]relation{}, wanted: map[string]relation{}, outdated: map[string]bool{}}
 	for _, r := range info.installed {
 		h.recorded[r.name] = append(h.recorded[r.name], r)
 		h.wanted[r.String()] = r
