@@ -43,7 +43,8 @@ func (v *packageVerifier) verify(ctx context.Context, file string, p *rpmfile.Sc
 		return err
 	}
 	err = p.VerifySignature(certificate)
-	if errors.Is(err, openpgp.ErrNotValidThen) { // The signer may hold an extended certificate.
+	// The signer may hold a copy with a later expiry date than the server's.
+	if errors.Is(err, openpgp.ErrNotValidThen) {
 		v.logger.WarnContext(ctx, "signature in a package not verified", slog.String("package", file), slog.Any("reason", err))
 		return nil
 	}

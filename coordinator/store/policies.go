@@ -11,9 +11,9 @@ import (
 )
 
 // AddPolicy stores a verified policy and its log entry. It schedules every release that is
-// still collecting votes for evaluation, because such a release must now expire. It returns
-// [coordinator.ErrExists] if the policy is already stored, and [coordinator.ErrTooLate] if
-// serial is not above the newest stored serial.
+// still collecting votes for evaluation, because such a release was opened under an older
+// policy and must now expire. It returns [coordinator.ErrExists] if the policy is already
+// stored, and [coordinator.ErrTooLate] if serial is not above the newest stored serial.
 func (w *Writer) AddPolicy(ctx context.Context, serial uint64, digest attest.Digest, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {

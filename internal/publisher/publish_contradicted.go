@@ -14,7 +14,8 @@ const maxChecked = 100
 // warnOfContradicted warns about the files, among the first maxChecked in added, for which
 // rebuilders got different content. The signer reports such a file merely as uncovered (it
 // has no decision to sign it), and advises an exemption by the admins. A user who followed
-// that advice could ship a tampered build.
+// that advice could ship a tampered build. The check is skipped if all packages of the
+// index are covered.
 func (c *Client) warnOfContradicted(ctx context.Context, added []string, result *IndexResult) {
 	if result == nil || result.Verdict == nil || result.Verdict.Covered == result.Verdict.Packages {
 		return

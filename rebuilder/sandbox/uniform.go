@@ -17,25 +17,25 @@ func (s *Slot) seenID(spec Spec) uint32 {
 	switch {
 	case spec.Uniform && namespaces(s.box.level):
 		return unprivilegedUID
-	// An installation runs as root. RootInside takes effect only at the level userns, and
-	// without a root directory.
+	// A command that installs packages runs as root. RootInside takes effect only at the
+	// level userns, and without a root directory.
 	case spec.Install, spec.RootInside && spec.Root == "" && s.box.level == attest.IsolationUserns:
 		return 0
 	}
 	return s.insideID()
 }
 
-// uniformArgs returns the command line that switches from root to the slot's uid, and then
-// enters a user namespace that maps only that uid, as unprivilegedUID. options are passed
-// to unshare.
+// uniformArgs returns the command line that switches from root to the uid of the slot (the
+// place for one build), and then enters a user namespace that maps only that uid, as
+// unprivilegedUID. options are passed to unshare.
 //
 // On the host the command still has the slot's uid, to which its resources are charged. The
 // user namespace is created last, so it owns neither the mounts nor any other namespace.
 //
-// Only programs of the host run with CAP_SYS_ADMIN, without which some hosts allow no user
-// namespace. That capability is lost on entering the namespace, and the capabilities inside
-// are lost when unshare starts the next program. No executable can regain them, because
-// every mount is nosuid.
+// Some hosts allow a user namespace only with CAP_SYS_ADMIN, so the host's own programs env
+// and unshare run with it. That capability is lost on entering the namespace, and the
+// capabilities inside are lost when unshare starts the next program. No executable can
+// regain them, because every mount is nosuid.
 func (s *Slot) uniformArgs(options ...string) []string {
 	tools := s.box.tools
 	outer := strconv.FormatUint(uint64(s.insideID()), 10)

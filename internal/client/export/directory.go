@@ -71,9 +71,9 @@ func (m manifest) write(root *os.Root) error {
 	return File{manifestFile, append(data, '\n')}.write(root, true)
 }
 
-// update replaces the previous export in o.Dir, which before describes, with files, and
-// writes next as the new manifest. It does not touch files that are in neither export. If a
-// file that is not from an export would be overwritten and o.Force is not set, update fails
+// update replaces the export in o.Dir, which previous describes, with files, and writes
+// next as the new manifest. It does not touch files that are in neither export. If a file
+// that is not from an export would be overwritten and o.Force is not set, update fails
 // without changing anything.
 //
 // A web server serves the export, or at least its Web Key Directory, so update tries to

@@ -86,9 +86,9 @@ func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) 
 	}
 }
 
-// exemptions returns an entry for each file of index that an exemption names by its digest,
-// and that lacks evidence which clients accept. The value is nil if clients accept the
-// exemption, and otherwise the reason why they do not.
+// exemptions returns the files of index that depend on an exemption: an exemption names
+// them by digest, and they have no evidence that clients accept. The value is nil if
+// clients accept the exemption, and otherwise the reason why they do not.
 func (u *update) exemptions(index string) map[attest.Digest]error {
 	var known repoevidence.Known
 	var files []attest.Digest
@@ -102,7 +102,7 @@ func (u *update) exemptions(index string) map[attest.Digest]error {
 	}
 	now := attest.At(time.Now())
 	find := known.Exemption
-	// Such an index lets clients accept a file after its exemption has expired.
+	// With KeepExempted, clients accept a file even after its exemption has expired.
 	if rules := u.rulesOf(index); rules != nil && rules.KeepExempted {
 		find = known.KeptExemption
 	}

@@ -55,9 +55,10 @@ type findings struct {
 	// fakeroot holds the index's fakeroot packages, which builders install although a
 	// .buildinfo does not list them.
 	fakeroot []*binary
-	// versions steers the search through the snapshots. For the key of a thing that is
-	// searched for, it is 1 if the index has a newer version, and -1 if it has an older one
-	// but no newer one. The value is of no use for a thing that was found.
+	// versions steers the search through the snapshots. Its keys are those of
+	// [history.missing]. The value is 1 if the index has a newer version than the one that
+	// is searched for, and -1 if it has an older one but no newer one. It is meaningless
+	// once that version is found.
 	versions map[string]int
 }
 
@@ -154,8 +155,9 @@ func (h *history) collectFrom(x *index) (*findings, error) {
 		}
 	}
 	if slices.ContainsFunc(listed, h.info.covers) {
-		// The index lists the build, but a later build may have replaced some of its
-		// packages. If the source is not found yet, a stand-in with its version is used.
+		// The index lists a package of the recorded build, but a later build may have
+		// replaced others. In that case the index counts as too new. If the source is not
+		// found yet, a stand-in with its version is used.
 		if cmp.Or(h.source, &source{version: h.info.Version}).replacedBy(listed, h.info.built, h.info.Packages) == nil {
 			h.foundComplete = true
 		} else {
@@ -205,7 +207,7 @@ func (h *history) collectInstalled(b *binary, f *findings) {
 func (h *history) collectPublished(b *binary, f *findings) error {
 	file, ok := h.info.file(b)
 	switch {
-	case !ok && h.info.covers(b): // it would be built, and signed without a comparison
+	case !ok && h.info.covers(b): // b belongs to the recorded build, so a rebuild would produce it, and it would be signed without a comparison
 		return fmt.Errorf("%s has also published %s: the .buildinfo describes a build that was not published", b.list.index, path.Base(b.path))
 	case !ok:
 		order := h.comparePublished(b)
