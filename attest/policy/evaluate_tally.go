@@ -58,8 +58,8 @@ type operator struct {
 	finished attest.Time // the earliest end of a build among its votes under valid keys
 }
 
-// class is the standing of an operator, which "it" means below. It determines which of a
-// [Verdict]'s lists contains the operator.
+// class is the standing of an operator. It determines which of a [Verdict]'s lists contains
+// the operator.
 type class int
 
 const (
