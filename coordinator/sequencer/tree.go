@@ -23,12 +23,12 @@ func grow(old coordinator.Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]
 	}
 	for i, leaf := range leaves {
 		n := old.Size + int64(i)
-		stored, err := tlog.StoredHashesForRecordHash(n, leaf, hashes)
+		newHashes, err := tlog.StoredHashesForRecordHash(n, leaf, hashes)
 		if err != nil {
 			return coordinator.Tree{}, nil, err
 		}
 		first := tlog.StoredHashIndex(0, n)
-		for k, h := range stored {
+		for k, h := range newHashes {
 			hashes.fresh[first+int64(k)] = h
 		}
 	}

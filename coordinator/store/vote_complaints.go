@@ -92,9 +92,9 @@ func (r *Reader) NewestComplaints(ctx context.Context, limit int) ([]coordinator
 
 // complaints returns the complaints that which selects. which is the end of the SQL query,
 // after the FROM clause.
-func (r *Reader) complaints(ctx context.Context, which string, args ...any) ([]coordinator.ComplaintView, error) {
+func (r *Reader) complaints(ctx context.Context, clauses string, args ...any) ([]coordinator.ComplaintView, error) {
 	rows, err := r.pool.Query(ctx, `
-		SELECT release, rebuilder, COALESCE(operator, ''), vote, digest, receipt, statement, log_index, stored_at FROM complaints `+which, args...)
+		SELECT release, rebuilder, COALESCE(operator, ''), vote, digest, receipt, statement, log_index, stored_at FROM complaints `+clauses, args...)
 	all, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.ComplaintView, error) {
 		var c coordinator.ComplaintView
 		err := row.Scan(digest{&c.Release}, &c.Rebuilder, &c.Operator, &c.Vote, digest{&c.Complaint}, digest{&c.Receipt}, digest{&c.Statement}, &c.LogIndex, timestamp{&c.At})

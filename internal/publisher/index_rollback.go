@@ -62,10 +62,10 @@ func (ts indexTargets) requireSuite(what string) error {
 func (ts indexTargets) suitesOfPairs() []string {
 	var suites []string
 	for _, t := range ts {
-		rivals := ts.filter(func(other IndexTarget) bool {
+		ofOtherRepositories := ts.filter(func(other IndexTarget) bool {
 			return other.Suite.Name == t.Suite.Name && other.Name() != t.Name() && !t.CanShareDirectoryWith(other)
 		})
-		if len(rivals) > 0 {
+		if len(ofOtherRepositories) > 0 {
 			return nil
 		}
 		if !slices.Contains(suites, t.Suite.Name) {
