@@ -109,6 +109,7 @@ func (s *Suite) checkTimes() error {
 		return malformed("settle time %v, 0s to the deadline of %v allowed", s.Settle, s.Deadline)
 	}
 	const longestAge = Seconds(LongestCheckpointAge / time.Second)
+	// Zero is accepted too, and selects the default.
 	if s.MaxCheckpointAge < 0 || s.MaxCheckpointAge > longestAge {
 		return malformed("max_checkpoint_age %v, 1s to %v allowed", s.MaxCheckpointAge, longestAge)
 	}
@@ -122,6 +123,7 @@ func (s *Suite) checkTimes() error {
 // and Archives.
 func (p Policy) checkBuildEnvironment(s *Suite) error {
 	const longest = Seconds(MaxValidity / time.Second)
+	// Zero is accepted too, and selects the default.
 	if s.KeepPackages < 0 || s.KeepPackages > longest {
 		return malformed("keep_packages %v, 1s to %v allowed", s.KeepPackages, longest)
 	}

@@ -96,6 +96,8 @@ func (r *tileHashes) fetch(indexes []int64) error {
 		}
 		t := tlog.TileForIndex(translog.TileHeight, index)
 		k := tileKey{t.L, t.N}
+		// A tile is missing if the cached data is narrower than t. Request each tile once,
+		// in the greatest width that is needed.
 		if len(r.tiles[k]) < t.W*tlog.HashSize && missing[k].W < t.W {
 			missing[k] = t
 		}

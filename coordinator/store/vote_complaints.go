@@ -90,8 +90,8 @@ func (r *Reader) NewestComplaints(ctx context.Context, limit int) ([]coordinator
 	return r.complaints(ctx, `ORDER BY log_index DESC LIMIT $1`, limit)
 }
 
-// complaints returns the complaints that which selects. which is the end of the SQL query,
-// after the FROM clause.
+// complaints returns the complaints that clauses selects. clauses is the end of the SQL
+// query, after the FROM clause.
 func (r *Reader) complaints(ctx context.Context, clauses string, args ...any) ([]coordinator.ComplaintView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT release, rebuilder, COALESCE(operator, ''), vote, digest, receipt, statement, log_index, stored_at FROM complaints `+clauses, args...)

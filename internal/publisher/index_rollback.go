@@ -20,7 +20,7 @@ import (
 )
 
 // statementDelay is the maximum time to wait until the admins' statements for a rollback
-// have reached the signer through the log. In a rollback, they withdraw a bad version of a
+// have reached the signer through the log. These statements withdraw a bad version of a
 // package, and permit the index to offer the previous version again.
 const statementDelay = 6 * time.Minute
 
@@ -44,8 +44,9 @@ func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	return []IndexTarget{target}, err
 }
 
-// requireSuite returns a usage error that advises --suite if [indexTargets.suitesOfPairs]
-// returns several suites, and nil otherwise. what names the repository in the message.
+// requireSuite returns a usage error if ts are the repositories of several suites, and the
+// user should choose one with --suite (see [indexTargets.suitesOfPairs]). what names the
+// repository in the message.
 func (ts indexTargets) requireSuite(what string) error {
 	suites := ts.suitesOfPairs()
 	if len(suites) < 2 {
@@ -57,8 +58,8 @@ func (ts indexTargets) requireSuite(what string) error {
 
 // suitesOfPairs returns the names of the suites in ts if --suite is the right flag to
 // choose among ts, and nil otherwise. That is the case if the indexes of each suite form
-// one repository, and at least one suite has a pair of indexes. With --index, a command
-// would miss the second index of that pair.
+// one repository, and at least one suite has a pair of indexes, such as apt and rpm in one
+// directory. With --index, a command would miss the second index of that pair.
 func (ts indexTargets) suitesOfPairs() []string {
 	var suites []string
 	for _, t := range ts {
@@ -172,10 +173,10 @@ func (q *indexRequest) findPackagesToRollBack(v *verdict.Verdict) []string {
 	return slices.Compact(packages)
 }
 
-// findRefusedEntries returns the entries that v refuses and that a rollback could fix:
-// those that are withdrawn, and those whose version is too low. It omits the older versions
-// that a rollback is about to allow, or of which the index also lists a higher version. v
-// may be nil.
+// findRefusedEntries returns the entries that the signer's verdict v refuses and that a
+// rollback could fix: those that are withdrawn, and those whose version is too low. It
+// omits the older versions that a rollback is about to allow, or of which the index also
+// lists a higher version. v may be nil.
 func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older []repoindex.Entry) {
 	if v == nil || v.Refused == 0 {
 		return nil, nil
@@ -187,7 +188,7 @@ func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older 
 			return nil
 		}
 		kind := v.Problems[i].Kind
-		// A withdrawn file that is only about to be added to a published index (q.base) has
+		// A withdrawn file that this run adds on top of a published index (q.base) has
 		// reached no client, and needs no rollback.
 		if kind == verdict.Withdrawn && (q.base == nil || q.findAdded(e.File) == "") {
 			withdrawn = append(withdrawn, e)

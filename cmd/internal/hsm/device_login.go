@@ -65,8 +65,8 @@ func (d *Device) NamespaceAdmin(ctx context.Context) (*nethsm.Admin, error) {
 	return d.logIn(ctx, d.Wanted.NamespaceAdmin, NamespaceAdmin)
 }
 
-// logIn returns a client that is logged in as user, who is an administrator. It tries the
-// known passphrases of kind, and caches the one that works. It also tries older
+// logIn returns a client that is logged in as user, who is an administrator. kind selects
+// which passphrases to try, and logIn caches the one that works. It also tries older
 // passphrases, because the device can have one after an interrupted change of passphrases,
 // or after a restore from an old backup.
 func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Admin, error) {

@@ -47,7 +47,7 @@ type loader struct {
 	loadedDigests map[settings.Certificate][sha256.Size]byte // digest of each file when it was last loaded
 	held          map[string]signingkey.Certificate          // chosen version of each certificate by fingerprint, including those removed from the settings
 	revocations   openpgp.Revocations
-	lastLogged    string // the last error
+	lastLogged    string // text of the last error that was logged
 }
 
 // watch reloads the settings and the certificates periodically until ctx is done. It backs
