@@ -15,8 +15,8 @@ import (
 // EvidenceReader is a [Reader] that also reads proofs and the evidence of indexes. If the
 // Reader of a board does not implement it, the board serves neither.
 //
-// A proof here shows that a decision was logged while its policy was still in force. A
-// verifier with a newer policy may need it to accept the decision's evidence.
+// A proof here shows that a decision was logged before its policy was replaced. A verifier
+// with a newer policy may need it to accept the decision's evidence.
 type EvidenceReader interface {
 	Reader
 	coordinator.ProofReader

@@ -34,9 +34,9 @@ func (s *Site) warnOfSize() {
 
 // explainRefusals ends a failed [Site.Check], which tries one run (publication) for each
 // index. It passes the results of the refused runs to report, and returns their errors,
-// joined and with advice. passed holds the runs that the check has accepted. If another job
-// has published a newer version of a refused index since the download of the remote, it
-// returns only the error that restarts the command.
+// joined and with advice. passed holds the runs that the check has accepted. If a newer
+// version of a refused index was signed since the download of the remote, it returns only
+// the error that restarts the command.
 func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed []*publishRun, report func(*IndexResult) error) error {
 	var errs []error
 	var results []*IndexResult
