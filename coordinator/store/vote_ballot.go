@@ -69,28 +69,28 @@ func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 // s was already stored. If s is its operator's first equivocation, contradicted is the
 // digest of the statement that it contradicts.
 func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted attest.Digest) {
-	count := 0
+	fromRebuilder := 0
 	for _, before := range k.statements {
 		if before.digest == s.digest {
 			s.disposition = before.disposition
 			return true, contradicted
 		}
 		if before.rebuilder == s.rebuilder {
-			count++
+			fromRebuilder++
 		}
 	}
-	invited := slices.Index(k.rebuilders, s.rebuilder)
-	if invited < 0 {
+	position := slices.Index(k.rebuilders, s.rebuilder)
+	if position < 0 {
 		s.disposition = coordinator.NotInvited
 		return false, contradicted
 	}
-	s.operator = k.operatorOf[invited]
-	vote := !s.set.IsZero()
+	s.operator = k.operatorOf[position]
+	isVote := !s.set.IsZero()
 	switch {
-	case vote && now.After(k.deadline):
+	case isVote && now.After(k.deadline):
 		s.disposition = coordinator.AfterDeadline
 		return false, contradicted
-	case count >= maxStatements, count == maxStatements-1 && !vote:
+	case fromRebuilder >= maxStatements, fromRebuilder == maxStatements-1 && !isVote:
 		s.disposition = coordinator.TooMany
 		return false, contradicted
 	}
@@ -106,8 +106,8 @@ func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted at
 			s.disposition = coordinator.Contradicts
 		}
 	}
-	voted := slices.ContainsFunc(k.statements, func(before statement) bool { return before.vote && before.operator == s.operator })
-	s.vote = vote && !voted && s.disposition == coordinator.Counted
+	hasVoted := slices.ContainsFunc(k.statements, func(before statement) bool { return before.vote && before.operator == s.operator })
+	s.vote = isVote && !hasVoted && s.disposition == coordinator.Counted
 	k.add(*s)
 	return false, contradicted
 }

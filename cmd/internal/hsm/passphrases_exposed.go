@@ -217,22 +217,22 @@ func (s *survey) planFormerPassphrases(ctx context.Context) error {
 }
 
 func (d *Device) renewNamespaceAdmin(ctx context.Context, admin *nethsm.Admin) error {
-	given, err := d.readPassphrase(ctx, NamespaceAdmin, false)
+	candidates, err := d.readPassphrase(ctx, NamespaceAdmin, false)
 	if err != nil {
 		return err
 	}
 	delete(d.accepted, d.Wanted.NamespaceAdmin) // if the response is lost, either passphrase may be valid
-	return admin.SetUserPassphrase(ctx, d.Wanted.NamespaceAdmin, given[0])
+	return admin.SetUserPassphrase(ctx, d.Wanted.NamespaceAdmin, candidates[0])
 }
 
 func (d *Device) renewBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {
-	given, err := d.readPassphrase(ctx, Backup, false)
+	candidates, err := d.readPassphrase(ctx, Backup, false)
 	if err != nil {
 		return err
 	}
 	// Setting the passphrase requires the current one, which is "" if the device has none.
-	possible := slices.Concat(d.exposure.Former[Backup], given, []string{""})
-	_, err = tryEach(ctx, possible, nethsm.ErrWrongPassphrase, func(current string) error { return admin.SetBackupPassphrase(ctx, current, given[0]) })
+	possible := slices.Concat(d.exposure.Former[Backup], candidates, []string{""})
+	_, err = tryEach(ctx, possible, nethsm.ErrWrongPassphrase, func(current string) error { return admin.SetBackupPassphrase(ctx, current, candidates[0]) })
 	if !errors.Is(err, nethsm.ErrWrongPassphrase) {
 		return err
 	}

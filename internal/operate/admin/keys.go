@@ -34,18 +34,18 @@ type foundKeys struct {
 // findKeys looks up names, which identify keys of any role, in all policies. An unknown key
 // is an error, since an empty result would wrongly suggest that nothing depends on it.
 func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (foundKeys, error) {
-	known, err := allPolicies(ctx, conn)
+	policies, err := allPolicies(ctx, conn)
 	if err != nil {
 		return foundKeys{}, err
 	}
-	inPolicies := fingerprintsIn(known)
+	inPolicies := fingerprintsIn(policies)
 	var keys foundKeys
 	var admins []attest.VerifierKey
 	for _, name := range names {
-		role, key, err := policyedit.FindKey(name, known)
+		role, key, err := policyedit.FindKey(name, policies)
 		if err == nil {
 			c.Note("%s is the %s key %v", name, role, key)
-			c.warnOfSignedPolicies(key, known)
+			c.warnOfSignedPolicies(key, policies)
 			keys.all.Parties = append(keys.all.Parties, key.String())
 			switch role {
 			case string(attest.RolePublisher):
@@ -69,7 +69,7 @@ func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (f
 		}
 		keys.all.Fingerprints = append(keys.all.Fingerprints, fingerprints...)
 	}
-	keys.adminsStolenIn = firstDeclaringStolen(known, admins)
+	keys.adminsStolenIn = firstDeclaringStolen(policies, admins)
 	return keys, nil
 }
 
@@ -84,20 +84,20 @@ func allPolicies(ctx context.Context, conn *bus.Conn) ([]*policy.Version, error)
 	if len(reply.Policies) == 0 {
 		return nil, errNoPolicy
 	}
-	known := make([]*policy.Version, len(reply.Policies))
+	policies := make([]*policy.Version, len(reply.Policies))
 	for i, e := range reply.Policies {
 		p, err := policy.Parse(e.Payload)
 		if err != nil {
 			return nil, err
 		}
-		known[i] = &policy.Version{Policy: p, Digest: e.Digest(), Envelope: e}
+		policies[i] = &policy.Version{Policy: p, Digest: e.Digest(), Envelope: e}
 	}
-	return known, nil
+	return policies, nil
 }
 
-func (c Client) warnOfSignedPolicies(key attest.VerifierKey, known []*policy.Version) {
+func (c Client) warnOfSignedPolicies(key attest.VerifierKey, policies []*policy.Version) {
 	var serials []string
-	for _, v := range known {
+	for _, v := range policies {
 		if policyedit.HasSigned(v.Envelope, key) {
 			serials = append(serials, strconv.FormatUint(v.Serial, 10))
 		}
@@ -109,9 +109,9 @@ func (c Client) warnOfSignedPolicies(key attest.VerifierKey, known []*policy.Ver
 
 // fingerprintsIn returns the set of the fingerprints of all certificates and tag keys in
 // known.
-func fingerprintsIn(known []*policy.Version) map[string]bool {
+func fingerprintsIn(policies []*policy.Version) map[string]bool {
 	all := map[string]bool{}
-	for _, v := range known {
+	for _, v := range policies {
 		for i := range v.Suites {
 			suite := &v.Suites[i]
 			for _, c := range suite.Certificates {
