@@ -10,10 +10,10 @@ import (
 )
 
 // Work returns the current activity of each rebuilder's processes (agents), by rebuilder
-// name. An agent without a recent heartbeat is missing, and is reported with no builds.
+// name. An agent without a recent heartbeat is reported with no builds.
 //
-// Agents of older versions take a new name at each start. Such an agent is omitted if it is
-// missing and another agent of its rebuilder was seen later.
+// Agents of older versions take a new name at each start. Such an agent is omitted if it
+// has no recent heartbeat and another agent of its rebuilder was seen later.
 func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
 	const doing = "reading what rebuilders build"
 	// slots is the number of builds that an agent can run at once. It is 0 for an agent

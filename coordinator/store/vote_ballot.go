@@ -10,8 +10,8 @@ import (
 )
 
 // maxStatements limits the statements that one rebuilder may store about one release. An
-// honest rebuilder makes one, plus a few reports if its machines have faults. The last of
-// the statements must be a vote, so that reports cannot crowd it out.
+// honest rebuilder makes one, plus a few failure reports if its machines have faults. The
+// last place is reserved for a vote, so that reports cannot crowd the vote out.
 const maxStatements = 16
 
 // ballot is the in-memory state of a locked release and its statements. A statement is
@@ -66,8 +66,8 @@ func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 
 // place sets the disposition of s, which arrived at the time now. If s is to be stored,
 // place also sets its operator and vote flag, and adds it to the ballot. known reports that
-// s was already stored. If s is its operator's first equivocation, contradicted is the
-// digest of the statement that it contradicts.
+// s was already stored. If s is the first vote with which its operator contradicts itself
+// (equivocates), contradicted is the digest of the earlier vote, and otherwise zero.
 func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted attest.Digest) {
 	fromRebuilder := 0
 	for _, before := range k.statements {
@@ -95,6 +95,8 @@ func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted at
 		return false, contradicted
 	}
 	s.disposition = coordinator.Counted
+	// Failure reports still count shortly after the deadline, because the deadline itself
+	// ends builds.
 	if !k.open || now.After(k.deadline.Add(coordinator.ReportTime)) {
 		s.disposition = coordinator.Late
 	}

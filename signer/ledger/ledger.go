@@ -350,7 +350,8 @@ func (l *Ledger) Ready(context.Context) error {
 	return l.halted
 }
 
-// setHalted records why the ledger has halted, for Ready and the metrics.
+// setHalted records why the ledger has halted, for Ready and the metrics. A nil err ends
+// the halt.
 func (l *Ledger) setHalted(err error) {
 	l.haltedMu.Lock()
 	defer l.haltedMu.Unlock()

@@ -77,10 +77,10 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Earlier versions did not record the address, so also check the files that a previous
-	// setup leaves.
+	// Earlier versions did not record the address, so also look for the files that an
+	// earlier setup has left.
 	exposed := d.exposure.URL != "" || exists(d.place.HSMBackupDue()) || exists(d.place.HSMDeviceID())
-	if exists(d.place.HSMAdmin()) { // the software HSM's address cannot be corrected
+	if exists(d.place.HSMAdmin()) { // only the software HSM has this file, and its address cannot be corrected
 		exposed = false
 	}
 	if exposed {
@@ -97,8 +97,8 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 }
 
 // renewExposed replaces the generated passphrases that are stored on this machine. It does
-// not contact the device. The [survey] that follows, which compares the device with the
-// settings, plans to set them there.
+// not contact the device. The [survey] that follows compares the device with the settings,
+// and plans to set the new passphrases on it.
 func (d *Device) renewExposed(ctx context.Context) error {
 	if d.isSealed() {
 		v, err := d.openVault(ctx)

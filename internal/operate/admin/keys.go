@@ -108,7 +108,7 @@ func (c Client) warnOfSignedPolicies(key attest.VerifierKey, policies []*policy.
 }
 
 // fingerprintsIn returns the set of the fingerprints of all certificates and tag keys in
-// known.
+// policies.
 func fingerprintsIn(policies []*policy.Version) map[string]bool {
 	all := map[string]bool{}
 	for _, v := range policies {

@@ -2,9 +2,10 @@ package rpmname
 
 import "slices"
 
-// families has the architectures for which dnf or zypper install packages on some machine. A machine accepts
-// its own architecture and those after it in the same family, and prefers them in this order. The
-// families follow the policies of libsolv 0.7, on which both clients are built.
+// families groups the architectures that dnf and zypper know by compatibility. A machine
+// accepts packages for its own architecture and for those after it in the same family, and
+// prefers them in this order. The families follow the policies of libsolv 0.7, on which
+// both clients are built.
 var families = [][]string{
 	{"x86_64_v4", "x86_64_v3", "x86_64_v2", "x86_64", "athlon", "i686", "i586", "i486", "i386"},
 	{"aarch64"},

@@ -23,9 +23,8 @@ func describeIgnoredCargo(t *tree) string {
 var vendoredCrates = regexp.MustCompile(`(?m)^\s*replace-with\s*=\s*["']vendored-sources["']`)
 
 // draftCargo is the template for Rust projects. It drafts a build file that makes the
-// .crate files of the published crates, and archives of their programs. A crate is
-// "published" if its Cargo.toml allows publishing it to a registry. draftCargo returns nil
-// if there is nothing to release.
+// .crate files of the crates that seem to be published in a registry, and archives of their
+// programs. It returns nil if there is nothing to release.
 func draftCargo(t *tree) (*draft, error) {
 	// Refuse a subdirectory that belongs to a workspace at the top of the tree.
 	if err := t.checkNoMember("Cargo.toml", cargoLock); err != nil {

@@ -16,11 +16,12 @@ type Machine struct {
 	// UID is the user who runs commands, as seen from the real machine.
 	UID int
 
-	container bool   // has 65,536 ids and its own processes
+	container bool   // runs in new user and PID namespaces, with 65,536 ids
 	script    string // runs as root in a new mount namespace, and finally runs its arguments
 }
 
 const (
+	// containerRoot is the uid on the real machine of a container's root.
 	containerRoot = 2_000_000
 	nobody        = 65534
 	asNobody      = `exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"`
@@ -57,8 +58,9 @@ var (
 	ConfinedRoot = Machine{script: confineBubblewrap + `exec "$@"`}
 	// ConfinedUser is a [User] on Ubuntu 25.04 or newer.
 	ConfinedUser = Machine{UID: nobody, script: confineBubblewrap + User.script}
-	// IdleTunnels has the devices that tunnel drivers add to each network namespace. A wrapper of bubblewrap stands in for
-	// the drivers, because loading them would change the whole machine.
+	// IdleTunnels has the unused network devices, such as tunl0, that tunnel drivers add to
+	// each network namespace. A wrapper of bubblewrap stands in for the drivers, because
+	// loading them would change the whole machine.
 	IdleTunnels = Machine{script: `cp /usr/bin/bwrap .
 cat >wrapper <<END
 #!/bin/sh

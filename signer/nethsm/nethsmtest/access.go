@@ -29,16 +29,17 @@ func isMetricsReader(c *call) bool     { return c.caller.Role == roleMetrics }
 
 func isAdministratorOrOperator(c *call) bool { return isAdministrator(c) || isOperator(c) }
 
-// administersUser reports whether the caller administers the user in the path: as an
-// administrator of that user's namespace, or as an R-administrator if that namespace does
-// not exist.
+// administersUser reports whether the caller administers the user named in the URL path: as
+// an administrator of that user's namespace, or as an R-administrator (one without a
+// namespace) if that namespace does not exist.
 func administersUser(c *call) bool {
 	namespace := namespaceOf(c.arguments["user"])
 	return isAdministrator(c) && (namespace == c.namespace() || c.namespace() == "" && !c.contents.Namespaces[namespace])
 }
 
-// mayReadUser reports whether the caller may read the user in the path: as that Operator
-// itself, as an administrator of its namespace, or as an R-administrator.
+// mayReadUser reports whether the caller may read the user named in the URL path: as an
+// Operator who reads itself, as an administrator of the user's namespace, or as an
+// R-administrator.
 func mayReadUser(c *call) bool {
 	namespace := namespaceOf(c.arguments["user"])
 	return isAdministrator(c) && (namespace == c.namespace() || c.namespace() == "") || isOperator(c) && c.name == c.arguments["user"]
