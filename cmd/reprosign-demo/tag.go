@@ -70,7 +70,7 @@ func (d *demo) tagProject(ctx context.Context, r *release) error {
 		}
 	}
 	key := filepath.Join(home, "key")
-	for _, words := range [][]string{
+	for _, argv := range [][]string{
 		{"ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", maintainerName, "-f", key},
 		{"git", "init", "--quiet"},
 		{"git", "remote", "add", "origin", "https://demo.reprosign.example/" + projectName + ".git"},
@@ -82,9 +82,9 @@ func (d *demo) tagProject(ctx context.Context, r *release) error {
 	} {
 		// Use a clean environment, so that the user's Git hooks and keys are not involved.
 		env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GIT_CONFIG_NOSYSTEM=1"}
-		tool := process.Tool{Program: words[0], Args: words[1:], Dir: r.checkout, Env: env}
+		tool := process.Tool{Program: argv[0], Args: argv[1:], Dir: r.checkout, Env: env}
 		if stdout, stderr, err := tool.Output(ctx); err != nil {
-			return fmt.Errorf("tagging %s: %s: %w\n%s%s", projectName, words[0], err, stdout, stderr)
+			return fmt.Errorf("tagging %s: %s: %w\n%s%s", projectName, argv[0], err, stdout, stderr)
 		}
 	}
 	public, err := os.ReadFile(key + ".pub")

@@ -92,7 +92,7 @@ func (s rebuilderdSource) Rebuilders(ctx context.Context) (map[string]attest.Tim
 
 func (s rebuilderdSource) Queue(ctx context.Context) ([]rebuilderd.Job, error) {
 	queue, err := s.board.queueCache.get(ctx, func(ctx context.Context) (*[]rebuilderd.Job, error) {
-		rules, err := s.Policy(ctx)
+		newest, err := s.Policy(ctx)
 		if errors.Is(err, coordinator.ErrNotFound) {
 			return new([]rebuilderd.Job), nil
 		}
@@ -100,7 +100,7 @@ func (s rebuilderdSource) Queue(ctx context.Context) ([]rebuilderd.Job, error) {
 			return nil, err
 		}
 		open, err := s.OpenReleases(ctx)
-		return new(rebuilderd.Jobs(rules, open)), err
+		return new(rebuilderd.Jobs(newest, open)), err
 	})
 	if err != nil {
 		return nil, err

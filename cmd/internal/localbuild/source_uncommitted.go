@@ -72,9 +72,9 @@ func sameText(a, b []byte) bool {
 func (u uncommitted) names() []string { return slices.Sorted(maps.Keys(u)) }
 
 func (u uncommitted) warning() string {
-	state := " is not committed: it is"
+	verb := " is not committed: it is"
 	if len(u) > 1 {
-		state = " are not committed: they are"
+		verb = " are not committed: they are"
 	}
-	return words.And(u.names()) + state + " used here, but rebuilders use only what the tag has. No other uncommitted change is built"
+	return words.And(u.names()) + verb + " used here, but rebuilders use only what the tag has. No other uncommitted change is built"
 }

@@ -52,13 +52,13 @@ func summarize(text string, code policy.ReasonCode) string {
 		return "the builds differ"
 	case code.Download != "":
 		// Download has a form such as "hello.tar.gz: HTTP status 404".
-		file, answer, ok := strings.Cut(firstClause(code.Download), ": ")
+		file, response, ok := strings.Cut(firstClause(code.Download), ": ")
 		if !ok {
 			return code.Detail + ": " + file
 		}
 		// The server's response matters more than the end of a long file name.
-		answer = truncate(answer, MaxShort/2)
-		return truncate(file, MaxShort-utf8.RuneCountInString(answer)-len(": ")) + ": " + answer
+		response = truncate(response, MaxShort/2)
+		return truncate(file, MaxShort-utf8.RuneCountInString(response)-len(": ")) + ": " + response
 	case firstClause(code.Detail) != "":
 		return firstClause(code.Detail)
 	case code.Failure == attest.BuildFailed:

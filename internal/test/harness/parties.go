@@ -77,10 +77,10 @@ func (h *Installation) StartSigner(t *testing.T) {
 	if h.promiseDir == "" {
 		h.promiseDir = t.TempDir()
 	}
-	book, err := promise.Open(promise.Config{Directory: h.promiseDir, Log: Logger(t)})
+	promises, err := promise.Open(promise.Config{Directory: h.promiseDir, Log: Logger(t)})
 	testkit.Check(t, err)
 	s, err := signer.New(signer.Config{
-		Trust: trust, Ledger: logCopy, Promises: book, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
+		Trust: trust, Ledger: logCopy, Promises: promises, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
 		Now:          func() time.Time { return time.Now().Add(time.Duration(h.SignerAhead.Load())) },
 		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.Device}}, h.extraCertificates...),
 
@@ -94,7 +94,7 @@ func (h *Installation) StartSigner(t *testing.T) {
 		stopServing()
 		stopFollowing()
 		_ = logCopy.Close()
-		_ = book.Close()
+		_ = promises.Close()
 	}
 }
 
