@@ -40,17 +40,17 @@ type Entry struct {
 	// HasFileList is true if the entry of a pacman database lists the package's files, as
 	// in NAME.files.
 	HasFileList bool
-	// Irregular is empty, or gives the reason why this entry cannot match a file that the
-	// log permits to sign: for example, its name has capital letters, or its file name has
-	// an escape such as %3a. The other fields may then contain any text, so do not use them
-	// as a path or as an argument of a program.
+	// Irregular is empty for a normal entry. Otherwise it gives the reason why the entry
+	// cannot match any file that the log has decided to sign: for example, its name has
+	// capital letters, or its file name has an escape such as %3a. The other fields may
+	// then contain any text, so do not use them as a path or as an argument of a program.
 	Irregular string
 	// Relations is the entry's dependency fields in the text form of
 	// docs/spec/relations.md. If the entry is correct, packaging.Relations returns the same
 	// text for the package file.
 	Relations string
-	// Text is the entry's cache key for [Recall], which [Release.ReadAgain] sets. An entry
-	// whose Text is zero cannot be cached.
+	// Text is the hash of the entry's text, which is its cache key for [Recall].
+	// [Release.ReadAgain] sets it. An entry whose Text is zero cannot be cached.
 	Text TextID
 }
 

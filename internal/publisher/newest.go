@@ -56,11 +56,13 @@ func (n *NewestTrust) preferred(r *evidence.Report) []string {
 	return export.PreferredIn(n.chain, r)
 }
 
-// AddProof returns data, which is evidence that verifies with Client.Trust, with a proof
-// added if the newest trust file requires one. If no proof can help, as after a key theft,
-// or the coordinator is too old to supply one, it sends a warning that names subject, and
-// returns data unchanged. That is not an error, because only the caller's own trust file
-// decides whether evidence is accepted.
+// AddProof returns the evidence data, which must verify with Client.Trust. If the newest
+// trust file requires it, AddProof adds a proof that the decision was logged before its
+// policy ended.
+//
+// If no proof can help, as after a key theft, or the coordinator is too old to supply one,
+// it sends a warning that names subject, and returns data unchanged. That is not an error,
+// because only the caller's own trust file decides whether evidence is accepted.
 func (n *NewestTrust) AddProof(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	c := n.client
 	proven, err := c.prover(c.Deadline).WithProof(ctx, data, n.checkWithBothTrusts)

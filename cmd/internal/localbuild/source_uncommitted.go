@@ -21,9 +21,9 @@ import (
 // paths relative to the root of the checkout.
 type uncommitted map[string][]byte
 
-// readUncommitted returns those of the checkout's build file (.reprosign.yaml, whose
-// content is buildFile) and the lock files named in it that differ from commit. A deleted
-// file and a change of line endings do not count.
+// readUncommitted compares the checkout's build file (.reprosign.yaml) and the lock files
+// named in it with commit, and returns the files that differ. buildFile is the content of
+// the build file. A deleted file and a change of line endings do not count.
 func readUncommitted(t gitsource.Target, buildFile []byte, commit fs.FS) (uncommitted, error) {
 	changed := uncommitted{}
 	compare := func(name string, working []byte) {
@@ -52,7 +52,8 @@ func workingFile(dir, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer root.Close()
-	// The repository may be untrusted, and contain a symlink to one of the user's files.
+	// Stat through root first, because the repository may be untrusted and contain a
+	// symlink to one of the user's files.
 	switch _, err := root.Stat(name); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil

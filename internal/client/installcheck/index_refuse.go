@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// verifyIndexes verifies every stored index that may belong to an enabled repository, and
-// returns an error for each one that fails. It rolls such an index back to the last
+// verifyIndexes verifies every index that the package manager has stored and that may
+// belong to an enabled repository, one for which the user has turned on the check. It
+// returns an error for each index that fails. It rolls such an index back to the last
 // verified version, unless the cause is a disk fault. If the user wants only warnings for
 // an index, it warns instead and leaves the index in place.
 //
@@ -27,7 +28,8 @@ func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 		reasons[x] = s.verifyWithoutStrayLists(ctx, x)
 	}
 	for _, x := range s.checked {
-		// A later source may have brought a newer policy.
+		// Verifying a later index may have brought a newer policy, which applies to this
+		// one too.
 		if reasons[x] == nil {
 			reasons[x] = x.verifyAgain(ctx)
 		}
@@ -49,7 +51,8 @@ func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 		case onlyWarn(x.candidates):
 			x.candidates[0].machine.Warning(x.describeFailure(reason))
 		case IsDiskFault(reason):
-			// The index stays, because a roll-back needs room too. The hook judges it before the next installation.
+			// The index stays, because rolling it back needs disk space too. The package
+			// manager's hook checks it again before the next installation.
 			r := x.candidates[0]
 			refusals = append(refusals, r.machine.adviseOnDisk(fmt.Errorf("%s: checking the index of %s: %w", r.name, x.Title, reason)))
 		default:
@@ -119,7 +122,8 @@ func (x *source) adviseOnHarmlessCauses(refusal, reason error) error {
 }
 
 // isSignedOnlyByKeysOfKeyrings reports whether the index has readable signatures, but none
-// by a key that a policy of its first candidate has named. The machine can know such a key
+// by a key that a policy of its repository has named. Of the repositories that the index
+// may belong to (x.candidates), it considers the first. The machine can know such a key
 // only from the package manager's keyrings.
 func (x *source) isSignedOnlyByKeysOfKeyrings() bool {
 	signerKeys, err := x.readSigners()

@@ -30,8 +30,8 @@ func OpenRoom(dir string, kind policy.IndexFormat, name string) (*Room, error) {
 	return &Room{r}, nil
 }
 
-// Due returns the package files that no published or pending index has listed for at least
-// age, as measured by [Repository.Prune].
+// Due returns the package files that are due for deletion: no published or pending index
+// has listed them for at least age, as measured by [Repository.Prune].
 func (room *Room) Due(now time.Time, age time.Duration) ([]string, error) {
 	listed, err := room.repo.ListedByAll()
 	if err != nil {
@@ -41,10 +41,12 @@ func (room *Room) Due(now time.Time, age time.Duration) ([]string, error) {
 	return due, err
 }
 
-// Delete deletes the files in due, except those that the next index may list. It spares a
-// file that has the base name of an entry in signed, the entries of the last signed index.
-// It also spares the packages at the paths in add, which the run is about to add and which
-// may already be in the repository.
+// Delete deletes the files in due, except those that the next index may list:
+//
+//   - files that have the base name of an entry in signed, the entries of the last signed
+//     index
+//   - the packages at the paths in add, which the run is about to add and which may already
+//     be in the repository
 func (room *Room) Delete(due []string, signed []repoindex.Entry, add []string) (deleted []string, _ error) {
 	r := room.repo
 	needed := map[string]bool{}

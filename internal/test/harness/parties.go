@@ -35,8 +35,8 @@ func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *
 		Store: h.wrapStore(h.deadlines.Store(writer)), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
 		Unable: conn.Unable,
 		OnPolicy: func(_ context.Context, v *policy.Version) error {
-			// The coordinator calls OnPolicy again if the restart made one of its requests
-			// fail.
+			// Restart the bus only once for each policy. The restart can make one of the
+			// coordinator's requests fail, and the coordinator then calls OnPolicy again.
 			if h.busSerial.Swap(v.Serial) != v.Serial {
 				h.RestartNATS(t, &v.Policy)
 				h.Admitted <- v.Serial
