@@ -86,12 +86,12 @@ func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinat
 	if s.Database.DSN == "" {
 		c.Report("database", "private, will be started with the coordinator", box.CheckPrograms(ctx))
 	} else {
-		within, cancel := context.WithTimeout(ctx, program.CheckTime)
+		checkCtx, cancel := context.WithTimeout(ctx, program.CheckTime)
 		defer cancel()
-		w, err = store.OpenWriter(within, s.Database.DSN, p.Log)
+		w, err = store.OpenWriter(checkCtx, s.Database.DSN, p.Log)
 		if err == nil {
 			defer w.Close()
-			err = w.CheckSchema(within)
+			err = w.CheckSchema(checkCtx)
 		}
 		c.Report("database", "its schema is up to date", err)
 	}

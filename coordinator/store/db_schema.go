@@ -25,17 +25,17 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found := "of an unknown version"
+	state := "of an unknown version"
 	var version int64
 	err = checkSessions(ctx, w.pool)
 	if err == nil {
 		err = w.pool.QueryRow(ctx, `SELECT max(version_id) FROM `+versionTable+` WHERE is_applied`).Scan(&version)
 	}
 	_, connecting := errors.AsType[*pgconn.ConnectError](err)
-	refused, ok := errors.AsType[*pgconn.PgError](err)
-	if ok && (refused.Code == codeUndefinedTable || connecting && refused.Code == codeInvalidParameter) {
-		found = "empty" // the version table, or even the role, is missing
-	} else if ok && !connecting && refused.Code == codeDenied {
+	pgErr, ok := errors.AsType[*pgconn.PgError](err)
+	if ok && (pgErr.Code == codeUndefinedTable || connecting && pgErr.Code == codeInvalidParameter) {
+		state = "empty" // the version table, or even the role, is missing
+	} else if ok && !connecting && pgErr.Code == codeDenied {
 		// The schema is so old that the role may not read its version.
 	} else if err != nil {
 		return wrap("reading the version of the database's schema", err)
@@ -43,9 +43,9 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 		_, err := w.pool.Exec(ctx, checkWritableSQL)
 		return wrap("checking whether the database is writable", err)
 	} else {
-		found = fmt.Sprintf("at version %d", version)
+		state = fmt.Sprintf("at version %d", version)
 	}
-	return schemaOld(found, needed)
+	return schemaOld(state, needed)
 }
 
 // Check checks that the public views can be queried and are recent enough.
@@ -76,12 +76,12 @@ func checkSessions(ctx context.Context, pool *pgxpool.Pool) error {
 	defer other.Release()
 	// Use the simple protocol. With shared sessions, a prepared statement could fail first,
 	// with an obscure error.
-	token, found := rand.Text(), ""
+	token, seen := rand.Text(), ""
 	if _, err := one.Exec(ctx, `SELECT set_config('reprosign.session', $1, false)`, pgx.QueryExecModeSimpleProtocol, token); err != nil {
 		return err
 	}
-	err = other.QueryRow(ctx, `SELECT COALESCE(current_setting('reprosign.session', true), '')`, pgx.QueryExecModeSimpleProtocol).Scan(&found)
-	if err == nil && found == token {
+	err = other.QueryRow(ctx, `SELECT COALESCE(current_setting('reprosign.session', true), '')`, pgx.QueryExecModeSimpleProtocol).Scan(&seen)
+	if err == nil && seen == token {
 		err = errSharedSession
 	}
 	return err
@@ -96,7 +96,7 @@ func (r *Reader) checkSchema(ctx context.Context) error {
 	}
 	var version int64
 	err = r.pool.QueryRow(ctx, `SELECT version FROM schema_version`).Scan(&version)
-	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == codeUndefinedTable {
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == codeUndefinedTable {
 		return schemaOld("empty, or too old to report its version", needed)
 	}
 	if err != nil {

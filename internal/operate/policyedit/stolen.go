@@ -130,12 +130,12 @@ func (o *Operators) remove(h keyHolder) error {
 		*names = append(*names, h.key.Name())
 		return nil
 	}
-	first := "reprosign join --role " + h.role + " and reprosign policy edit --replace-key"
+	command := "reprosign join --role " + h.role + " and reprosign policy edit --replace-key"
 	if h.role == "log" {
-		first = "reprosign log end"
+		command = "reprosign log end"
 	}
 	return failure.Advise(failure.Usagef("--stolen: %s %s must get a new key first", h.role, h.key.Name()),
-		"replace the key with %s; then run this command again with --stolen %v", first, h.key)
+		"replace the key with %s; then run this command again with --stolen %v", command, h.key)
 }
 
 // findHolder returns the key that has or had name in the policies known. If several keys
@@ -169,12 +169,12 @@ func ambiguousHolder(name string, found []keyHolder, declared []policy.Stolen) e
 		if slices.ContainsFunc(found, func(other keyHolder) bool { return other.label() == selector && !other.hasSameKey(h) }) {
 			selector = h.key.String()
 		}
-		key := fmt.Sprintf("the key of %s %s in policy %d", h.role, h.key.Name(), h.serial)
+		description := fmt.Sprintf("the key of %s %s in policy %d", h.role, h.key.Name(), h.serial)
 		if i := slices.IndexFunc(declared, func(s policy.Stolen) bool { return h.hasSameKey(keyHolder{key: s.Key}) }); i >= 0 {
-			err = failure.Usagef("--stolen: %s is declared stolen already, since entry %d", key, declared[i].Since)
-			advice = append(advice, fmt.Sprintf("to change the entry for %s: --stolen %s", key, selector))
+			err = failure.Usagef("--stolen: %s is declared stolen already, since entry %d", description, declared[i].Since)
+			advice = append(advice, fmt.Sprintf("to change the entry for %s: --stolen %s", description, selector))
 		} else {
-			advice = append(advice, fmt.Sprintf("only if %s is stolen: --stolen %s", key, selector))
+			advice = append(advice, fmt.Sprintf("only if %s is stolen: --stolen %s", description, selector))
 		}
 	}
 	for _, line := range advice {

@@ -175,7 +175,7 @@ type Repository struct {
 
 // newRepository describes the index x, which is signed with c. existing is true if the key
 // is not new, and signsPackages if it signs the files of the suite too.
-func newRepository(suite string, x policy.Index, c Certificate, existing, signsPackages bool) (Repository, error) {
+func newRepository(suite string, x policy.Index, c Certificate, keyExisted, signsPackages bool) (Repository, error) {
 	format, err := indexformat.Lookup(x.Format)
 	if err != nil {
 		return Repository{}, err
@@ -187,7 +187,7 @@ func newRepository(suite string, x policy.Index, c Certificate, existing, signsP
 	config := texts.clientConfig(client{suite, x, filepath.Base(c.File), c.PrimaryFingerprint(), signsPackages})
 	return Repository{
 		Suite: suite, Index: x, Certificate: c.File, ClientConfig: config,
-		KeepsClients: existing && (signsPackages || !format.ClientsVerifyPackages),
+		KeepsClients: keyExisted && (signsPackages || !format.ClientsVerifyPackages),
 	}, nil
 }
 

@@ -48,21 +48,21 @@ func InRPM(p *rpmindex.Package) (faults, doubts []Fault) {
 func (k rpmKind) checkAll(p *rpmindex.Package, relations []rpmindex.Relation) (faults, doubts []Fault) {
 	for _, stored := range relations {
 		r := relation{stored.Name, comparisonOperators[stored.Comparison], stored.Version}
-		found := k.check(r)
-		if found == nil || refersToItself(p, r) {
+		fault := k.check(r)
+		if fault == nil || refersToItself(p, r) {
 			continue
 		}
 		list := &faults
-		if found.Doubt != "" {
+		if fault.Doubt != "" {
 			list = &doubts
 		}
 		if len(*list) == maxPerKind {
 			continue
 		}
-		found.Field = k.field
-		found.Value = r.rpmText()
-		found.Spelling = k.respell(r, p.Architecture)
-		*list = append(*list, *found)
+		fault.Field = k.field
+		fault.Value = r.rpmText()
+		fault.Spelling = k.respell(r, p.Architecture)
+		*list = append(*list, *fault)
 	}
 	return faults, doubts
 }
