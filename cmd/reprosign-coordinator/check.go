@@ -75,7 +75,8 @@ func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.
 // checkDatabase checks the database, and also the settings for anchoring and webhooks,
 // which depend on it.
 func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
-	// openAnchor and openWebhooks require a program, but nothing is run or served.
+	// openAnchor and openWebhooks require a [program.Program], but nothing is run or
+	// served.
 	p, err := program.New(settings.Log{Format: "text", Level: "error"}, "")
 	if err != nil {
 		c.Report("log", "", err)

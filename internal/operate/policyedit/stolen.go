@@ -24,8 +24,8 @@ type Theft struct {
 }
 
 // Review calls warn if t.Since is more than one entry past the last decision among
-// releases, so that all of them would stay valid. A publisher cannot read the log, so that
-// decision stands in for the log's size.
+// releases, so that all of them would stay valid. The command cannot read the log's size
+// with a publisher's login, so that decision stands in for it.
 func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) {
 	last := int64(-1)
 	for _, r := range releases {
@@ -78,8 +78,9 @@ func holders(p *policy.Policy) (all []keyHolder) {
 }
 
 // Change returns a change that applies o, and then declares t.Keys stolen. It removes each
-// rebuilder, admin, approver or witness that still uses a newly declared key; in any other
-// role, such a key is an error. known lists the policies so far, oldest first.
+// rebuilder, admin, approver or witness that still uses a newly declared key. If a party in
+// any other role still uses such a key, the change fails. known lists the policies so far,
+// oldest first.
 func (t Theft) Change(o Operators, known []*policy.Version) Change {
 	return func(p *policy.Policy) error {
 		if err := o.Apply(p); err != nil {
@@ -91,6 +92,8 @@ func (t Theft) Change(o Operators, known []*policy.Version) Change {
 			if err != nil {
 				return err
 			}
+			// There is no party to remove if the key was declared earlier, or if p no
+			// longer has it.
 			if !t.declare(p, h.key) || !slices.ContainsFunc(holders(p), h.hasSameKey) {
 				continue
 			}
@@ -138,9 +141,10 @@ func (o *Operators) remove(h keyHolder) error {
 		"replace the key with %s; then run this command again with --stolen %v", command, h.key)
 }
 
-// findHolder returns the key that has or had name in the policies known. If several keys
-// match, it chooses the key that the policy in force has and next lacks, because the same
-// command is replacing that key. It returns an error if no single key results.
+// findHolder returns the key that has or had name in the policies known. next is the policy
+// that is being drafted. If several keys match, findHolder chooses the key that the policy
+// in force has and next lacks, because the same command is replacing that key. It returns
+// an error if no single key results.
 func findHolder(name string, known []*policy.Version, next *policy.Policy) (keyHolder, error) {
 	found := holdersNamed(name, known)
 	current := known[len(known)-1]

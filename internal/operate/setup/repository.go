@@ -18,8 +18,8 @@ import (
 const defaultIndexRule = attest.IndexReport
 
 // defaultRule returns the rule of the first index if no flag names one. For a suite that
-// releases signed Git tags it is the rule "all", because any other rule could admit
-// packages that do not come from a signed tag.
+// releases signed Git tags it is the rule "all", which requires every package to be
+// rebuilt. Any other rule could admit packages that do not come from a signed tag.
 func (a Answers) defaultRule() attest.IndexRule {
 	if a.Git {
 		return attest.IndexAll
@@ -97,7 +97,8 @@ func (a Answers) Indexes() []policy.Index {
 	return indexes
 }
 
-// publishedAs returns the first name under which an index is published, or "".
+// publishedAs returns the first nonempty PublishedAs among a.Indexes, or "". That is the
+// name by which clients know an index, such as trixie or core.
 func (a Answers) publishedAs() (name string) {
 	for _, x := range a.Indexes() {
 		name = cmp.Or(name, x.PublishedAs)
@@ -106,8 +107,8 @@ func (a Answers) publishedAs() (name string) {
 }
 
 // OneKey reports whether one key signs both the files and the indexes. That is so if the
-// user passed --shared, or if the key is imported and clients verify packages as well as
-// the index with the key that they trust.
+// user passed --shared. It is also so if the key is imported, and clients use the key that
+// they trust for the index to verify packages too.
 func (a Answers) OneKey() bool {
 	verifiesPackages := func(f *indexformat.Format) bool { return f.ClientsVerifyPackages }
 	return a.Shared || a.Imported && slices.ContainsFunc(a.formats(), verifiesPackages)
@@ -173,8 +174,8 @@ type Repository struct {
 	SharesKey bool
 }
 
-// newRepository describes the index x, which is signed with c. existing is true if the key
-// is not new, and signsPackages if it signs the files of the suite too.
+// newRepository describes the index x, which is signed with c. keyExisted is true if the
+// key is not new, and signsPackages if it signs the files of the suite too.
 func newRepository(suite string, x policy.Index, c Certificate, keyExisted, signsPackages bool) (Repository, error) {
 	format, err := indexformat.Lookup(x.Format)
 	if err != nil {

@@ -40,8 +40,9 @@ type Copy struct {
 
 	// The other fields are set only by DownloadIndexes.
 	isPartial bool
-	// The record has unknownDigest for the files in standIns, and for their twins: the
-	// second copies that a bucket keeps of files with a + in their names.
+	// standIns holds the names of the packages that are only empty files here. The record
+	// has unknownDigest for them, and for their twins: the second copies that a bucket
+	// keeps of files with a + in their names.
 	standIns  map[string]bool
 	hostFiles listing // the host's files at the download, to detect other jobs' changes
 }

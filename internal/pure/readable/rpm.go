@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
-// maxPerKind bounds the faults, and separately the doubts, that [InRPM] returns for one kind of relation.
+// maxPerKind bounds the faults, and separately the doubts, that [InRPM] returns for one
+// kind of relation (dependency), such as Requires.
 const maxPerKind = 3
 
 // rpmKind describes one of [rpmindex.RelationKinds], the kinds of dependency such as
@@ -17,7 +18,7 @@ type rpmKind struct {
 	// dependency, which is a boolean expression such as "(a and b)". It is empty if the
 	// kind allows no rich dependencies.
 	conjunction  string
-	onlyPackages bool // clients match the names of packages, and not what they provide
+	onlyPackages bool // clients match only package names, not the capabilities that packages provide
 }
 
 var rpmKinds = map[string]rpmKind{
@@ -33,9 +34,10 @@ var rpmKinds = map[string]rpmKind{
 
 var comparisonOperators = map[string]string{"LT": "<", "LE": "<=", "EQ": "=", "GE": ">=", "GT": ">"}
 
-// InRPM checks the relations of p. It returns as faults those that rpmbuild would reject in a spec, and as
-// doubts those that it would accept but that dnf or zypper may not read as their author meant. Each list has
-// at most three results for each kind of relation.
+// InRPM checks the relations (dependencies) of p. faults are the relations that rpmbuild
+// would reject in a spec file. doubts are those that it would accept, but that dnf or
+// zypper may not read as their author meant. Each list has at most three results for each
+// kind of relation.
 func InRPM(p *rpmindex.Package) (faults, doubts []Fault) {
 	for i, name := range rpmindex.RelationKinds {
 		moreFaults, moreDoubts := rpmKinds[name].checkAll(p, p.Relations[i])
@@ -98,7 +100,8 @@ func (r relation) rpmText() string {
 	return strings.Join(parts, " ")
 }
 
-// isSplitInParentheses reports whether r's operator was part of one word, as in font(:lang=en) or lib(>=1.0).
+// isSplitInParentheses reports whether the packaging tool has split one word at an operator
+// inside its parentheses, as in font(:lang=en) or lib(>=1.0).
 func (r relation) isSplitInParentheses() bool {
 	// A parenthesis at offset 0 begins a rich dependency, and does not count.
 	isOpen := strings.LastIndexByte(r.name, '(') > max(strings.LastIndexByte(r.name, ')'), 0)
@@ -168,6 +171,7 @@ const (
 	architectureRule = "leave out the architecture, and list the dependency only in the rpms that need it"
 )
 
+// listRule returns advice on how to write a list of dependencies of this kind.
 func (k rpmKind) listRule() string {
 	if k.conjunction == "" {
 		return `list each name separately, and give a version only if the packaging tool stores it apart from the name`
