@@ -162,12 +162,12 @@ func (pf *packageFloors) findLoweringExemptions(decided []translog.Package) []lo
 // and the versions of the exemptions that end after that time. An empty version is unknown,
 // and counts as higher than any other version.
 func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exemptions []loweringExemption) string {
-	for _, r := range exemptions {
-		if left >= r.until {
+	for _, exemption := range exemptions {
+		if left >= exemption.until {
 			continue
 		}
-		if version == "" || pf.format.CompareVersions(r.version, version) < 0 {
-			version = r.version
+		if version == "" || pf.format.CompareVersions(exemption.version, version) < 0 {
+			version = exemption.version
 		}
 	}
 	return version

@@ -76,8 +76,8 @@ func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifac
 	case other >= 0 && file == "":
 		return r.set[other], nil
 	case other >= 0:
-		right, _ := attest.SplitDerived(r.set[other].Name)
-		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", outputname.Short(right), outputname.Short(file))
+		decidedFile, _ := attest.SplitDerived(r.set[other].Name)
+		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", outputname.Short(decidedFile), outputname.Short(file))
 	case hasValue:
 		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", outputname.Short(file), d)
 	case hasFile, file == "" && !slices.ContainsFunc(r.set, ofKind):

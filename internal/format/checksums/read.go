@@ -65,8 +65,8 @@ func IsListName(name string) bool { return listName.MatchString(name) }
 func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		p := parser{hasListName: IsListName(name), allowBareDigest: digestName.MatchString(name)}
-		from := bufio.NewReaderSize(r, textProbe)
-		head, err := from.Peek(textProbe)
+		reader := bufio.NewReaderSize(r, textProbe)
+		head, err := reader.Peek(textProbe)
 		if err != nil && !errors.Is(err, io.EOF) {
 			yield(Entry{}, err)
 			return
@@ -76,7 +76,7 @@ func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 		}
 		var line []byte
 		for number := 1; ; number++ {
-			line, err = readLine(from, line[:0])
+			line, err = readLine(reader, line[:0])
 			if err != nil && !errors.Is(err, io.EOF) {
 				yield(Entry{}, err)
 				return
@@ -92,9 +92,9 @@ func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 
 // readLine appends up to MaxLine bytes of the next line to line. It collapses a run of
 // blanks to at most two spaces, so that padding cannot push an entry beyond the limit.
-func readLine(from *bufio.Reader, line []byte) ([]byte, error) {
+func readLine(reader *bufio.Reader, line []byte) ([]byte, error) {
 	for {
-		c, err := from.ReadByte()
+		c, err := reader.ReadByte()
 		if err != nil || c == '\n' {
 			return line, err
 		}

@@ -32,7 +32,7 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	}
 	// Sign a second revocation only if it is stricter: the first left earlier signatures
 	// valid, and the new reason invalidates them too.
-	if was, revoked := c.Revocation(); revoked && r.Stored == "" && (!was.Reason.KeepsEarlier() || r.Reason.KeepsEarlier()) {
+	if existing, revoked := c.Revocation(); revoked && r.Stored == "" && (!existing.Reason.KeepsEarlier() || r.Reason.KeepsEarlier()) {
 		y.reportRevocationStatus(c)
 		return fmt.Errorf("certificate %s is %s already; --list shows what it signed", c.File, c.Validity())
 	}
