@@ -21,9 +21,9 @@ type past struct {
 }
 
 // loweringExemption is the admins' exemption of a decided file from the index's rules,
-// which also permits going back to that file. A higher version that left the index before
-// until then counts only as version, the exempt file's version. [packageFloors.readPast]
-// has the exceptions.
+// which also permits a downgrade to that file. If a higher version left the index before
+// the exemption's end, the floor uses the exempt file's version in its place.
+// [packageFloors.readPast] has the exceptions.
 type loweringExemption struct {
 	version string
 	until   attest.Time

@@ -105,8 +105,9 @@ var notFoundByMake = regexp.MustCompile(`(?m)^g?make(\[\d+\])?: \*\*\* \[.*\] Er
 // reported in the result. run returns an error if the sandbox failed, or if a fault of the
 // machine explains how the script ended.
 func (s *Site) run(ctx context.Context, log io.Writer, script string, args []string, adapt func(*sandbox.Spec)) (sandbox.Result, error) {
-	// Create the home directory, except in a non-uniform build in an installed package
-	// list: that imitates a distribution's build daemons, which have none.
+	// Create the home directory, with one exception: a non-uniform build whose root was
+	// installed from distribution packages. Such a build imitates the distribution's build
+	// daemons, which have no home directory.
 	if s.Root == "" || s.image != nil || s.uniform() {
 		script = "mkdir -p \"$HOME\"\n" + script
 	}

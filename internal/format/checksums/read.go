@@ -26,7 +26,7 @@ const (
 	// textProbe is the number of leading bytes that are searched for a NUL byte to detect a
 	// binary file.
 	textProbe = 8 << 10
-	// commitSize is the size of a commit's id, in bytes.
+	// commitSize is the size of a Git commit's SHA-1 id, in bytes.
 	commitSize = 20
 )
 
@@ -38,6 +38,8 @@ type Entry struct {
 }
 
 const (
+	// Parts of the regular expressions below. sha256sum starts a line with a backslash if
+	// it has escaped the file name.
 	algorithmName = `(md5|sha\d+|b2)(sum)?`
 	tagStart      = `\A\\?(?:MD5|SHA|BLAKE|SM3|RMD|RIPEMD)[\w/-]* *\(`
 	digestText    = `([A-Za-z0-9+/]+=*)`

@@ -23,8 +23,8 @@ type RevokeOptions struct {
 	Out    string // the output file, which must not exist yet
 }
 
-// Revoke writes a certificate with its revocation to a private file, and lists what the key signed.
-// The revocation has no effect until that file is given to the signer and to users.
+// Revoke writes the revoked certificate to r.Out as a private file, and lists what the key
+// signed. The revocation has no effect until that file is given to the signer and to users.
 func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	c, err := y.readMerged(r.Certificate)
 	if err != nil {
@@ -130,7 +130,7 @@ func (y Ceremony) findRevocation(c Certificate) (entry int64, logged bool) {
 	return entry, logged
 }
 
-// signerHasRevoked reports whether the files of the signer revoke a certificate.
+// signerHasRevoked reports whether the signer's files contain a revocation of c.
 func (y Ceremony) signerHasRevoked(c Certificate) bool {
 	return slices.ContainsFunc(Revocations(y.Keys, y.State), func(signature []byte) bool {
 		_, err := c.Certificate().RevokedKey(signature)
@@ -151,6 +151,8 @@ func (y Ceremony) reportOtherRevokedKeys(c Certificate, additions ...[]byte) {
 	known.Collect(c.Binary())
 	for _, k := range y.Keys {
 		switch other, err := Read(k.File); {
+		// Skip a key that is unreadable, is c itself, was revoked already, or is not
+		// revoked by additions.
 		case err != nil || other.Fingerprint() == c.Fingerprint() || other.Revoked() || !other.With(given).Revoked():
 		case other.With(known).Revoked():
 			y.notef("The revocation also holds for key %s. To list what it signed:\n  reprosign-signer key revoke %s --list", other.Fingerprint(), words.Shell(k.File))
