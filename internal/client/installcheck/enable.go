@@ -175,21 +175,21 @@ func (x *source) refusalWarning(reason error) string {
 // enabled, it keeps the newer of the given and the stored policy, and fails unless they are
 // in one chain. It also fails if another name is enabled for the same location and suite.
 func (r *repository) initTrust(enabled []*repository, given evidence.Trust) error {
-	var before *repository
+	var existing *repository
 	for _, other := range enabled {
 		switch {
 		case other.name == r.name:
-			before = other
+			existing = other
 		case other.sameLocation(r) && other.Suite == r.Suite:
 			return failure.Usagef("this repository is enabled as %s; use that name to change its settings", other.name)
 		}
 	}
-	if before == nil {
+	if existing == nil {
 		return r.setTrust(given)
 	}
 	disable := r.machine.Command("disable", r.name)
-	if before.Manager != r.Manager {
-		return failure.Usagef("%s is a repository of %s; choose another name, or run %s", r.name, before.Manager, disable)
+	if existing.Manager != r.Manager {
+		return failure.Usagef("%s is a repository of %s; choose another name, or run %s", r.name, existing.Manager, disable)
 	}
 	if err := r.load(); err != nil {
 		return err

@@ -50,11 +50,11 @@ func agentKey(flag, file, installed string) (*sshagent.Key, error) {
 }
 
 // useAgent sets o.heldKey and o.heldAdminKey to the keys in ssh-agent that given names.
-func (o *Operator) useAgent(given JoinOptions) (err error) {
-	if o.heldKey, err = agentKey("--key", given.Key, o.Private(rebuilderName, "attestation.pem")); err != nil {
+func (o *Operator) useAgent(options JoinOptions) (err error) {
+	if o.heldKey, err = agentKey("--key", options.Key, o.Private(rebuilderName, "attestation.pem")); err != nil {
 		return err
 	}
-	if o.heldAdminKey, err = agentKey("--admin-key", given.AdminKey, o.AdminKey()); err != nil {
+	if o.heldAdminKey, err = agentKey("--admin-key", options.AdminKey, o.AdminKey()); err != nil {
 		return err
 	}
 	if o.heldKey != nil && o.heldAdminKey != nil && o.heldKey.String() == o.heldAdminKey.String() {

@@ -86,18 +86,18 @@ func sortLines(packages []Lines) ([]*listedPackage, error) {
 }
 
 // writeList writes and compresses the list at position list of [lists].
-func writeList(list int, packages []*listedPackage) (Packed, error) {
-	form := lists[list]
+func writeList(listIndex int, packages []*listedPackage) (Packed, error) {
+	form := lists[listIndex]
 	head := form.head(len(packages))
 	size := len(head) + len(form.tail())
 	for _, p := range packages {
-		size += len(p.lines[list]) + len("\n")
+		size += len(p.lines[listIndex]) + len("\n")
 	}
 	var plain, packed bytes.Buffer
 	plain.Grow(size)
 	plain.WriteString(head)
 	for _, p := range packages {
-		plain.WriteString(p.lines[list])
+		plain.WriteString(p.lines[listIndex])
 		plain.WriteByte('\n')
 	}
 	plain.WriteString(form.tail())
