@@ -106,8 +106,8 @@ func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label 
 		return err
 	}
 	wanted := pkcs11.Ed25519
-	if ofRSA, ok := map[setup.KeyType]pkcs11.KeyType{setup.RSA2048: pkcs11.RSA2048, setup.RSA4096: pkcs11.RSA4096}[kind]; ok {
-		wanted = ofRSA
+	if rsaType, ok := map[setup.KeyType]pkcs11.KeyType{setup.RSA2048: pkcs11.RSA2048, setup.RSA4096: pkcs11.RSA4096}[kind]; ok {
+		wanted = rsaType
 		t.Say("HSM", "generating an RSA key, which can take minutes")
 	}
 	if _, err := device.Generate(ctx, label, wanted); err != nil {

@@ -63,17 +63,17 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 		return Certificate{}, failure.New(failure.Usage, err)
 	}
 	// If the settings already have a table for this key, it supplies the defaults.
-	for _, held := range s.Certificates {
-		if held.Key == k.ID {
-			k.Type = cmp.Or(k.Type, KeyType(held.Type))
-			k.forRPM = k.forRPM || KeyType(held.Type).impliesRPM()
-			k.UserID = cmp.Or(k.UserID, held.UserID)
+	for _, entry := range s.Certificates {
+		if entry.Key == k.ID {
+			k.Type = cmp.Or(k.Type, KeyType(entry.Type))
+			k.forRPM = k.forRPM || KeyType(entry.Type).impliesRPM()
+			k.UserID = cmp.Or(k.UserID, entry.UserID)
 		}
 	}
-	imported := ""
+	importedFingerprint := ""
 	k.Imported = old != nil
 	if k.Imported {
-		imported = old.Certificate().Fingerprint()
+		importedFingerprint = old.Certificate().Fingerprint()
 		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before the import makes a test signature
 			return Certificate{}, err
 		}
@@ -85,7 +85,7 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	if d, ok := i.Devices[s.Kind()]; ok {
 		s.keyID = d.KeyID
 	}
-	c, err := s.addKey(ctx, k.ID, imported, func(ctx context.Context) ([]byte, error) {
+	c, err := s.addKey(ctx, k.ID, importedFingerprint, func(ctx context.Context) ([]byte, error) {
 		hsm, err := i.openDevice(ctx, s)
 		if err != nil {
 			return nil, err
@@ -120,10 +120,10 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 // CreateKey creates the key that held names in hsm, and writes its revocation certificate
 // and then its certificate. held is a [[certificate]] table of the signer's settings. If
 // the certificate file already exists, CreateKey only reads it.
-func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
-	k := SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)}
+func (s *Signer) CreateKey(ctx context.Context, hsm HSM, entry settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
+	k := SigningKey{ID: entry.Key, UserID: entry.UserID, Type: KeyType(entry.Type)}
 	k.forRPM = k.Type.impliesRPM()
-	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
+	return s.addKey(ctx, entry.Key, "", func(ctx context.Context) ([]byte, error) {
 		return certify(ctx, revocableHSM{hsm, s.Place(), hint}, k)
 	})
 }
