@@ -55,11 +55,12 @@ type PackagePosition struct {
 	ID   int32
 }
 
-// FoundFile is a file that somebody built or published, and that is not the agreed one.
+// FoundFile is a file that a rebuilder or the publisher has built, and that differs from
+// the file on which the rebuilders agreed.
 type FoundFile struct {
 	Release attest.Digest
 	Name    string
-	Set     attest.Digest // zero if it was published and nobody built it
+	Set     attest.Digest // digest of the set of built files that contains it; zero if only the publisher has it
 }
 
 // Listed is the short form of a release that lists use. It is cheaper to read than a

@@ -145,8 +145,8 @@ func (s *session) importKey(ctx context.Context, doing string, name template, pr
 		return withEitherCurve(func(curve cryptoki.Attribute) error {
 			// Store the public key first, so that an interruption leaves no private key
 			// without it. A token that derives the public key from the private key refuses
-			// this. So key.ErrMisconfigured, the one error that needs no new session, is
-			// ignored.
+			// this with key.ErrMisconfigured. Ignore that error, the only one for which
+			// needsNewSession is false.
 			point := data(ckaECPoint, slices.Concat(octetString, private[ed25519.SeedSize:]))
 			if err := create(publicTemplate(ckkECEdwards), template{curve, point}); needsNewSession(err) {
 				return err

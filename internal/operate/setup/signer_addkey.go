@@ -24,9 +24,9 @@ const signerTimeout = 15 * time.Second
 
 // NewKey describes an additional key for a signer.
 type NewKey struct {
-	Signer string  // file with the signer's settings
-	UserID string  // of a key that the HSM creates
-	Type   KeyType // of that key
+	Signer string  // path of the signer's settings file
+	UserID string  // OpenPGP user id, if the HSM creates the key
+	Type   KeyType // key type, if the HSM creates the key
 	// Approved is true if the key signs files that people have approved instead of rebuilt.
 	// The user id of a new key then notes this.
 	Approved bool
@@ -74,7 +74,9 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	k.Imported = old != nil
 	if k.Imported {
 		importedFingerprint = old.Certificate().Fingerprint()
-		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before the import makes a test signature
+		// Check that this is not a Secure Boot key before the import makes a test signature
+		// with it.
+		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil {
 			return Certificate{}, err
 		}
 	} else if strings.TrimSpace(k.UserID) == "" {
@@ -117,9 +119,9 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 	return ctx.Err()
 }
 
-// CreateKey creates the key that held names in hsm, and writes its revocation certificate
-// and then its certificate. held is a [[certificate]] table of the signer's settings. If
-// the certificate file already exists, CreateKey only reads it.
+// CreateKey creates a key in hsm, and writes its revocation certificate and then its
+// certificate. entry, a [[certificate]] table of the signer's settings, describes the key.
+// If the certificate file already exists, CreateKey only reads it.
 func (s *Signer) CreateKey(ctx context.Context, hsm HSM, entry settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
 	k := SigningKey{ID: entry.Key, UserID: entry.UserID, Type: KeyType(entry.Type)}
 	k.forRPM = k.Type.impliesRPM()

@@ -14,10 +14,10 @@ var (
 
 // installWithCMake adds to the draft of a build file the commands that compile the project
 // outside the checkout, and install it into installRoot, from which debs and rpms are made.
-// text has the project's CMake files.
+// text is the code of the project's CMakeLists.txt and *.cmake files.
 func (d *draft) installWithCMake(t *tree, text string) {
-	// Read only the CMakeLists.txt files, because find modules that the project has copied
-	// try the libraries of many systems.
+	// Look for dependencies only in the CMakeLists.txt files. Projects often contain copies
+	// of FindXxx.cmake modules, which name the libraries of many other systems.
 	lists := t.code(t.find("CMakeLists.txt")...)
 	d.installTools(slices.Concat(cursesTools, docBookTools), lists)
 	d.needCMakeLibraries(lists)
