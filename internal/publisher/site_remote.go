@@ -125,6 +125,9 @@ func (c *Client) publishOnRemote(ctx context.Context, p Publication, report func
 		if err := s.UploadPackages(ctx); err != nil {
 			return err
 		}
+		// The repository's other index may list packages of the same release as a removed
+		// one. Note the entries to remove while they are still listed, to warn about that
+		// afterward.
 		removals := watchRemovals(runs)
 		if err := s.signAndUpload(ctx, runs, report); err != nil {
 			return err

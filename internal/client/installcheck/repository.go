@@ -72,15 +72,15 @@ type repository struct {
 
 	policyKeys, keyringKeys keySet // the repository's known keys, from policies and from keyrings
 
-	// mark records the newest policy and the number of withdrawals ever seen, to detect
-	// that a full disk has lost some.
+	// mark records the newest policy and the number of withdrawals ever seen. It reveals
+	// when a full disk has kept some of them from being stored.
 	mark     highWaterMark
 	markFile string // empty if no mark is stored
 
 	// These last for one command.
 	updated      map[string]error // the result of update for each location that was tried
 	unresponsive map[string]bool  // the locations that were unavailable after update had waited long for them
-	home         *Index           // an index at Location, if the package manager has such a source
+	home         *Index           // the first index at Location, or nil; the fallback if a mirror lacks evidence
 	needed       map[string]bool  // names of the evidence files that were looked for
 	unstored     error            // why update could not store the server's data
 	warned       bool             // warnOfStaleTrust has already warned

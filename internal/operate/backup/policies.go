@@ -52,8 +52,8 @@ func withPinned(in setup.Existing, stored []*attest.Envelope) (*policy.Chain, er
 	}
 	own := pinned.Newest()
 	isOwn := func(e *attest.Envelope) bool { return e.Digest() == own.Digest }
-	// A separate database is another installation's if its policies span the serial of the
-	// pinned policy, but do not include that policy.
+	// An external database belongs to another installation if its policies span the serial
+	// of the pinned policy, but do not include that policy.
 	if !in.PrivateDatabase() && own.Serial >= chain.Oldest().Serial && own.Serial <= chain.Newest().Serial && !slices.ContainsFunc(stored, isOwn) {
 		return nil, failure.Usagef("the database belongs to another installation: its log %s does not have the policy in %s", chain.Newest().Log.Origin, in.Pinned)
 	}
@@ -120,7 +120,7 @@ func envelopes(chain *policy.Chain) (list []*attest.Envelope) {
 func (o RestoreOptions) warnOfNewerPolicy(newest *policy.Version) {
 	isTrustFile := func(file string) bool { return filepath.Base(file) == "trust.json" }
 	for _, file := range o.filesInEvidence(isTrustFile) {
-		if !isTrustFile(file) { // o.Evidence names this other file directly.
+		if !isTrustFile(file) { // filesInEvidence does not filter the files that o.Evidence names directly.
 			continue
 		}
 		served, err := config.LoadPolicy(file)

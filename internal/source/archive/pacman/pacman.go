@@ -51,10 +51,12 @@ func Open(ctx context.Context, c archive.Config) (*Catalog, error) {
 			return nil, err
 		}
 		a.places = append(a.places, place)
+		// Also search the Arch Linux Archive, which keeps older versions of packages.
 		if repo.Snapshots != "" {
 			a.places = append(a.places, newPlace(inAllVersions, repo, nil))
 		}
 	}
+	// Remove old packages and plan directories from the cache.
 	return a, errors.Join(archive.Prune(a.sharedDir(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), archive.Prune(a.plansDir(), fs.DirEntry.IsDir))
 }
 
