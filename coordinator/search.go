@@ -67,11 +67,11 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 		return c.filesBroughtIn(ctx, *q.BroughtBy, q.After)
 	}
 	if q.Keys == nil {
-		named, err := search.Parse(q.Named)
+		query, err := search.Parse(q.Named)
 		if err != nil {
 			return nil, bus.Errorf(bus.KindInvalid, "%v", err)
 		}
-		return named.Items(ctx, c.store)
+		return query.Items(ctx, c.store)
 	}
 	if !slices.Contains(bus.ItemKinds(), q.Kind) || len(q.Keys.Parties) > search.MaxKeys {
 		return nil, bus.Errorf(bus.KindInvalid, "expected one of the kinds %v, and at most %d keys", bus.ItemKinds(), search.MaxKeys)

@@ -51,7 +51,7 @@ func Run(ctx context.Context, s settings.BusHost) error {
 		return err
 	}
 	connect := p.Bus(bus.Follower.Role, bus.Follower.Name)
-	report := p.Expect("policy")
+	setReadinessCheck := p.Expect("policy")
 	return p.Run(ctx, func(ctx context.Context, ready func()) (err error) {
 		if f.conn, err = connect(ctx, s.NATS); err != nil {
 			return err
@@ -63,7 +63,7 @@ func Run(ctx context.Context, s settings.BusHost) error {
 		}
 		defer f.reloader.Close()
 		return f.run(ctx, func(fault error) {
-			report(func(context.Context) error { return fault })
+			setReadinessCheck(func(context.Context) error { return fault })
 			ready()
 		})
 	})

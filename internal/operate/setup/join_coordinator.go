@@ -26,22 +26,22 @@ type furtherCoordinator struct {
 	layout  Installation       // the installation that init would create here; it supplies paths and defaults
 }
 
-func planCoordinator(ctx context.Context, g joiner) (m rolePlan, err error) {
-	c := furtherCoordinator{joiner: g}
+func planCoordinator(ctx context.Context, j joiner) (plan rolePlan, err error) {
+	c := furtherCoordinator{joiner: j}
 	if err := c.checkPlace(); err != nil {
-		return m, err
+		return plan, err
 	}
 	if err := c.useInvitationSecrets(ctx); err != nil {
-		return m, failure.Advise(err, "nothing was changed")
+		return plan, failure.Advise(err, "nothing was changed")
 	}
-	a := Answers{HSM: NoHSM, Address: cmp.Or(g.options.Address, loopback), Bus: g.invitation.Bus, Database: c.secrets.Database.Address}
+	a := Answers{HSM: NoHSM, Address: cmp.Or(j.options.Address, loopback), Bus: j.invitation.Bus, Database: c.secrets.Database.Address}
 	if err := checkAddress(a.Address); err != nil {
-		return m, failure.New(failure.Usage, err)
+		return plan, failure.New(failure.Usage, err)
 	}
 	if a.Ports, err = freePorts(ctx, a.Address); err != nil {
-		return m, err
+		return plan, err
 	}
-	c.layout = Installation{Place: g.Place, Answers: a}
+	c.layout = Installation{Place: j.Place, Answers: a}
 	return c.buildPlan()
 }
 
@@ -75,18 +75,18 @@ func (c furtherCoordinator) buildPlan() (rolePlan, error) {
 	if err != nil {
 		return rolePlan{}, err
 	}
-	m := rolePlan{settings: c.settingsFile(), request: c.request, update: c.update}
-	m.Services = c.layout.services()
-	m.Directories = c.databaseDirectories()
+	plan := rolePlan{settings: c.settingsFile(), request: c.request, update: c.update}
+	plan.Services = c.layout.services()
+	plan.Directories = c.databaseDirectories()
 	if !c.System() {
-		m.Directories = append(m.Directories, Directory{c.state(coordinatorName), privateDir})
+		plan.Directories = append(plan.Directories, Directory{c.state(coordinatorName), privateDir})
 	}
-	m.Files = append(c.coordinatorKeys(fixed(c.secrets.LogKey)), c.secrets.Database.files(c.Place)...)
+	plan.Files = append(c.coordinatorKeys(fixed(c.secrets.LogKey)), c.secrets.Database.files(c.Place)...)
 	for _, p := range []part{c.part(coordinatorName, s.Listen, s), c.layout.dashboard()} {
-		m.Files = append(m.Files, File{p.file, "settings of " + p.program, public, p.encode})
-		m.processes = append(m.processes, p.process())
+		plan.Files = append(plan.Files, File{p.file, "settings of " + p.program, public, p.encode})
+		plan.processes = append(plan.processes, p.process())
 	}
-	return m, nil
+	return plan, nil
 }
 
 // settings returns the inviting coordinator's settings, with this machine's name, files and

@@ -81,12 +81,12 @@ func (f File) Compressed(r *http.Request) (File, error) {
 // wildcard * is ignored.
 func AcceptsGzip(header string) bool {
 	for item := range strings.SplitSeq(header, ",") {
-		coding, weight, weighed := strings.Cut(item, ";")
+		coding, weight, hasWeight := strings.Cut(item, ";")
 		if !strings.EqualFold(strings.TrimSpace(coding), "gzip") {
 			continue
 		}
 		q, err := strconv.ParseFloat(strings.TrimPrefix(strings.ReplaceAll(weight, " ", ""), "q="), 64)
-		return !weighed || err == nil && q > 0
+		return !hasWeight || err == nil && q > 0
 	}
 	return false
 }

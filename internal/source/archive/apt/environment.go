@@ -99,19 +99,19 @@ func (a *Catalog) environmentOf(packages []*binary) (*Environment, error) {
 	var files []archive.File
 	for _, b := range packages {
 		x := b.list.index
-		number := slices.Index(indexes, x)
-		if number < 0 {
-			number = len(indexes)
+		position := slices.Index(indexes, x)
+		if position < 0 {
+			position = len(indexes)
 			indexes = append(indexes, x)
 			files = append(files, x.release)
 			e.List.Indexes = append(e.List.Indexes, buildenv.Index{Archive: x.archive.Name, Release: x.release.File, Snapshot: x.snapshot})
 		}
-		if named := &e.List.Indexes[number].Lists; !slices.Contains(*named, b.list.PackageList) {
-			*named = append(*named, b.list.PackageList)
+		if lists := &e.List.Indexes[position].Lists; !slices.Contains(*lists, b.list.PackageList) {
+			*lists = append(*lists, b.list.PackageList)
 			files = append(files, archive.File{File: b.list.File, Path: b.list.path})
 		}
 		e.List.Packages = append(e.List.Packages, buildenv.Package{
-			Name: b.name, Version: b.version, Architecture: b.architecture, Index: number,
+			Name: b.name, Version: b.version, Architecture: b.architecture, Index: position,
 			Path: b.path, File: buildenv.File{SHA256: b.sha256, Size: b.size},
 		})
 	}
