@@ -48,9 +48,9 @@ func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held,
 	if state != operational {
 		return nil, d.stateError(state)
 	}
-	// Reading the device's ID requires the device's administrator. The user is sure to have
-	// that passphrase only if it is in the sealed file, which holds all administrative
-	// passphrases.
+	// Check that this is the expected device. Reading its ID requires the passphrase of the
+	// device's administrator. The person who runs this command is sure to have that only if
+	// it is in the sealed file, which holds all administrative passphrases.
 	if d.isSealed() {
 		if err := d.checkExpected(ctx); err != nil {
 			return nil, err

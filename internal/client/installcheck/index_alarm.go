@@ -22,9 +22,9 @@ const (
 
 func (r *repository) alarmPath(id string) string { return r.path(filepath.Join(alarmsDir, id)) }
 
-// raiseAlarm stores the reason for refusing an index. It does so even if the evidence was
-// only unavailable, because an attacker with a stolen key can cause that too. But such a
-// reason does not replace an existing alarm.
+// raiseAlarm stores the reason for refusing an index. It does so even for a reason that
+// looks harmless, such as unavailable evidence, because an attacker with a stolen key can
+// cause that too. But only a suspicious reason replaces an existing alarm.
 func (r *repository) raiseAlarm(x *source, reason error) {
 	alarm := fmt.Errorf("at %v, the index of %s did not verify: %w", attest.At(r.machine.Now()), x.Title, reason)
 	switch {

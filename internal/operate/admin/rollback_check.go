@@ -16,8 +16,8 @@ import (
 // signer's verdict on the next version of each index.
 func (r *rollback) check(ctx context.Context) error {
 	for _, x := range r.indexes {
-		// A stolen key stops a whole release, so do not suggest rolling back the other
-		// index alone.
+		// A stolen key affects all files of a release, so do not suggest rolling back the
+		// other index alone.
 		if err := x.checkNotStopped(ctx); err != nil {
 			return err
 		}

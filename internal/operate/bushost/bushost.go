@@ -82,7 +82,8 @@ func serverFindings(conn *bus.Conn) func(context.Context) []health.Finding {
 	})
 	return func(ctx context.Context) []health.Finding {
 		findings := recent.Findings(ctx)
-		// Checking only means that no result exists yet, but its level is Stopped.
+		// The placeholder health.Checking means that no result exists yet. Omit it, because
+		// its level, Stopped, would look like an outage.
 		if slices.Contains(findings, health.Checking) {
 			return nil
 		}

@@ -58,6 +58,9 @@ func (c furtherCoordinator) checkPlace() error {
 	return osfile.IgnoreMissing(err)
 }
 
+// useInvitationSecrets takes the log's key and the database access from the invitation, and
+// checks that access. An invitation may lack them if this machine already has a join
+// request from an earlier run.
 func (c *furtherCoordinator) useInvitationSecrets(ctx context.Context) error {
 	switch {
 	case c.invitation.Coordinator != nil:
@@ -154,6 +157,8 @@ func (c furtherCoordinator) update(ctx context.Context) ([]fileContent, error) {
 	return contents, dashboard.err
 }
 
+// followAddress applies --address, if given, to the dashboard's listen address and, unless
+// a proxy is in use, to the coordinator's public URL. It keeps the dashboard's port.
 func (c furtherCoordinator) followAddress(coordinator, dashboard *settingsFile) {
 	_, port, err := net.SplitHostPort(dashboard.get("listen"))
 	if err != nil || c.options.Address == "" {

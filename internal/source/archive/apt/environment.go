@@ -42,10 +42,11 @@ func DSCEnvironment(ctx context.Context, c archive.Config, dsc []byte, packages 
 	return e, failure.Advise(err, "--no-environment builds with what the rebuilders have installed")
 }
 
-// Environment returns the build environment for the source package that dsc describes. If
-// the archives' preferred source of that name and version has exactly this .dsc, the
-// packages are chosen as Debian's builders would choose them for its archive. Otherwise
-// they are chosen from all archives.
+// Environment returns the build environment for the source package that dsc describes.
+//
+// If one of the archives has exactly this .dsc as the preferred source of its name and
+// version, the dependencies are chosen as Debian's builders would choose them for that
+// archive. Otherwise they are chosen from all archives.
 func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environment, error) {
 	described, err := packaging.ReadDSC(dsc)
 	if err != nil {
