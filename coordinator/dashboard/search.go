@@ -71,8 +71,8 @@ func readQuery(text string) (query string, kind queryKind) {
 	joined := strings.NewReplacer(" ", "", ":", "", "\n", "", "\r", "", "\t", "").Replace(strings.ToLower(text))
 	joined = strings.TrimPrefix(strings.TrimPrefix(joined, "sha256"), "0x")
 	const fingerprintDigits = 40
-	switch hex := strings.Trim(joined, "0123456789abcdef") == ""; {
-	case hex && len(joined) == fingerprintDigits:
+	switch isHex := strings.Trim(joined, "0123456789abcdef") == ""; {
+	case isHex && len(joined) == fingerprintDigits:
 		return strings.ToUpper(joined), queryFingerprint
 	case strings.Trim(text, "0123456789") == "" && len(text) < search.ShortDigits:
 		return text, queryNumber
@@ -85,11 +85,11 @@ func readQuery(text string) (query string, kind queryKind) {
 // terminal.
 func digestOf(text string) string {
 	const digestDigits = 64
-	apart := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	// Join consecutive hexadecimal words until they have the length of a digest. Start over
 	// after any other word, or if they get too long.
 	digits := ""
-	for word := range strings.FieldsFuncSeq(strings.ToLower(text), apart) {
+	for word := range strings.FieldsFuncSeq(strings.ToLower(text), isSeparator) {
 		digits += word
 		if len(digits) > digestDigits {
 			digits = word

@@ -21,11 +21,11 @@ import (
 // (see [query.OutdatedLift]). A renewal names only that withdrawal, so all other
 // withdrawals of the same files stay in force.
 func (c Client) newRenewal(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest, reason string) (*lift, error) {
-	first, _, err := findOutdatedLift(ctx, conn, newest, withdrawal)
-	if err != nil || first == nil {
+	outdated, _, err := findOutdatedLift(ctx, conn, newest, withdrawal)
+	if err != nil || outdated == nil {
 		return nil, err
 	}
-	if err := c.showRenewed(first); err != nil {
+	if err := c.showRenewed(outdated); err != nil {
 		return nil, err
 	}
 	a, err := newApproval(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{withdrawal}, Reason: reason, At: attest.At(time.Now())})
@@ -38,28 +38,28 @@ func (c Client) reviewRenewal(ctx context.Context, conn *bus.Conn, newest *polic
 	if len(a.Digests) != 1 {
 		return nil, nil
 	}
-	first, logged, err := findOutdatedLift(ctx, conn, newest, a.Digests[0])
-	if err != nil || first == nil {
+	outdated, logged, err := findOutdatedLift(ctx, conn, newest, a.Digests[0])
+	if err != nil || outdated == nil {
 		return nil, err
 	}
 	if hasStatement(logged, a.Envelope) {
 		return nil, failure.Advise(fmt.Errorf("%s is in the log already, so further signatures have no effect", file),
 			"to renew the lift, run `%s`", c.Invocation.Here("withdraw", "lift", a.Digests[0].String(), "--reason", "renewed", "--key", "KEY"))
 	}
-	if err := c.showRenewed(first); err != nil {
+	if err := c.showRenewed(outdated); err != nil {
 		return nil, err
 	}
 	c.Note("the reason that others signed: %s", a.Reason)
 	return &lift{approval: a}, nil
 }
 
-func (c Client) showRenewed(first *query.OutdatedLift) error {
+func (c Client) showRenewed(outdated *query.OutdatedLift) error {
 	var names []string
-	for _, key := range first.By {
+	for _, key := range outdated.By {
 		names = append(names, key.Name())
 	}
-	c.Note("this renews the lift by %s at %v, for machines that missed it: %s", words.And(names), first.At, first.Reason)
-	return c.showLifted(first.Withdrawal)
+	c.Note("this renews the lift by %s at %v, for machines that missed it: %s", words.And(names), outdated.At, outdated.Reason)
+	return c.showLifted(outdated.Withdrawal)
 }
 
 // findOutdatedLift returns the outdated lift of a withdrawal, or nil, and the logged approvals that it has searched.

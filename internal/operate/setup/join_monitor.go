@@ -44,29 +44,29 @@ type monitorInstall struct {
 	webhook    []byte
 }
 
-func planMonitor(ctx context.Context, g joiner) (m rolePlan, err error) {
+func planMonitor(ctx context.Context, g joiner) (none rolePlan, err error) {
 	if osfile.NameExists(g.Public(monitorSettings)) && !osfile.NameExists(g.Private(monitorName, seedFile)) {
-		return m, failure.Advise(failure.Usagef("%s has a monitor that reprosign join did not create", g.Public("")), "choose a directory for a second monitor with --dir")
+		return none, failure.Advise(failure.Usagef("%s has a monitor that reprosign join did not create", g.Public("")), "choose a directory for a second monitor with --dir")
 	}
 	o := g.options.Monitor
-	w := monitorInstall{joiner: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}
-	if len(w.dashboards) == 0 && !osfile.NameExists(g.Public(monitorSettings)) {
-		return m, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; pass --dashboard URL")
+	install := monitorInstall{joiner: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}
+	if len(install.dashboards) == 0 && !osfile.NameExists(g.Public(monitorSettings)) {
+		return none, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; pass --dashboard URL")
 	}
-	if err := checkSources("--dashboard", w.dashboards); err != nil {
-		return m, err
+	if err := checkSources("--dashboard", install.dashboards); err != nil {
+		return none, err
 	}
 	if err := checkSources("--hsm-count", o.HSMCounts); err != nil {
-		return m, err
+		return none, err
 	}
-	if w.webhook, err = readWebhook(o.Webhook); err != nil {
-		return m, err
+	if install.webhook, err = readWebhook(o.Webhook); err != nil {
+		return none, err
 	}
 	port, err := freePort(ctx, loopback, monitorPort)
 	if err != nil {
-		return m, err
+		return none, err
 	}
-	return w.buildPlan(net.JoinHostPort(loopback, strconv.Itoa(port))), nil
+	return install.buildPlan(net.JoinHostPort(loopback, strconv.Itoa(port))), nil
 }
 
 func commaList(list string) []string {
