@@ -42,7 +42,7 @@ type Search struct {
 // StateOf returns the state of a match as templates need it.
 func (Search) StateOf(m bus.Match) coordinator.State { return coordinator.State(m.State) }
 
-// queryKind is what a search is for.
+// queryKind is the form of a search query, which determines where it is looked up.
 type queryKind int
 
 const (

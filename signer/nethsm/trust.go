@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Trust says how the device proves its identity. The zero value trusts nothing and is refused; [ParseTrust] makes one.
-// It is a [encoding.TextUnmarshaler], so that a configuration file holds its text.
+// Trust says how the client verifies a NetHSM's identity. Use [ParseTrust] to make one; the
+// zero value trusts nothing and is refused. Trust implements [encoding.TextUnmarshaler] for
+// use in configuration files.
 type Trust struct {
 	kind trustKind
 	pins [][sha256.Size]byte

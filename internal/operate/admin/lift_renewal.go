@@ -53,6 +53,7 @@ func (c Client) reviewRenewal(ctx context.Context, conn *bus.Conn, newest *polic
 	return &lift{approval: a}, nil
 }
 
+// showRenewed shows the user the lift that is being renewed, and its withdrawal.
 func (c Client) showRenewed(outdated *query.OutdatedLift) error {
 	var names []string
 	for _, key := range outdated.By {
@@ -65,6 +66,7 @@ func (c Client) showRenewed(outdated *query.OutdatedLift) error {
 // findOutdatedLift returns the outdated lift of a withdrawal, or nil, and the logged approvals that it has searched.
 func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest) (*query.OutdatedLift, []*attest.Envelope, error) {
 	inForce, err := fetchWithdrawable(ctx, conn, query.Target{Digest: withdrawal})
+	// A withdrawal that is still in force has no lift to renew.
 	if err != nil || len(inForce.Withdrawals) > 0 || len(newest.Suites) == 0 {
 		return nil, nil, err
 	}

@@ -30,12 +30,13 @@ const (
 // setting unchanged.
 type MonitorOptions struct {
 	Dashboards []string // URLs, in addition to the URL in the invitation
-	HSMCounts  []string // URLs of the signers' metrics
+	HSMCounts  []string // URLs of the signers' metrics, which count the HSM's signatures
 	Webhook    string   // file with the URL to which alarms are posted
 }
 
 // monitorInstall plans the installation of a monitor, a process that reads the log from the
-// dashboards and raises alarms.
+// dashboards and raises alarms. hsmCount is [MonitorOptions].HSMCounts joined by commas,
+// and webhook is the content of the webhook file, or nil.
 type monitorInstall struct {
 	joiner
 
@@ -44,6 +45,7 @@ type monitorInstall struct {
 	webhook    []byte
 }
 
+// planMonitor checks the monitor's options, and returns the files and services to install.
 func planMonitor(ctx context.Context, g joiner) (none rolePlan, err error) {
 	if osfile.NameExists(g.Public(monitorSettings)) && !osfile.NameExists(g.Private(monitorName, seedFile)) {
 		return none, failure.Advise(failure.Usagef("%s has a monitor that reprosign join did not create", g.Public("")), "choose a directory for a second monitor with --dir")
@@ -144,6 +146,7 @@ func (w monitorInstall) buildPlan(metrics string) rolePlan {
 	}
 }
 
+// request returns the monitor's join request, with its name and its public key for the bus.
 func (w monitorInstall) request() (policydiff.JoinRequest, error) {
 	nkey, err := publicSeed(w.Private(monitorName, seedFile))
 	return policydiff.JoinRequest{Name: w.options.Name, NATS: nkey}, err

@@ -11,15 +11,15 @@ import (
 )
 
 // History is the view of the log against which the signer checks the packages of an index.
-// A release is stopped if it may no longer be used despite its decision, for example
-// because it depends on a stolen key. apt checks only the signature of the index, so the
-// index must not list a package on the strength of a stopped release.
+// A release is stopped if it may no longer be used although the signer has decided to sign
+// it, for example because it depends on a stolen key. apt checks only the signature of the
+// index, so the index must not list a package whose releases are all stopped.
 type History struct{ *translog.Follower }
 
 var _ coverage.Stops = History{}
 
-// Stopped returns an error if releases in suite have decided the named file, and all of
-// them are stopped. It does not check for withdrawals.
+// Stopped returns an error if the named file is in the decisions of one or more releases in
+// suite, and all of these releases are stopped. It does not check for withdrawals.
 //
 // The log does not record who voted for a release. So an unsigned file is stopped if it
 // might depend on a stolen key, or if the rules for Git tags no longer admit it. A signed
