@@ -32,7 +32,7 @@ const topicOffered Topic = "offered"
 // recordOffered records the package versions of each newly signed index, and deletes the
 // records of indexes that are no longer in the policy.
 func (c *Coordinator) recordOffered(ctx context.Context) error {
-	noted, err := c.store.OfferedIndexes(ctx)
+	recorded, err := c.store.OfferedIndexes(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (c *Coordinator) recordOffered(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, old := range noted {
+	for _, old := range recorded {
 		if slices.ContainsFunc(current, func(x currentIndex) bool { return x.Suite == old.Suite && x.Index == old.Name }) {
 			continue
 		}
@@ -50,7 +50,7 @@ func (c *Coordinator) recordOffered(ctx context.Context) error {
 	}
 	for _, x := range current {
 		signed := standing.Index{Suite: x.Suite, Name: x.Index, Decision: x.decision}
-		if slices.Contains(noted, signed) {
+		if slices.Contains(recorded, signed) {
 			continue
 		}
 		files, err := c.readOffered(ctx, x)

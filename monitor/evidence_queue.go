@@ -187,7 +187,7 @@ func (w *watch) auditExpiries(ctx context.Context) {
 	}
 	w.auditExemptions()
 	p, soon := w.auditor.follower.Chain().Newest(), w.time().Add(w.patience.Expiry)
-	var ending []string
+	var expiring []string
 	if p.Expires <= soon {
 		cause := fmt.Sprint(p.Serial)
 		w.resolveKind(PolicyExpires, cause)
@@ -197,7 +197,7 @@ func (w *watch) auditExpiries(ctx context.Context) {
 	}
 	checkKeyExpiry := func(cause string, until attest.Time, format string, args ...any) {
 		if until <= soon {
-			ending = append(ending, cause)
+			expiring = append(expiring, cause)
 			w.raiseStanding(alarm(KeyExpires, cause, format, args...))
 		}
 	}
@@ -209,13 +209,13 @@ func (w *watch) auditExpiries(ctx context.Context) {
 			cause := "certificate " + c.Fingerprint
 			switch until, ends, err := w.certificateEnd(ctx, c.Fingerprint); {
 			case err != nil: // keep any standing alarm about it
-				ending = append(ending, cause)
+				expiring = append(expiring, cause)
 			case ends:
 				checkKeyExpiry(cause, until, "certificate %s of suite %s expires at %v", c.Fingerprint, p.Suites[i].Name, until)
 			}
 		}
 	}
-	w.resolveKind(KeyExpires, ending...)
+	w.resolveKind(KeyExpires, expiring...)
 }
 
 // certificateEnd downloads the certificate with the given fingerprint, and returns the

@@ -89,9 +89,9 @@ func (c Command) explainTextArgument(err error) error {
 		return nil
 	}
 	file := c.Args[0]
-	otherText := want == policyArgument && strings.HasSuffix(file, ".toml") ||
+	isWrongTextFile := want == policyArgument && strings.HasSuffix(file, ".toml") ||
 		want == evidenceArgument && errors.Is(err, verify.ErrNotBundle) && !strings.HasSuffix(file, evidenceSuffix)
-	if !isDir(file) && !otherText {
+	if !isDir(file) && !isWrongTextFile {
 		return nil
 	}
 	return failure.Advise(err, "%s", want.advice)
@@ -172,9 +172,9 @@ func (c Command) explainDamagedDocument(err error) error {
 
 // explainDocument recognizes a first argument that reprosign has written for another command or flag.
 func (c Command) explainDocument(err error) error {
-	signs := c.Path == "reprosign sign"
+	readsApproval := c.Path == "reprosign sign"
 	readsPolicy := c.Path == "reprosign policy edit" || textArguments[c.Path] == policyArgument
-	if !signs && !readsPolicy || len(c.Args) == 0 || !isRegular(c.Args[0]) || len(failure.Advice(err)) > 0 {
+	if !readsApproval && !readsPolicy || len(c.Args) == 0 || !isRegular(c.Args[0]) || len(failure.Advice(err)) > 0 {
 		return nil
 	}
 	file := c.Args[0]
@@ -190,7 +190,7 @@ func (c Command) explainDocument(err error) error {
 	switch {
 	case !recognized:
 		return nil
-	case signs && kind != admin.ApprovalDocument:
+	case readsApproval && kind != admin.ApprovalDocument:
 		err = replaceMessage(err, "%s is for the admins to sign, but it is not an approval of a file or a tag", file)
 	case readsPolicy && kind != admin.PolicyDocument:
 		err = replaceMessage(err, "%s is for the admins or approvers to sign, but it is not a policy", file)

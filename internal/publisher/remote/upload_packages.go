@@ -55,7 +55,7 @@ func (c *Copy) UploadPackages(ctx context.Context, listed map[string]attest.Dige
 // addIfNew adds the package name and its twin to files, unless the package is a stand-in or
 // is not in Dir. If the package is new, it must have the digest listed, and its signature
 // is added too.
-func (c *Copy) addIfNew(files localFiles, name string, listed attest.Digest) error {
+func (c *Copy) addIfNew(files localFiles, name string, listedDigest attest.Digest) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
@@ -71,8 +71,8 @@ func (c *Copy) addIfNew(files localFiles, name string, listed attest.Digest) err
 	if c.record.confirms(name, digest) {
 		return nil
 	}
-	if digest != listed {
-		return fmt.Errorf("refusing to upload %s to %s: it has the SHA-256 %s, but the index lists %s", name, c.address, digest, listed)
+	if digest != listedDigest {
+		return fmt.Errorf("refusing to upload %s to %s: it has the SHA-256 %s, but the index lists %s", name, c.address, digest, listedDigest)
 	}
 	if signature := name + ".sig"; osfile.Exists(c.path(signature)) {
 		return c.addFile(files, signature)

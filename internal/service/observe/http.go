@@ -103,8 +103,8 @@ func ServeHTTP(ctx context.Context, server *http.Server, listener net.Listener, 
 	if err != nil {
 		err = errors.Join(err, server.Close())
 	}
-	if served := <-ended; !errors.Is(served, http.ErrServerClosed) {
-		err = errors.Join(err, served)
+	if serveErr := <-ended; !errors.Is(serveErr, http.ErrServerClosed) {
+		err = errors.Join(err, serveErr)
 	}
 	return err
 }
