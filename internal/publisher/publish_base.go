@@ -195,12 +195,12 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 
 // checkUnknown handles an index x that the coordinators do not know. It returns an error if
 // x belongs to another repository, and otherwise ifOwn, which may be nil.
-func (b *base) checkUnknown(ctx context.Context, x *Index, ifOwn error) error {
+func (b *base) checkUnknown(ctx context.Context, x *Index, errIfSameRepo error) error {
 	listed, err := x.readEntries()
 	if err != nil {
-		return ifOwn // The run reports the damage when it reads the lists.
+		return errIfSameRepo // The run reports the damage when it reads the lists.
 	}
-	return cmp.Or(b.checkSameRepository(ctx, listed), ifOwn)
+	return cmp.Or(b.checkSameRepository(ctx, listed), errIfSameRepo)
 }
 
 // stalef returns a refusal that wraps [ErrStale].

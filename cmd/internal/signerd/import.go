@@ -37,7 +37,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 	if s.NetHSM.URL == "" {
 		return errors.New("no NetHSM is configured: set nethsm.url; importing into a software device would only make another copy of the key")
 	}
-	c, err := netHSMDevice(s.NetHSM).config(slog.New(slog.NewTextHandler(stderr, nil)))
+	operatorConfig, err := netHSMDevice(s.NetHSM).config(slog.New(slog.NewTextHandler(stderr, nil)))
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 		return err
 	}
 	existing.Describe(stderr)
-	session, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
+	session, err := ceremony.Enter(ceremony.Users{Operator: operatorConfig, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
 		text, err := readPassphrase(ctx, i.AdminPassphrase, "admin-passphrase", "Passphrase of "+i.Admin+" on the device")
 		return parsePassphrase(text), err
 	}})

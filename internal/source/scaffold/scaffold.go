@@ -130,17 +130,17 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	hasKeyring := o.Keyring != Keyring{}
 	t := &tree{Source: s, keyring: o.Keyring, maintainer: o.Maintainer, wantsNfpm: o.Kind == nfpmKind}
 	// The built-in rules may refuse a tree that a command can build, such as a program with cgo.
-	p, refusal := s.readWithoutBuildFile(ctx)
-	if refusal == nil {
-		t.rules = p.Summary()
-		t.Name = cmp.Or(p.Name(), t.Name)
+	builtin, builtinErr := s.readWithoutBuildFile(ctx)
+	if builtinErr == nil {
+		t.rules = builtin.Summary()
+		t.Name = cmp.Or(builtin.Name(), t.Name)
 	}
 	t.procedure = readProcedure(t)
 	d, err := choose(t, o.Kind)
 	if err == nil && d == nil {
 		d, err = draftWithoutTemplate(t, o.Kind)
-		if refusal != nil {
-			err = refusal
+		if builtinErr != nil {
+			err = builtinErr
 		}
 	}
 	if err == nil && t.err == nil {
@@ -162,7 +162,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		return nil, failure.New(failure.Usage, err)
 	}
 	if d.kind == pythonKind {
-		d.lockPythonTools(t, p)
+		d.lockPythonTools(t, builtin)
 	}
 	if !usesGoreleaser(t) {
 		d.applyProcedure(t.procedure)
