@@ -156,8 +156,6 @@ func (s *Server) answer(c *call) reply {
 	}
 	s.writeCounts()
 	answer := c.method.handle(c)
-	// A real device stores a changed key as a whole, with its count of signatures. Signing,
-	// a POST, stores nothing.
 	if k := c.key(); c.changed && k != nil && c.r.Method != http.MethodPost {
 		k.unwritten = 0
 	}
