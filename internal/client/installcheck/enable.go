@@ -15,12 +15,13 @@ import (
 )
 
 // Enable installs hooks in the package manager that verify a repository's packages before
-// they are unpacked. trust has the policy that the user trusts. The settings may omit the
-// suite if only one suite fits.
+// they are unpacked. trust is the user's trust file, which has the signed policy to trust.
+// s may omit the suite if only one suite of that policy has an index for the package
+// manager.
 //
 // Enable fails before it stores any settings if the newest policy cannot meet them. It also
 // fails if it cannot get the repository's trust file and notices (the withdrawals and
-// exemptions of files), unless the settings only warn.
+// exemptions of files), unless s.Warn is set.
 //
 // If the name is already enabled, Enable replaces its settings, including the allowed
 // files. The machine keeps the policies, notices and keys that it has, so passing an older

@@ -37,9 +37,9 @@ type Inquiry struct {
 	Waiting func(d *Release, expected string)
 }
 
-// Release fetches the current status of known, and returns it as [DescribeFully] and
-// [Inquiry.Complete] describe it. If the diagnosis is pending, it first waits for an
-// expected vote, at most until q.Until.
+// Release fetches the current status of the release known, and describes it with
+// [DescribeFully] and [Inquiry.Complete]. If the diagnosis is pending, it first waits for
+// an expected vote, at most until q.Until.
 func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) {
 	if err := q.awaitDiagnosis(ctx, known); err != nil {
 		return nil, err

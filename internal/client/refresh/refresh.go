@@ -42,9 +42,9 @@ func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.T
 	return &Updater{dashboard, trusts}, nil
 }
 
-// Trusts downloads the dashboard's policies and returns two trusts. The first is trust
-// extended to the newest policy that follows from it, and the second is trust itself.
-// Callers must verify evidence with both.
+// Trusts downloads the dashboard's policies and returns two roots of trust: trust advanced
+// to the newest policy that follows from it, and trust itself. Callers must verify evidence
+// with both, so that it is valid with an updated trust file as well as with the user's own.
 func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) ([]evidence.Trust, error) {
 	policies, err := dashboard.Policies(ctx)
 	if err != nil {

@@ -30,6 +30,7 @@ func (x *indexRollback) hintOtherTool() {
 		x.Hint("with another tool, remove %s", listFiles(x.plan.Leaving))
 	}
 	for _, f := range x.plan.Returning {
+		// A file that belongs to no release cannot be downloaded with reprosign fetch.
 		if _, isRebuilt := x.facts.Releases[f.SHA256]; !isRebuilt {
 			x.Hint("with another tool, add %s", words.Plain(f.FileName))
 			continue
@@ -71,8 +72,9 @@ func (x *indexRollback) reportOffers() {
 	}
 }
 
-// hintGoingFurther prints, for each source, the command that rolls back its current
-// version. This helps a user who expected that, when there was nothing to roll back.
+// hintGoingFurther prints, for each source package, the command that rolls back its current
+// version. It is called if there was nothing to roll back, in case the user meant that
+// version.
 func (r *rollback) hintGoingFurther() {
 	var hinted []offer.Release
 	for _, x := range r.indexes {

@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 )
 
-// keyFile returns the file for a party's key: a new private key or, if held is not nil, the
-// OpenSSH public key of that key in ssh-agent. The path is the same in both cases, so
-// units, settings and backups need not distinguish them.
+// keyFile returns the file for a party's key, with the description what. If held is nil,
+// the file gets a new private key. Otherwise it gets the OpenSSH public key of held, a key
+// in ssh-agent. The path is the same in both cases, so systemd units, settings and backups
+// need not distinguish them.
 func keyFile(path, what string, held *sshagent.Key) File {
 	if held == nil {
 		return File{path, what, private, newKey(attest.Ed25519)}
@@ -49,7 +50,8 @@ func agentKey(flag, file, installed string) (*sshagent.Key, error) {
 	return held, nil
 }
 
-// useAgent sets o.heldKey and o.heldAdminKey to the keys in ssh-agent that given names.
+// useAgent sets o.heldKey and o.heldAdminKey to the ssh-agent keys that options.Key and
+// options.AdminKey select.
 func (o *Operator) useAgent(options JoinOptions) (err error) {
 	if o.heldKey, err = agentKey("--key", options.Key, o.Private(rebuilderName, "attestation.pem")); err != nil {
 		return err

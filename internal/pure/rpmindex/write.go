@@ -85,7 +85,7 @@ func sortLines(packages []Lines) ([]*listedPackage, error) {
 	return sorted, nil
 }
 
-// writeList writes and compresses the list at position list of [lists].
+// writeList writes and compresses the list that lists[listIndex] describes.
 func writeList(listIndex int, packages []*listedPackage) (Packed, error) {
 	form := lists[listIndex]
 	head := form.head(len(packages))

@@ -138,7 +138,7 @@ func (c *comparison) compareValues(place string, e edit, gained, lost []string) 
 	}{{added, "gains", gained}, {removed, "loses", lost}} {
 		switch {
 		case len(step.words) == 0:
-		case e.before.Len() == 0 || e.after.Len() == 0: // without a list a default applies
+		case e.before.Len() == 0 || e.after.Len() == 0: // an empty list stands for a default, so show both values
 			c.add(place, e.withKind(step.kind), e.fromTo())
 		default:
 			c.add(place, e.withKind(step.kind), e.member.name()+" "+step.verb+" "+strings.Join(step.words, ", "))
