@@ -27,7 +27,7 @@ const (
 // Chart is a stacked bar chart with the numbers that it shows.
 type Chart struct {
 	Title   string        `json:"title"`
-	Named   bool          `json:"-"` // the columns are not days; each is drawn as a row, so that its name has room
+	Named   bool          `json:"-"` // the columns have names instead of dates; each is drawn as a row, so that its name has room
 	Series  []ChartSeries `json:"series"`
 	Columns []ChartColumn `json:"columns"`
 }
@@ -87,8 +87,8 @@ func (c Chart) Empty() bool {
 	return true
 }
 
-// Busy returns the columns that are not 0, in reverse order, so that the newest day comes
-// first.
+// Busy returns the columns whose sum is above 0, in reverse order, so that the newest day
+// comes first.
 func (c Chart) Busy() []ChartColumn {
 	var busy []ChartColumn
 	for i := len(c.Columns) - 1; i >= 0; i-- {
@@ -103,7 +103,7 @@ func (c Chart) Busy() []ChartColumn {
 // draws them as rows.
 func (c Chart) Few() bool { return len(c.Busy()) <= fewDays }
 
-// Trimmed returns the chart without the columns at both ends that are 0.
+// Trimmed returns the chart without its leading and trailing empty columns.
 func (c Chart) Trimmed() Chart {
 	for len(c.Columns) > 0 && c.Columns[0].Sum() == 0 {
 		c.Columns = c.Columns[1:]
@@ -160,7 +160,7 @@ func (c Chart) Bars() []Bar {
 }
 
 // chartOfDays counts the packages of a suite by day and by the result of their newest
-// version, for the JSON.
+// version, for the JSON form of the page.
 func chartOfDays(counts []standing.Count, suite string, today time.Time) Chart {
 	var series []ChartSeries
 	for _, r := range results {

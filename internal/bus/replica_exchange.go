@@ -91,7 +91,7 @@ type exchange struct {
 // attempt is the part of an exchange's state that is reset when the request is resent.
 type attempt struct {
 	number     int
-	to         string // the addressee: a replica's name, anyAble, or "" for whichever replica gets the request
+	to         string // the addressee: a replica's name, anyAble for any healthy replica, or "" for any replica
 	searching  bool   // no replica has the request
 	misses     int    // consecutive probe replies that did not end the phase
 	unanswered int    // timer-driven probes since a healthy replica last replied
@@ -225,7 +225,7 @@ func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 		return nil, x.handleWatchReply(from, state)
 	case noResponders(m):
 		return nil, nats.ErrNoResponders
-	case from == "", x.attempt.to == "": // from an older replica, or the reply to the last resort
+	case from == "", x.attempt.to == "": // from an older replica, or the reply to the final attempt without an addressee
 		return m, nil
 	case unavailable:
 		x.failed = append(x.failed, from)

@@ -54,7 +54,7 @@ func (k *keys) describeOffer(o Offer) string {
 		sentences = append(sentences, "It also lists packages of the suite "+other+", which has its own rules.")
 	}
 	// Name the safeguards that the policy lacks, such as a second operator. The argument
-	// false leaves out witnesses.
+	// false keeps missing witnesses out of that list.
 	if missing := level.Lacks(&k.policy.Policy, false).Missing; len(missing) > 0 {
 		sentences = append(sentences, "The project's policy still lacks "+words.And(missing)+".")
 	}

@@ -100,8 +100,8 @@ func parseEach(args []string, parse func(string) (Target, error)) ([]Target, err
 	return targets, nil
 }
 
-// MayBeRelease reports whether Digest can be a release id. That is not so if it was
-// computed from a file, or belongs to an Item that is no release.
+// MayBeRelease reports whether Digest can be a release id. It cannot if it was computed
+// from a file, or belongs to an Item that is not a release.
 func (t Target) MayBeRelease() bool {
 	_, err := userfile.ParseDigest(t.Given)
 	return t.isRelease || t.Item == nil && (err == nil || t.query != search.Query{})

@@ -23,7 +23,7 @@ import (
 type Predecessor struct {
 	*repoindex.Release
 
-	Dir      string            // of the Release file
+	Dir      string            // the directory of the Release file
 	Packages []repoindex.Entry // each file once
 	// Fields are the fields that the publisher must set so that clients see no change. They
 	// always include Components.
@@ -104,8 +104,9 @@ func (p *Predecessor) HasOneComponent() bool {
 	return len(p.Components) <= 1 && isComponent(component) && !slices.ContainsFunc(p.Lists, isElsewhere)
 }
 
-// Succeed makes the next index replace p: under the index's own name, and under p's Suite
-// and Codename where these lead to the same distribution.
+// Succeed makes the next index the successor of p. It will replace p's directory below
+// dists, and the directories named after p's Suite and Codename if they serve the same
+// distribution.
 func (r *Repository) Succeed(p *Predecessor, now time.Time) {
 	r.change.Replaces = []string{r.name()}
 	for _, name := range []string{p.Suite, p.Codename} {

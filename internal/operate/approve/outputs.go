@@ -14,10 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// outputs are the paths of the files that [Sign] writes. Sign replaces a signature and
-// evidence that were made by an earlier approval, since a disk image may have the same name
-// every month. It does not replace those of a file that rebuilders have reproduced, unless
-// force is set.
+// outputs are the paths of the files that [Sign] writes for a file or tag that people have
+// approved instead of rebuilding it. Sign replaces the signature and evidence of an earlier
+// approval, since a disk image may have the same name every month. It does not replace
+// those of a file that rebuilders have reproduced, unless force is set.
 type outputs struct {
 	signature string // empty for a tag
 	evidence  string

@@ -88,8 +88,8 @@ func (u *update) repair(ctx context.Context) error {
 	if err := forEachConcurrently(ctx, u, "verifying evidence with the newest policy", u.dir.groupByInode(u.dir.present.sorted()), u.reverify); err != nil {
 		return err
 	}
-	// Look up each invalid file in the suites of the first index that lists it, and the
-	// remaining files in all suites.
+	// Look up the decisions for each invalid file in the suites of the first index that
+	// lists it. For files that no index lists, use the suites of all indexes.
 	names := slices.Sorted(maps.Keys(u.inventory.Indexes))
 	unassigned := maps.Clone(u.inventory.Invalid)
 	for _, name := range names {
@@ -140,6 +140,7 @@ func (u *update) reverify(ctx context.Context, files []attest.Digest) error {
 	return u.store(ctx, data, files)
 }
 
+// fetchAgain looks up the decisions of suites about files, and stores their evidence.
 func (u *update) fetchAgain(ctx context.Context, suites []string, files []attest.Digest) error {
 	found, err := u.lookUpDecisions(ctx, suites, files)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 )
 
 var (
+	// errAmbiguous is about a Python package index, and errNoRegistry about a Cargo mirror.
 	errAmbiguous  = errors.New("the index lists one file under two names, or two files under one name")
 	errNoRegistry = errors.New("the mirror does not serve the config.json of a sparse index")
 )

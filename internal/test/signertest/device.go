@@ -50,9 +50,9 @@ func Signatures(device *nethsmtest.Server) (n uint64) {
 	return n
 }
 
-// WithRSAKey changes to a new temporary directory, and writes signer.toml there, with
-// tables appended. The signer's soft device has the same RSA key under the ids boot and
-// alias.
+// WithRSAKey changes to a new temporary directory, and writes signer.toml there, with the
+// TOML text tables appended. The signer's soft device has the same RSA key under the ids
+// "boot" and "alias".
 func WithRSAKey(t *testing.T, tables string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
