@@ -8,8 +8,8 @@ import (
 
 // submitListed implements submit --listed. It requests rebuilds of the project's versions
 // that the signed indexes list.
-func (a *app) submitListed(ctx context.Context, s publisher.Source, after submitFlags) error {
-	c, err := a.publisherFor(&after)
+func (a *app) submitListed(ctx context.Context, s publisher.Source, flags submitFlags) error {
+	c, err := a.publisherFor(&flags)
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (a *app) submitListed(ctx context.Context, s publisher.Source, after submit
 	defer a.watchHealth(ctx, c.Conn)()
 	batch, failures := c.SubmitListed(ctx, s)
 	if len(batch.Releases) > 0 || len(failures) == 0 {
-		if err := a.followSubmitted(ctx, c, batch, after); err != nil {
+		if err := a.followSubmitted(ctx, c, batch, flags); err != nil {
 			failures = append(failures, err)
 		}
 	}

@@ -97,8 +97,8 @@ func (r *Repository) readFile(from string) (indexEntry, packaging.Description, e
 func (r *Repository) nameInPool(file PackageFile) (string, error) {
 	name := filepath.Base(file.Path)
 	stem := r.writer.stem(file.Description)
-	_, fromTag := tagpackage.Package(file.Description).FitsName(name) // the signer's decision names the file, so it must keep this name
-	if !fromTag && !strings.HasPrefix(name, stem+".") || !r.isPlainName(name) {
+	_, isTagName := tagpackage.Package(file.Description).FitsName(name) // the signer's decision names the file, so it must keep this name
+	if !isTagName && !strings.HasPrefix(name, stem+".") || !r.isPlainName(name) {
 		name = stem + file.Ending
 	}
 	if !r.isPlainName(name) {
