@@ -27,9 +27,9 @@ type Tile struct {
 // changed. It calls read to load stored tiles, which read returns in the requested order.
 type Grow func(old Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]byte, error)) (Tree, []Tile, error)
 
-// Seen holds the time at which witnesses cosigned a checkpoint, and the check of decisions
-// against that time. Witnesses are independent parties that confirm that the log has only
-// grown, and their signatures also serve as timestamps.
+// Seen holds the time at which witnesses cosigned a checkpoint, and a function that checks
+// decisions against that time. Witnesses are independent parties that confirm that the log
+// has only grown, and their signatures also serve as timestamps.
 type Seen struct {
 	// At is when a quorum of the witnesses had cosigned the checkpoint.
 	At attest.Time

@@ -22,7 +22,7 @@ type Votes struct {
 	Statements []*attest.Envelope `json:"statements"` // votes and failure statements
 }
 
-// maxStatements is the number of statements that a coordinator stores at most for one
+// maxStatements is the largest number of statements that a coordinator stores for one
 // release: 16 per rebuilder. A decision lists fewer.
 const maxStatements = 16 * policy.MaxRebuilders
 

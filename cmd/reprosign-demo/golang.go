@@ -68,7 +68,7 @@ func findGo(ctx context.Context) (string, error) {
 // flags of the rebuilders. That is nearly all the work of a build.
 func (d *demo) compileGoLibrary(ctx context.Context) error {
 	cache := filepath.Join(d.workspace.cache, goLibraryDir)
-	// Without the user's settings, which the rebuilders do not have either.
+	// Ignore the user's Go settings, because the rebuilders do not have them either.
 	_, err := commandOutput(ctx, "/", "env", "-i", "GOENV=off", "CGO_ENABLED=0", "GOGC=400", "GOCACHE="+cache, "GOTMPDIR="+d.workspace.work,
 		d.goCommand, "build", "-trimpath", "encoding/binary", "fmt")
 	if err != nil {

@@ -28,7 +28,7 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~-]{0,239}$`)
 
 // isPlainName reports whether a package can have this name. Only the version of an rpm can contain a caret.
 func (r *Repository) isPlainName(name string) bool {
-	// Only rpm has this property.
+	// The format is rpm, the only one whose signer reads the packages.
 	if r.format.SignerReadsPackages {
 		return rpmname.IsFileName(name)
 	}

@@ -22,8 +22,9 @@ const (
 	// stepSignature has the signature of repomd.xml. dnf and zypper fail while the two do
 	// not match, so this step directly precedes that of repomd.xml.
 	stepSignature
-	// stepLast has Release, repomd.xml and NAME.db, which reprosign publish reads, and the
-	// file [markerName]. They come last, so that the next run notices an incomplete upload.
+	// stepLast has Release, repomd.xml and NAME.db, which reprosign publish reads, and
+	// [markerName], which shows that the other files have Cache-Control headers. They come
+	// last, so that the next run notices an incomplete upload.
 	stepLast
 
 	stepCount

@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// Packages maps the paths of an index's packages whose quorum needed a stolen key to that
-// key. No index may list them, even if its rule or an exemption allows packages without a
-// decision.
+// Packages holds the packages of an index whose decision depended on a stolen key. It maps
+// the path of each package to that key. No index may list them, even if its rule or an
+// exemption allows packages without a decision.
 type Packages map[string]Cause
 
 // RefuseIn adds the stolen packages to the refusals of v, the verdict on an index, and
@@ -41,8 +41,8 @@ func (stolen Packages) RefuseIn(v *verdict.Verdict) {
 	v.Covered = min(v.Covered, v.Packages-v.Refused)
 }
 
-// CheckDecided returns an error if stolen is not empty. It is for an index that has already
-// been decided.
+// CheckDecided returns an error if stolen is not empty. It is for an index that the signer
+// has already decided to sign, and that [Packages.RefuseIn] therefore no longer affects.
 func (stolen Packages) CheckDecided() error {
 	if len(stolen) == 0 {
 		return nil
