@@ -29,9 +29,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// The explain methods in this file recognize a wrong file on the command line. Each returns
-// an improved error, or nil if it does not recognize the mistake.
-//
 // textArgument describes the first argument of a command that does not accept a binary file
 // there: the expected kind of argument, and the advice for a wrong one.
 type textArgument struct{ expected, advice string }
@@ -83,6 +80,9 @@ func (c Command) CheckFirstArgument() error {
 // explainTextArgument names the expected file if a command that reads a policy or evidence
 // was given a directory, a TOML file in place of a policy, or another file in place of
 // evidence.
+//
+// Like the other explain methods in this file, it returns an improved error, or nil if it
+// does not recognize the mistake.
 func (c Command) explainTextArgument(err error) error {
 	want := textArguments[c.Path]
 	if want != policyArgument && want != evidenceArgument || len(c.Args) == 0 || len(failure.Advice(err)) > 0 {
@@ -215,7 +215,7 @@ func (c Command) explainPublish(err error) error {
 	switch {
 	case !ok:
 		return nil
-	// The name is no argument, so it came from --remove, and need not exist.
+	// A name that is not among the arguments came from --remove, and need not exist.
 	case !slices.Contains(c.Args, given.File):
 		return failure.Advise(err, "--remove takes the name of a package's file in the repository, such as hello_1.0_amd64.deb")
 	case isDir(filepath.Join(given.File, "main")): // This is the pool of aptly or reprepro.

@@ -18,11 +18,12 @@ import (
 // that was not downloaded), and the copy's [record] does not confirm that the host has this
 // content. It is sent with its signature NAME.sig, if there is one, and with its twin (see
 // [Address.twinOf]), the second name that a bucket needs for a file with a + in its name.
-// Unless each new package has the listed digest, nothing is sent. A branch gets one commit,
-// which is repeated if the branch has moved.
+// If the host is a Git branch, the files go into one commit, which is made again if the
+// branch has moved meanwhile.
 //
-// If another job has meanwhile stored other content under one of these names, nothing is
-// sent, and the error matches [ErrChanged].
+// Nothing is sent if a new package does not have the listed digest. Nor is anything sent if
+// another job has meanwhile stored other content under one of these names; the error then
+// matches [ErrChanged].
 func (c *Copy) UploadPackages(ctx context.Context, listed map[string]attest.Digest) (sent int, err error) {
 	if err := c.loadRecord(ctx); err != nil {
 		return 0, err
@@ -53,8 +54,8 @@ func (c *Copy) UploadPackages(ctx context.Context, listed map[string]attest.Dige
 }
 
 // addIfNew adds the package name and its twin to files, unless the package is a stand-in or
-// is not in Dir. If the package is new, it must have the digest listed, and its signature
-// is added too.
+// is not in Dir. If the package is new, its digest must equal listedDigest, and its
+// signature is added too.
 func (c *Copy) addIfNew(files localFiles, name string, listedDigest attest.Digest) error {
 	if err := checkName(name); err != nil {
 		return err

@@ -16,12 +16,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Limits bound the nesting depth indirectly: either by Tokens, or by Line and Brackets
-// together. Zero means no limit.
+// Limits bound the nesting depth indirectly. Set either Tokens, or both Line and Brackets.
+// Zero means no limit.
 type Limits struct {
-	Tokens   int // without comments
-	Line     int // bytes
-	Brackets int // opening brackets and braces
+	Tokens   int // tokens in the text, not counting comments
+	Line     int // bytes in one line
+	Brackets int // opening brackets and braces in the text
 }
 
 // Parse checks text against limits and returns its syntax tree, in which aliases are not

@@ -15,8 +15,8 @@ import (
 // A backup has the real NetHSM's framing, so that a client can check it: backupMagic, a
 // version byte, a salt and encrypted fields, and from version 1 on an empty field and
 // backupTrailer. The content of the encrypted fields is specific to this simulator, and
-// their key has no slow derivation. So the simulator and a real device cannot restore each
-// other's backups.
+// their key is derived without a slow password hash. So the simulator and a real device
+// cannot restore each other's backups.
 const (
 	backupMagic   = "_NETHSM_BACKUP_"
 	backupTrailer = "_NETHSM_BACKUP_END_"
@@ -26,7 +26,7 @@ const (
 // appears in error messages.
 const (
 	fieldVersion   = "backup-version"
-	fieldDomainKey = "domain-key" // here the unlock passphrase's hash, which changes when the real field would
+	fieldDomainKey = "domain-key" // holds the unlock passphrase's hash in place of a domain key
 	fieldDeviceID  = "backup-device-id"
 	fieldStoreKey  = "backup-config-store-key"
 	fieldEntry     = "backup"
