@@ -30,16 +30,16 @@ const (
 // TilePath returns the path of the n-th tile of a level, relative to the log's URL. n counts
 // from 0. A partial tile has a width below [TileWidth].
 func TilePath(level int, n int64, width int) string {
-	l := entriesLevel
+	levelName := entriesLevel
 	if level != EntriesLevel {
-		l = strconv.Itoa(level)
+		levelName = strconv.Itoa(level)
 	}
 	path := fmt.Sprintf("%03d", n%1000)
 	for n >= 1000 {
 		n /= 1000
 		path = fmt.Sprintf("x%03d/%s", n%1000, path)
 	}
-	path = tilePrefix + l + "/" + path
+	path = tilePrefix + levelName + "/" + path
 	if width != TileWidth {
 		path += partialMarker + strconv.Itoa(width)
 	}

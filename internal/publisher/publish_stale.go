@@ -68,8 +68,8 @@ func (b *base) describeMissing() string {
 func (b *base) explainOutdated(ctx context.Context, refusal error, last *bus.IndexStatus) error {
 	if b.downloadLast(ctx, last) == nil { // If the download fails, the packages are not named.
 		// own maps the digests of the copy's packages to their file names.
-		own := ReadListed(b.path)
-		lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return own[attest.KeyOf(e.SHA256)] != "" })
+		listedInCopy := ReadListed(b.path)
+		lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return listedInCopy[attest.KeyOf(e.SHA256)] != "" })
 		if len(lacking) > 0 {
 			refusal = fmt.Errorf("%w; this copy lacks %s", refusal, summarizePackages(lacking))
 		}

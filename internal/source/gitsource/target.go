@@ -76,13 +76,13 @@ func ParseTarget(arg string) (Target, error) {
 
 // parseWithSubdirectory is [ParseTarget] without the checks of the tag.
 func parseWithSubdirectory(arg string) (Target, error) {
-	arg, below, hasMark := strings.Cut(arg, subdirectoryMark)
+	arg, subdirectory, hasMark := strings.Cut(arg, subdirectoryMark)
 	t, err := parseTarget(strings.TrimPrefix(arg, targetPrefix))
 	if err != nil {
 		return Target{}, err
 	}
 	if hasMark {
-		t.Subdirectory = path.Join(t.Subdirectory, below)
+		t.Subdirectory = path.Join(t.Subdirectory, subdirectory)
 	}
 	if hasMark || t.Subdirectory != "" {
 		if err := CheckSubdirectory(t.Subdirectory); err != nil {
