@@ -22,7 +22,8 @@ const (
 	// maxTilePath exceeds the length of every valid tile path.
 	maxTilePath = 64
 
-	tilePrefix    = "tile/"
+	tilePrefix = "tile/"
+	// entriesLevel is how a path spells [EntriesLevel].
 	entriesLevel  = "entries"
 	partialMarker = ".p/"
 )

@@ -85,6 +85,7 @@ func (w *Writer) RequestApproved(ctx context.Context, e *attest.Envelope, a atte
 // it cannot see entries that are not published yet.
 func checkSignable(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
 	var author, reason string
+	// The view covered_files lists the files that a withdrawal still applies to.
 	switch err := tx.QueryRow(ctx, `SELECT author, reason FROM covered_files WHERE sha256 = $1 AND role = 'admin' ORDER BY stored_at LIMIT 1`,
 		a.SHA256[:]).Scan(&author, &reason); {
 	case err == nil:
@@ -135,7 +136,9 @@ func (w *Writer) ApprovedStatus(ctx context.Context, approval attest.Digest) (*b
 	s := &bus.ApprovedStatus{Approval: approval}
 	err := w.txConfirmed(ctx, "reading approval "+approval.Short(), func(tx pgx.Tx) (bool, error) {
 		// An approval can share the signature of an earlier approval of the same bytes.
-		// signed_under is then that approval's decision, and s.Earlier its digest.
+		// signed_under is then that approval's decision, and s.Earlier its digest. The
+		// boolean result makes txConfirmed wait for the standbys once the approval is no
+		// longer waiting.
 		err := tx.QueryRow(ctx, `
 			SELECT CASE WHEN w.approval IS NULL THEN p.state ELSE 'refused' END, COALESCE(`+withdrawnBecause+`, p.reason),
 			       i.index, NULLIF(d.approval, p.approval)

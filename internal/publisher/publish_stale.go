@@ -67,7 +67,6 @@ func (b *base) describeMissing() string {
 // last signed index. It names the packages that the copy lacks, and adds advice.
 func (b *base) explainOutdated(ctx context.Context, refusal error, last *bus.IndexStatus) error {
 	if b.downloadLast(ctx, last) == nil { // If the download fails, the packages are not named.
-		// own maps the digests of the copy's packages to their file names.
 		listedInCopy := ReadListed(b.path)
 		lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return listedInCopy[attest.KeyOf(e.SHA256)] != "" })
 		if len(lacking) > 0 {

@@ -57,15 +57,17 @@ var archlinuxParameters = map[string]parameter{
 }
 
 const (
+	// makepkgOption matches one element of BUILDENV or OPTIONS, such as "!strip".
 	makepkgOption = `!?[a-z0-9_-]+`
-	ownDirectory  = `(?:/[A-Za-z0-9@_+~][A-Za-z0-9@._+~-]*)+`
+	// ownDirectory matches an absolute path in which no component begins with "." or "-".
+	ownDirectory = `(?:/[A-Za-z0-9@_+~][A-Za-z0-9@._+~-]*)+`
 
 	pkgbuildName = "PKGBUILD"
 	// makepkgConfig is the name of the generated makepkg.conf among the inputs. No source
 	// can have this name.
 	makepkgConfig = ".makepkg.conf"
 
-	// Directories of devtools, besides /build.
+	// The directories in which devtools builds. It also uses /build, which is buildPath.
 	devtoolsStart    = "/startdir"
 	devtoolsSources  = "/srcdest"
 	devtoolsPackages = "/pkgdest"

@@ -14,7 +14,8 @@ type Signature struct {
 	Certificate string        // fingerprint
 	SHA256      attest.Digest // the digest that identifies the signature in the log
 
-	// Both are zero for Secure Boot, where firmware ignores all dates.
+	// created is the signature's date, and by is its issuer. Both are zero for Secure Boot,
+	// where firmware ignores all dates.
 	created time.Time
 	by      *openpgp.Certificate
 }
@@ -52,8 +53,8 @@ func (f *File) Signatures() ([]Signature, error) {
 	return append(others, secureBoot...), err
 }
 
-// indexPackets returns the OpenPGP signatures over an index, including those by its second
-// certificate, if any.
+// indexPackets returns the OpenPGP signatures over a repository index. If two certificates
+// have signed the index, it returns the signatures of both.
 func indexPackets(b *evidence.IndexBundle) (packets [][]byte) {
 	for _, s := range b.Signatures {
 		packets = append(packets, s.Signature)

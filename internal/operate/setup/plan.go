@@ -74,9 +74,9 @@ type Directory struct {
 
 // Service is a process of an installation.
 type Service struct {
-	Name      string   // as the log of `reprosign run` calls it
-	Unit      string   // of systemd
-	Addresses []string // on which it listens
+	Name      string   // its name in the log of `reprosign run`
+	Unit      string   // its systemd unit
+	Addresses []string // the addresses on which it listens
 }
 
 // Template returns the name of the unit file, which for an instantiated unit is its

@@ -23,11 +23,13 @@ type plan struct {
 	installs []install
 	removals []string // names of packages
 	// parseErr is the reason why installs and removals are incomplete, or nil. The settings
-	// are still valid, so the hook can check for a forged index, which is the likely cause.
+	// are still valid, so the hook can first check whether a repository's index is forged,
+	// which is the likely cause.
 	parseErr error
 }
 
-// identity is how apt names a package. apt takes these values from a list, not from the package's file.
+// identity is how apt names a package. apt takes these values from a repository's package
+// list, not from the package's file.
 type identity struct{ name, version, architecture string }
 
 // install is a file that dpkg is to unpack.
