@@ -162,11 +162,11 @@ func (s *Spool) loadResult(release attest.Digest) error {
 
 // isLater reports whether o follows than, another opening of the same request. Openings are
 // ordered by policy serial, and then by attempt number.
-func isLater(o, than attest.Opening) bool {
-	if o.PolicySerial != than.PolicySerial {
-		return o.PolicySerial > than.PolicySerial
+func isLater(o, other attest.Opening) bool {
+	if o.PolicySerial != other.PolicySerial {
+		return o.PolicySerial > other.PolicySerial
 	}
-	return o.Attempt > than.Attempt
+	return o.Attempt > other.Attempt
 }
 
 func (s *Spool) trackResult(k keptResult) {

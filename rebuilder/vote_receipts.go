@@ -137,8 +137,8 @@ func (a *Agent) resendPending(ctx context.Context, minWait time.Duration) error 
 // fetchReceipts requests the receipts and rejections for statements from the coordinator,
 // and stores them.
 func (a *Agent) fetchReceipts(ctx context.Context, statements []attest.Digest) error {
-	for some := range slices.Chunk(statements, attest.MaxReceipt) {
-		reply, err := a.Bus.AskReceipts(ctx, a.Name, bus.ReceiptsRequest{Statements: some})
+	for batch := range slices.Chunk(statements, attest.MaxReceipt) {
+		reply, err := a.Bus.AskReceipts(ctx, a.Name, bus.ReceiptsRequest{Statements: batch})
 		if err != nil {
 			return fmt.Errorf("asking for receipts: %w", err)
 		}

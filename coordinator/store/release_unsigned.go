@@ -24,10 +24,10 @@ const (
 // A bundle is normally stored with the signatures. A decision that was not signed needs one
 // too, so that anybody can check it. The caller builds that bundle and passes it to
 // [Writer.StoreUnsigned].
-func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit int, lease time.Duration) ([]coordinator.Unsigned, error) {
+func (w *Writer) ClaimUnsigned(ctx context.Context, minAge time.Duration, limit int, lease time.Duration) ([]coordinator.Unsigned, error) {
 	for more := true; more; {
 		var err error
-		if more, err = w.queueUnsigned(ctx, after); err != nil {
+		if more, err = w.queueUnsigned(ctx, minAge); err != nil {
 			return nil, err
 		}
 	}
@@ -60,18 +60,18 @@ func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit i
 // published for the duration after, and queues the decisions among them that have no
 // evidence. It reports whether more entries may remain. It reports false if another replica
 // is scanning.
-func (w *Writer) queueUnsigned(ctx context.Context, after time.Duration) (more bool, err error) {
+func (w *Writer) queueUnsigned(ctx context.Context, minAge time.Duration) (more bool, err error) {
 	const what = "scanning the log for decisions without evidence"
 	// from is the cursor, the next log index to scan. oldEnough is the size of the largest
 	// of the following checkpoints that is old enough, or 0.
-	var from, oldEnough int64
+	var from, oldEnoughSize int64
 	if err := w.pool.QueryRow(ctx, `
 		SELECT p.next, COALESCE((SELECT max(c.size) FILTER (WHERE c.stored_at <= clock_timestamp() - $1::interval)
 		                           FROM (SELECT size, stored_at FROM log_checkpoints WHERE size > p.next ORDER BY size LIMIT $2) c), 0)
-		  FROM evidence_progress p WHERE p.id = 1`, after, unsignedScanCheckpoints).Scan(&from, &oldEnough); err != nil || oldEnough <= from {
+		  FROM evidence_progress p WHERE p.id = 1`, minAge, unsignedScanCheckpoints).Scan(&from, &oldEnoughSize); err != nil || oldEnoughSize <= from {
 		return false, wrap(what, err)
 	}
-	to := min(from+unsignedScan, oldEnough)
+	to := min(from+unsignedScan, oldEnoughSize)
 	err = w.txAsync(ctx, what, func(tx pgx.Tx) error {
 		more = false
 		err := tx.QueryRow(ctx, `SELECT FROM evidence_progress WHERE id = 1 AND next = $1 FOR UPDATE SKIP LOCKED`, from).Scan()

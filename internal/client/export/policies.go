@@ -80,26 +80,26 @@ func (p *policies) followServer(ctx context.Context, o Options) error {
 // that the directory does not go back to an older policy. It returns an error if that file
 // is unreadable or contradicts the known policies.
 func (p *policies) followExport(dir string) error {
-	before, err := verify.ReadTrust(filepath.Join(dir, trustFile))
+	previous, err := verify.ReadTrust(filepath.Join(dir, trustFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := p.follow(policiesOf(before)); err != nil {
+	if err := p.follow(policiesOf(previous)); err != nil {
 		return err
 	}
-	theirs, _, err := before.Pinned()
+	exported, _, err := previous.Pinned()
 	if err != nil {
 		return err
 	}
-	ours, err := p.all()
+	known, err := p.all()
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(ours, func(v *policy.Version) bool { return v.Serial == theirs.Serial && v.Digest != theirs.Digest }) {
-		return fmt.Errorf("it has a different policy %d", theirs.Serial)
+	if slices.ContainsFunc(known, func(v *policy.Version) bool { return v.Serial == exported.Serial && v.Digest != exported.Digest }) {
+		return fmt.Errorf("it has a different policy %d", exported.Serial)
 	}
 	return nil
 }
