@@ -160,7 +160,7 @@ func (s *Spool) loadResult(release attest.Digest) error {
 	return err
 }
 
-// isLater reports whether o follows than, another opening of the same request. Openings are
+// isLater reports whether o follows other, an opening of the same request. Openings are
 // ordered by policy serial, and then by attempt number.
 func isLater(o, other attest.Opening) bool {
 	if o.PolicySerial != other.PolicySerial {

@@ -93,8 +93,8 @@ func (a *Agent) receiptDue() time.Duration {
 }
 
 // waitUntilOverdue waits until a receipt is overdue, or Patience has elapsed. The pauses
-// grow for as long as a receipt is overdue, so that a coordinator that is merely slow is
-// not flooded with duplicates.
+// grow from call to call, and are reset when no receipt is overdue, so that a coordinator
+// that is merely slow is not flooded with duplicates.
 func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) error {
 	for begun := time.Now(); time.Since(begun) < a.Patience; pauses.Reset() {
 		if err := pauses.Wait(ctx); err != nil || len(a.Spool.Pending(pauses.First)) > 0 {

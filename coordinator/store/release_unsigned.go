@@ -18,8 +18,8 @@ const (
 	unsignedScanCheckpoints = 1_000
 )
 
-// ClaimUnsigned leases up to limit decisions that had no evidence bundle after being in the
-// published log for the duration after, starting with those that have been due longest.
+// ClaimUnsigned leases up to limit decisions that still had no evidence bundle when they
+// had been in the published log for minAge. Those that have been due longest come first.
 //
 // A bundle is normally stored with the signatures. A decision that was not signed needs one
 // too, so that anybody can check it. The caller builds that bundle and passes it to
@@ -56,14 +56,13 @@ func (w *Writer) ClaimUnsigned(ctx context.Context, minAge time.Duration, limit 
 	return claimed, nil
 }
 
-// queueUnsigned advances a cursor over one batch of the log entries that have been
-// published for the duration after, and queues the decisions among them that have no
-// evidence. It reports whether more entries may remain. It reports false if another replica
-// is scanning.
+// queueUnsigned advances a cursor over one batch of the log entries that were published at
+// least minAge ago, and queues the decisions among them that have no evidence. It reports
+// whether more entries may remain. It reports false if another replica is scanning.
 func (w *Writer) queueUnsigned(ctx context.Context, minAge time.Duration) (more bool, err error) {
 	const what = "scanning the log for decisions without evidence"
-	// from is the cursor, the next log index to scan. oldEnough is the size of the largest
-	// of the following checkpoints that is old enough, or 0.
+	// from is the cursor, the next log index to scan. oldEnoughSize is the largest tree
+	// size among the next checkpoints that are at least minAge old, or 0.
 	var from, oldEnoughSize int64
 	if err := w.pool.QueryRow(ctx, `
 		SELECT p.next, COALESCE((SELECT max(c.size) FILTER (WHERE c.stored_at <= clock_timestamp() - $1::interval)

@@ -31,7 +31,8 @@ func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
 }
 
 // listsFileFreedBy reports whether an index lists a file whose withdrawal was ended by
-// lift, and that no admin has withdrawn again (in which case its item is Over).
+// lift. It ignores files that an admin has withdrawn again, which [bus.Item.Over]
+// indicates.
 func (u *update) listsFileFreedBy(ctx context.Context, lift query.OutdatedLift) (bool, error) {
 	// Search by one of the lift's signers, because a search by the lift's ID would return
 	// only the first files.

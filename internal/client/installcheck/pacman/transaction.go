@@ -78,11 +78,12 @@ func awaitNames(ctx context.Context, input io.Reader) (map[string]bool, error) {
 	}
 }
 
-// readNames reads the names of the packages from the hook's input. A line with a slash is
-// the path of this program, and means that pacman is about to remove it. If that is the
-// only line, readNames returns no names, which lets the removal pass. If pacman also
-// installs something, readNames returns an error, because a forged database may have caused
-// the removal.
+// readNames reads the names of the packages from the hook's input.
+//
+// A line with a slash is the path of this program, and means that pacman is about to remove
+// the program. If that is the only line, readNames returns no names, which lets the removal
+// pass. If pacman also installs something, readNames returns an error, because a forged
+// database may have caused the removal.
 func readNames(input io.Reader) (map[string]bool, error) {
 	text, err := io.ReadAll(io.LimitReader(input, maxInput+1))
 	if err != nil {
@@ -133,7 +134,8 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 
 // Packages implements [installcheck.Transaction]. It returns the files that pacman may
 // install from the verified databases. It adds, as refused, the files of other repositories
-// that [transaction.signedWithOurKey] finds.
+// that may be signed with the key of a checked repository; see
+// [transaction.signedWithOurKey].
 func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources) ([]*installcheck.Package, error) {
 	var packages []*installcheck.Package
 	for _, x := range sources.Verified {
@@ -183,13 +185,14 @@ func (t *transaction) targetEntries(database string) (map[string]entry, error) {
 }
 
 // findCachedFile returns the cached file that pacman installs if it has chosen the entry l.
-// possible reports whether pacman may have chosen l. p.Err is set if a cached file is
-// unreadable, or if the entry contains a signature, because pacman then accepts the file
-// regardless of its SHA-256.
+// possible reports whether pacman may have chosen l. p.Err is set in three cases:
 //
-// Otherwise, if no cache has a file with the entry's file name and SHA-256, p.Err wraps
-// errNotCached. possible is then true only if pacman's command line is unknown, because
-// there may be other caches.
+//   - A cached file is unreadable.
+//   - A file is cached, and the entry contains a signature. pacman then accepts the file
+//     regardless of its SHA-256.
+//   - No cache has a file with the entry's file name and SHA-256. p.Err then wraps
+//     errNotCached, and possible is true only if pacman's command line is unknown, because
+//     there may be other caches.
 func (t *transaction) findCachedFile(l installcheck.Listing) (p *installcheck.Package, possible bool) {
 	p = &installcheck.Package{Name: l.Entry.Name, Version: l.Entry.Version, Listings: []installcheck.Listing{l}}
 	for _, cached := range t.cachedPaths(l.Entry.File) {
