@@ -147,12 +147,12 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 
 // isReplacedIndex reports whether a file is the evidence of an index that was signed again later.
 func isReplacedIndex(file string, indexes map[string]attest.IndexDecision) bool {
-	own, isIndex := indexes[file]
+	decision, isIndex := indexes[file]
 	if !isIndex {
 		return false
 	}
 	for _, other := range indexes {
-		if other.Suite == own.Suite && other.Index == own.Index && other.Decided > own.Decided {
+		if other.Suite == decision.Suite && other.Index == decision.Index && other.Decided > decision.Decided {
 			return true
 		}
 	}

@@ -51,24 +51,24 @@ type busHost struct {
 
 // planBus plans a bus host: the process that follows the policy, and nats-server if join
 // manages it.
-func planBus(ctx context.Context, g joiner) (rolePlan, error) {
-	h := busHost{joiner: g, alreadyJoined: osfile.NameExists(g.Public(busSettings))}
+func planBus(ctx context.Context, j joiner) (rolePlan, error) {
+	h := busHost{joiner: j, alreadyJoined: osfile.NameExists(j.Public(busSettings))}
 	if err := h.findAddresses(ctx); err != nil {
 		return rolePlan{}, err
 	}
-	m := h.follower()
+	plan := h.follower()
 	var server []fileContent
 	var err error
-	if g.options.Bus.Certificate != "" || g.RunsNATS() {
-		server, err = h.addServer(ctx, &m)
+	if j.options.Bus.Certificate != "" || j.RunsNATS() {
+		server, err = h.addServer(ctx, &plan)
 	} else if !h.alreadyJoined {
 		err = h.checkExistingServer(ctx)
 	}
-	m.update = func(context.Context) ([]fileContent, error) {
+	plan.update = func(context.Context) ([]fileContent, error) {
 		files, err := h.followInvitation()
 		return append(files, server...), err
 	}
-	return m, err
+	return plan, err
 }
 
 // findAddresses splits the invitation's bus servers into h.own and h.others, and sets the

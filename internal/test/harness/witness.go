@@ -31,7 +31,7 @@ type Witness struct {
 // the log's own name and of [NextOrigin].
 func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witness {
 	t.Helper()
-	c := &Witness{Name: key.Name()}
+	server := &Witness{Name: key.Name()}
 	dir := filepath.Join(t.TempDir(), "memory")
 	testkit.Check(t, witness.Create(dir, key.VerifierKey))
 	logs := []attest.VerifierKey{h.Log.Key.VerifierKey}
@@ -42,25 +42,25 @@ func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witnes
 	}
 	w, err := witness.Open(witness.Config{
 		Key: key, Logs: logs, Dir: dir,
-		Now: func() time.Time { return time.Now().Add(time.Duration(c.Skew.Load())) },
+		Now: func() time.Time { return time.Now().Add(time.Duration(server.Skew.Load())) },
 	})
 	testkit.Check(t, err)
 	handler := w.Handler()
-	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		if c.Away.Load() {
+	httpServer := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if server.Away.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		handler.ServeHTTP(rw, r)
 	}))
 	t.Cleanup(func() {
-		server.CloseClientConnections()
-		server.Close()
+		httpServer.CloseClientConnections()
+		httpServer.Close()
 		if err := w.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	c.URL = server.URL
-	return c
+	server.URL = httpServer.URL
+	return server
 }
 
 // LaterKey returns the deterministic key that the log with the given name uses after a key

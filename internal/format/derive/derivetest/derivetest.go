@@ -88,11 +88,11 @@ func (r *Release) allow(tb testing.TB, s *policy.Suite) {
 
 // add adds the file called name, and its derived value if derivations has one, to the
 // artifacts of the release to.
-func (r *Release) add(tb testing.TB, to *evidencetest.Release, name, kind string, derivations []attest.Derivation) {
+func (r *Release) add(tb testing.TB, release *evidencetest.Release, name, kind string, derivations []attest.Derivation) {
 	content := bytes.NewReader(r.Files[name])
 	file, state, err := attest.HashArtifact(content, name, kind)
 	testkit.Check(tb, err)
-	to.Files, to.Artifacts, to.States = append(to.Files, r.Files[name]), append(to.Artifacts, file), append(to.States, state)
+	release.Files, release.Artifacts, release.States = append(release.Files, r.Files[name]), append(release.Artifacts, file), append(release.States, state)
 	rules := derive.Rules{Derivations: derivations}
 	if d, ok := rules.For(kind); ok {
 		value, err := derive.Value(d, content, file)
@@ -100,7 +100,7 @@ func (r *Release) add(tb testing.TB, to *evidencetest.Release, name, kind string
 		var kept bytes.Buffer
 		a, state, err := d.Hash(io.TeeReader(value, &kept), name)
 		testkit.Check(tb, err)
-		to.Files, to.Artifacts, to.States = append(to.Files, kept.Bytes()), append(to.Artifacts, a), append(to.States, state)
+		release.Files, release.Artifacts, release.States = append(release.Files, kept.Bytes()), append(release.Artifacts, a), append(release.States, state)
 	}
 }
 
