@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// lateDir holds the late tasks, in files named by release id. It is in the spool, the
-// directory of state of the agent (the rebuilder's process).
+// lateDir holds the late tasks, in files named by release id. It is in the spool, the state
+// directory of the agent (the rebuilder's process).
 //
 // A task is late if its release is already decided. The agent still builds it, because its
 // vote can confirm or contradict the decision, but only when no other task waits. Late
@@ -63,7 +63,8 @@ func (l *lateTasks) isEmpty() bool {
 	return len(l.tasks) == 0
 }
 
-// takeTasks works on tasks in all slots, until ctx ends.
+// takeTasks works on tasks in all slots, until ctx ends. builds is the context for the
+// builds, which lasts longer so that they can finish.
 func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	subscribe := func(slots int) error {
 		return a.keepSubscribed(ctx, "tasks", func() error {

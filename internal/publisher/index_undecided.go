@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// undecidedFiles maps the digest of each package for which the signer found no decision to
-// its problem in the verdict.
+// undecidedFiles holds the packages of an index for which the signer found no decision. It
+// maps the digest of each to its problem in the verdict.
 type undecidedFiles map[attest.Digest]*verdict.Problem
 
 func (u undecidedFiles) digests() []attest.Digest { return slices.Collect(maps.Keys(u)) }

@@ -103,7 +103,7 @@ func sameFile(a, b string) bool {
 // not create.
 func (r *Repository) foreignPathError(link string) error {
 	err := fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
-	// Only rpm has this property.
+	// The format is rpm, the only one whose signer reads the packages.
 	if r.format.SignerReadsPackages {
 		return failure.Advise(err, "to bring the packages of its index along, name them all, and pass --keep all (docs/guides/rpm.md#bring-along-your-packages)")
 	}
@@ -124,8 +124,8 @@ func (r *Repository) hasEvidence(dir string) bool {
 }
 
 // setAsideIncomplete moves the paths in copied away, to make room for a restored index. It
-// is for a copy that has parts of an index, but not the index itself, as an interrupted
-// first upload leaves it. It fails unless the repository was opened with [OpenToRestore].
+// is for a copy that has parts of an index but not the index file, as after an interrupted
+// first upload. It fails unless the repository was opened with [OpenToRestore].
 func (r *Repository) setAsideIncomplete(copied []string) error {
 	if !r.toRestore {
 		return failure.Advise(r.foreignPathError(copied[0]), "if it is left from an interrupted upload, pass --restore instead")
@@ -266,10 +266,10 @@ func (r *Repository) makeCurrent(dir string) error {
 	return durable.ReplaceLink(r.inIndexes(currentLink), strconv.Itoa(n))
 }
 
-// numberFor returns the number under which to store the index in dir. If a pending index is
-// at least as new, that is the number just before the pending one. Otherwise it is a new
-// highest number, and numberFor deletes any pending change as stale: uploads can leave one
-// behind.
+// numberFor returns the number under which to store the index in dir. If a pending index
+// (one that may have been sent to the signer, but is not published) is at least as new,
+// that is the number just before the pending one. Otherwise it is a new highest number, and
+// numberFor deletes any pending change as stale: uploads can leave one behind.
 func (r *Repository) numberFor(dir string) (int, error) {
 	_, date, _, err := r.writer.read(dir)
 	if err != nil {

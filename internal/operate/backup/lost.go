@@ -61,8 +61,8 @@ type Lost struct {
 	replaced []string // evidence files of lost indexes that a later index has replaced
 }
 
-// recordCheckpoint records the size of c and its source by, if c is the largest checkpoint
-// so far.
+// recordCheckpoint records the size of c and where it was seen, if c is the largest
+// checkpoint so far.
 func (l *Lost) recordCheckpoint(c translog.Checkpoint, by string) {
 	if c.Size > l.Size {
 		l.Size = c.Size
@@ -229,8 +229,9 @@ func (o RestoreOptions) collectFromEvidence(files []string, chain *policy.Chain)
 }
 
 // filterMissing returns found without the withdrawals and file names that the database
-// already has. It keeps all names of tags. found contains more than was lost: an index also
-// lists the packages from before the backup, and notices also list older withdrawals.
+// already has. It keeps all names of tags. The filter is needed because found contains more
+// than was lost: an index also lists the packages from before the backup, and notices also
+// list older withdrawals.
 func (d database) filterMissing(ctx context.Context, found attest.Lost) (attest.Lost, error) {
 	rows, err := d.query(ctx, `SELECT encode(digest, 'hex') FROM reprosign.withdrawals
 		UNION ALL SELECT suite || '/' || name FROM reprosign.names WHERE bound`)

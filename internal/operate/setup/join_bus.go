@@ -43,14 +43,15 @@ type busHost struct {
 	joiner
 
 	// own is this host's server, and others are the remaining servers of the cluster.
-	own           *url.URL
-	others        []*url.URL
+	own    *url.URL
+	others []*url.URL
+	// the address of the health checks and metrics
 	health        string
 	alreadyJoined bool // true if an earlier call has installed the role
 }
 
-// planBus plans a bus host: the process that follows the policy, and nats-server if join
-// manages it.
+// planBus plans a bus host: the process that keeps the server's accounts in line with the
+// policy, and nats-server if join manages it.
 func planBus(ctx context.Context, j joiner) (rolePlan, error) {
 	h := busHost{joiner: j, alreadyJoined: osfile.NameExists(j.Public(busSettings))}
 	if err := h.findAddresses(ctx); err != nil {

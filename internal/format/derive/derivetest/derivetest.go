@@ -86,8 +86,8 @@ func (r *Release) allow(tb testing.TB, s *policy.Suite) {
 	}
 }
 
-// add adds the file called name, and its derived value if derivations has one, to the
-// artifacts of the release to.
+// add adds the file called name to the artifacts of release. If one of derivations applies
+// to its kind, it adds the derived value too.
 func (r *Release) add(tb testing.TB, release *evidencetest.Release, name, kind string, derivations []attest.Derivation) {
 	content := bytes.NewReader(r.Files[name])
 	file, state, err := attest.HashArtifact(content, name, kind)
