@@ -75,11 +75,11 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 		claim = r.Claim.Digest()
 	}
 	given := r.Statement.Inputs
-	tries := inputsOfTries(given, len(all)+len(outdated)+1)
+	retryInputs := inputsOfTries(given, len(all)+len(outdated)+1)
 	hasAgreement := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
 	isEquivalent := func(e earlierRelease) bool {
 		// A user who passes different inputs wants a different release.
-		otherInputs := !given.IsZero() && !slices.Contains(tries, e.request.Inputs)
+		otherInputs := !given.IsZero() && !slices.Contains(retryInputs, e.request.Inputs)
 		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasEnvironment() == withEnvironment && !otherInputs
 	}
 	// Look for a release to reuse. The conditions are in order of preference.
@@ -109,7 +109,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 	}
 	// Use the first inputs that no failed or outdated request has used.
 	replaced := slices.Concat(failed, outdated)
-	r.Statement.Inputs = tries[slices.IndexFunc(tries, func(inputs attest.Digest) bool {
+	r.Statement.Inputs = retryInputs[slices.IndexFunc(retryInputs, func(inputs attest.Digest) bool {
 		return !slices.ContainsFunc(replaced, func(e earlierRelease) bool { return e.request.Inputs == inputs })
 	})]
 	return nil, nil
@@ -244,9 +244,9 @@ func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, cl
 // is a hash of the previous one. The sequence is deterministic, so a second run of the
 // command finds the releases of the first run.
 func inputsOfTries(given attest.Digest, n int) []attest.Digest {
-	tries := []attest.Digest{given}
-	for len(tries) < n {
-		tries = append(tries, attest.SHA256(fmt.Appendf(nil, `{"after":"%v"}`, tries[len(tries)-1])))
+	inputs := []attest.Digest{given}
+	for len(inputs) < n {
+		inputs = append(inputs, attest.SHA256(fmt.Appendf(nil, `{"after":"%v"}`, inputs[len(inputs)-1])))
 	}
-	return tries
+	return inputs
 }

@@ -22,8 +22,8 @@ func loneSignerWorks(findings []health.Finding) bool {
 // signer works nevertheless, or a signer is reported on while the local keys and state are
 // gone.
 func (in installation) signerHasMoved(answers []answer, findings []health.Finding) bool {
-	p, here := in.find(signer)
-	if !here || !slices.ContainsFunc(answers, func(a answer) bool { return a.name == signer && !a.listens() }) {
+	p, installed := in.find(signer)
+	if !installed || !slices.ContainsFunc(answers, func(a answer) bool { return a.name == signer && !a.listens() }) {
 		return false
 	}
 	_, keysErr := os.Stat(in.Private(signer, ""))

@@ -121,9 +121,9 @@ func (p *pool) checkKnown(b *binary) error {
 		return err
 	}
 	var unknown []string
-	for _, some := range relations.needs {
-		if !slices.ContainsFunc(some, func(r relation) bool { return p.packages[r.name] != nil || p.providers[r.name] != nil }) {
-			unknown = append(unknown, some.String())
+	for _, alternatives := range relations.needs {
+		if !slices.ContainsFunc(alternatives, func(r relation) bool { return p.packages[r.name] != nil || p.providers[r.name] != nil }) {
+			unknown = append(unknown, alternatives.String())
 		}
 	}
 	if unknown != nil {
