@@ -30,8 +30,8 @@ func (e earlierRelease) hasEnvironment() bool {
 }
 
 // mayProceed reports whether the release is unfinished and its request is signed with key,
-// the publisher's current key. A request that is signed with a replaced key can never be
-// signed, although it stays in the queue until its turn comes.
+// the publisher's current key. A request from a key that has since been replaced can never
+// lead to a signed release, although it stays in the queue until its turn comes.
 func (e earlierRelease) mayProceed(key attest.SigningKey) bool {
 	return !e.status.Final && e.isSignedWith(key)
 }
@@ -48,10 +48,11 @@ func (e earlierRelease) isSignedWith(key attest.SigningKey) bool {
 // between machines and the archives change. A second release could produce different files,
 // which would conflict with the first release's files of the same names.
 //
-// If no earlier release can be reused, continueGit changes the digest r.Statement.Inputs
-// where necessary, so that r opens a new release. r must differ from the requests that
-// failed, and from the outdated ones, which lack a derived value or a signature that the
-// policy now calls for.
+// If no earlier release can be reused, r must open a new one. So r must differ from the
+// requests that failed, and from the outdated ones, which lack a signature or a derived
+// value (such as an rpm header) that the policy now calls for. Where necessary, continueGit
+// makes it differ by changing r.Statement.Inputs, an optional digest that describes the
+// build inputs.
 func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bool) (*Submitted, error) {
 	all, err := c.earlierReleases(ctx, r.Statement)
 	if err != nil {
@@ -85,7 +86,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 	// Look for a release to reuse. The conditions are in order of preference.
 	for _, isReusable := range []func(earlierRelease) bool{
 		func(e earlierRelease) bool { return hasAgreement(e) && (r.Claim == nil || e.request.Claim == claim) },
-		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
+		func(e earlierRelease) bool { return e.status.State == "signed" }, // even with another claim; resume then compares the files
 		func(e earlierRelease) bool { return e.mayProceed(c.Key) && isEquivalent(e) },
 		// A restarted job must not undo a withdrawal. The exception is a release that was
 		// held because rebuilders disagreed, which the job may have withdrawn itself before
@@ -239,10 +240,10 @@ func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, cl
 	return nil
 }
 
-// inputsOfTries returns the values of Inputs for the first n requests (tries) that repeated
-// runs of one command may make. The first value is the argument given, and each later value
-// is a hash of the previous one. The sequence is deterministic, so a second run of the
-// command finds the releases of the first run.
+// inputsOfTries returns the values of Inputs for the first n requests that repeated runs of
+// one command may make. The sequence starts with given, and each later value is a hash of
+// the previous one. It is deterministic, so a second run of the command finds the releases
+// of the first run.
 func inputsOfTries(given attest.Digest, n int) []attest.Digest {
 	inputs := []attest.Digest{given}
 	for len(inputs) < n {

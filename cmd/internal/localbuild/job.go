@@ -79,7 +79,9 @@ func (m *machine) prepareJob(ctx context.Context, src *source) (*job, error) {
 	if gitRecipe.Checked.Dirty {
 		m.Progress.Warnf(dirtyCheckoutWarning)
 	}
-	if src.copy == nil { // For a copy, openSource has already done this on the original checkout.
+	// src.copy is a temporary copy of the user's checkout. If there is one, openSource has
+	// already done these two steps on the original.
+	if src.copy == nil {
 		m.warnOfHistory(gitRecipe.Checked)
 		src.commit = m.readCommit(ctx, gitRecipe.Checked)
 	}

@@ -18,9 +18,11 @@ func loneSignerWorks(findings []health.Finding) bool {
 }
 
 // signerHasMoved reports whether this machine has only the leftover settings of a signer
-// that runs elsewhere. That is assumed if the signer does not run here, and either the only
-// signer works nevertheless, or a signer is reported on while the local keys and state are
-// gone.
+// that runs elsewhere. It assumes so if the signer is installed here but does not listen,
+// and one of these holds:
+//
+//   - findings show a single signer, and it works
+//   - findings mention a signer, and the local signer's keys and state are gone
 func (in installation) signerHasMoved(answers []answer, findings []health.Finding) bool {
 	p, installed := in.find(signer)
 	if !installed || !slices.ContainsFunc(answers, func(a answer) bool { return a.name == signer && !a.listens() }) {

@@ -133,9 +133,9 @@ func (p *pool) checkKnown(b *binary) error {
 }
 
 // CheckEnvironment returns an error unless l has exactly the packages that
-// [PackageEnvironment] chooses for packages from the lists that l pins by digest. The
-// author of l has then chosen only the lists: which of the permitted archives, and of which
-// date. It also rejects lists from snapshots.
+// [PackageEnvironment] would choose for packages, given the package lists that l pins by
+// digest. That leaves the author of l only one choice: which of the permitted archives to
+// use, as of which date. CheckEnvironment also rejects lists from snapshots.
 //
 // It reads the pinned files with open, and wraps the errors of open. It does not
 // authenticate the lists, so [buildenv.List.Vouch] must accept l too.
@@ -148,7 +148,9 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 	}
 	var lists []*list
 	for _, x := range l.Indexes {
-		if x.Snapshot != "" { // additional keys and releases can vouch for snapshots
+		// For a snapshot, Vouch may also accept the archive's former keys and other
+		// releases.
+		if x.Snapshot != "" {
 			return fmt.Errorf("the build environment has packages of a snapshot of archive %s, which is only for published packages", x.Archive)
 		}
 		release, err := pinnedRelease(l.Keyring, x.Release, open)

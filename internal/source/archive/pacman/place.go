@@ -57,8 +57,8 @@ func (p place) directories(name string) []string {
 }
 
 // paths returns the paths to try for a package that no database lists. A mirror's URL may
-// point to a directory with all versions, which has bash in b/bash, so that layout is tried
-// too.
+// point to a directory with all versions, where a package such as bash is in b/bash/, so
+// that layout is tried too.
 func (p place) paths(wanted packaging.InstalledPackage) []string {
 	directories := []string{""}
 	if p.kind == onMirrors {
