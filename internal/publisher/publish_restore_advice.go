@@ -69,13 +69,13 @@ func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error 
 // not appear in a command. The command names no directory, because the admin may not have
 // the repository.
 func (r *restoreReview) rollbackCommand(packages []repoindex.Entry) string {
-	bad := "NAME=VERSION"
+	nameAndVersion := "NAME=VERSION"
 	if i := slices.IndexFunc(packages, func(e repoindex.Entry) bool { return e.Irregular == "" }); i >= 0 {
-		bad = packages[i].Name + "=" + packages[i].Version
+		nameAndVersion = packages[i].Name + "=" + packages[i].Version
 	}
 	index := IndexName{Suite: r.run.target.Suite.Name}
 	if _, err := r.run.FindIndexes(index, ""); err != nil {
 		index = r.run.target.Name() // The suite has indexes for several repositories.
 	}
-	return r.run.Invocation.Here(slices.Concat([]string{"rollback", bad}, index.Flags())...)
+	return r.run.Invocation.Here(slices.Concat([]string{"rollback", nameAndVersion}, index.Flags())...)
 }

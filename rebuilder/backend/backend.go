@@ -149,7 +149,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err := recipe.Check(); err != nil {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
 	}
-	rules, err := derive.Asked(recipe)
+	derivations, err := derive.Asked(recipe)
 	if err != nil {
 		return refuse("%w", err)
 	}
@@ -190,19 +190,19 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err := checkExit(result, tail); err != nil {
 		return err
 	}
-	return r.collect(ctx, job, site, rules, o)
+	return r.collect(ctx, job, site, derivations, o)
 }
 
 // collect checks and hashes the build's outputs and evidence, and adds them to the report
 // with derived values and lists of checksums.
-func (r *Report) collect(ctx context.Context, job Job, site *Site, rules derive.Rules, o Options) (err error) {
+func (r *Report) collect(ctx context.Context, job Job, site *Site, derivations derive.Rules, o Options) (err error) {
 	if r.Artifacts, r.States, err = collectRequested(ctx, job, site.Out, o.Keep); err != nil {
 		return fmt.Errorf("collecting outputs: %w", err)
 	}
 	if err := checkLists(ctx, job, r.Artifacts, site.Out, o.NoVote); err != nil {
 		return err
 	}
-	if err := r.addDerived(ctx, rules, site.Out); err != nil {
+	if err := r.addDerived(ctx, derivations, site.Out); err != nil {
 		return err
 	}
 	if err := r.addChecksums(ctx, job, site, o.Keep); err != nil {
