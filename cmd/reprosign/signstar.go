@@ -12,6 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/signstar"
 )
 
+// signstarCommand returns the command that answers clients of Signstar, Arch Linux's
+// signing service.
 func (a *app) signstarCommand() *cobra.Command {
 	var s signstar.Service
 	cmd := &cobra.Command{

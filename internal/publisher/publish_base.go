@@ -34,7 +34,8 @@ type base struct {
 	accepted *bus.IndexBase
 	// last is the last signed index, or nil if the run has not needed to download it.
 	last *SignedIndex
-	// isWrongPlace is set if a restore finds the index of another repository.
+	// isWrongPlace is set if a restore ([Publication].Restore) finds that the directory has
+	// the index of another repository.
 	isWrongPlace bool
 }
 
@@ -102,10 +103,9 @@ func (b *base) lastIfUnknownToDirectory() *SignedIndex {
 }
 
 // check returns [ErrStale] if the run would undo the changes of the last signed index, and
-// otherwise records that index in b.accepted. If supersede is true, it accepts the current
-// last signed index regardless, but not an index that is signed later. superseded is true
-// if supersede was needed. If the coordinator is too old to report the last signed index,
-// nothing is checked.
+// otherwise records that index in b.accepted. If supersede is true, check records the index
+// instead of returning ErrStale, and reports in superseded that it did so. If the
+// coordinator is too old to report the last signed index, nothing is checked.
 func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err error) {
 	last, err := b.lastStatus(ctx, b.indexName)
 	if errors.Is(err, ErrIndexUnavailable) {
@@ -166,7 +166,9 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 		return AdviseRetry(err)
 	}
 	if status.State != bus.IndexSigned && last.Requested <= decided {
-		// A restore from backup has lost this index, and no run has published since.
+		// The coordinators do not know x as signed, and their last signed index was
+		// requested before x was decided. So a restore from backup has lost x, and no run
+		// has published since.
 		return b.checkUnknown(ctx, x, nil)
 	}
 	if status.State != bus.IndexSigned {
@@ -194,7 +196,7 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 }
 
 // checkUnknown handles an index x that the coordinators do not know. It returns an error if
-// x belongs to another repository, and otherwise ifOwn, which may be nil.
+// x belongs to another repository, and otherwise errIfSameRepo, which may be nil.
 func (b *base) checkUnknown(ctx context.Context, x *Index, errIfSameRepo error) error {
 	listed, err := x.readEntries()
 	if err != nil {
@@ -244,9 +246,10 @@ func filesDatabaseOf(x *Index) *Index {
 	return files
 }
 
-// submit sends the request to the coordinators, which store it. If q has a base, they store
-// it only if no other request for the index is ahead of it. Otherwise submit waits for that
-// request to end, since it may still be refused, and then checks the base and tries again.
+// submit sends the request to the coordinators, which store it. If q has a base, they
+// refuse to store it while another request for the index is ahead of it. submit then waits
+// for the other request to end, since the signer may still refuse that one, checks the
+// base, and tries again.
 func (q *indexRequest) submit(ctx context.Context) error {
 	if q.base == nil {
 		_, err := q.send(ctx, q.Conn.SubmitIndex)

@@ -64,7 +64,8 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 		return err
 	}
 	defer session.Close()
-	// If the certificate is written, an earlier run has already made the test signature.
+	// If the certificate file exists, an earlier run has made the test signature, so Import
+	// skips it.
 	if err := session.Import(ctx, i.Key, existing, written); err != nil {
 		return err
 	}

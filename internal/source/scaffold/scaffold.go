@@ -129,7 +129,8 @@ type File struct {
 func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	hasKeyring := o.Keyring != Keyring{}
 	t := &tree{Source: s, keyring: o.Keyring, maintainer: o.Maintainer, wantsNfpm: o.Kind == nfpmKind}
-	// The built-in rules may refuse a tree that a command can build, such as a program with cgo.
+	// The built-in rules may refuse a tree that a command can build, such as a program with
+	// cgo. So builtinErr is returned only if no template suits the tree.
 	builtin, builtinErr := s.readWithoutBuildFile(ctx)
 	if builtinErr == nil {
 		t.rules = builtin.Summary()

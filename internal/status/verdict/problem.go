@@ -36,8 +36,9 @@ var kindPatterns = map[Kind]*regexp.Regexp{
 // Problem says why a package is refused, or why no decision covers it.
 type Problem struct {
 	Kind Kind
-	// Path is the package's path in the repository. The path of an rpm may be abbreviated, so compare
-	// it only with [Problems.Index]. Path is empty if a signer's sentence names no package.
+	// Path is the package's path in the repository. The path of an rpm may be abbreviated,
+	// so compare it only with [Problems.Index]. Path is empty if the signer's message names
+	// no package.
 	Path string
 	// Why is the reason, and Advice is the next step. Advice may be empty.
 	Why, Advice string
@@ -83,6 +84,7 @@ func (problems Problems) Has(kind Kind) bool {
 	return slices.ContainsFunc(problems, func(p Problem) bool { return p.Kind == kind })
 }
 
+// parseLines parses lines in the format of [Problem.String].
 func parseLines(lines []string) Problems {
 	var problems Problems
 	for _, line := range lines {

@@ -104,8 +104,8 @@ func (s *Server) state() state {
 	return s.contents.State
 }
 
-// Signatures returns how many signatures each key has made, refused requests not counted. The names are key ids, for
-// keys in a namespace "namespace~id".
+// Signatures returns how many signatures each key has made, not counting refused requests.
+// The map is keyed by key id, or by "namespace~id" for a key in a namespace.
 func (s *Server) Signatures() map[string]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,6 +156,8 @@ func (s *Server) answer(c *call) reply {
 	}
 	s.writeCounts()
 	answer := c.method.handle(c)
+	// When a real device stores a changed key, it stores the key's count of signatures too.
+	// Signing, a POST, stores nothing.
 	if k := c.key(); c.changed && k != nil && c.r.Method != http.MethodPost {
 		k.unwritten = 0
 	}
