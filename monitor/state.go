@@ -122,12 +122,12 @@ type stateDir struct {
 // openStateDir opens or creates the state directory dir, and locks it until it is closed.
 // It calls learn for each stored fact, in order. trust is recorded if the state is new.
 func openStateDir(dir string, trust attest.Digest, learn func(translog.Fact) error) (*stateDir, *state, error) {
-	m := &stateDir{dir: dir}
-	s, err := m.open(trust, learn)
+	d := &stateDir{dir: dir}
+	s, err := d.open(trust, learn)
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("opening the monitor's state directory %s: %w", dir, err), m.close())
+		return nil, nil, errors.Join(fmt.Errorf("opening the monitor's state directory %s: %w", dir, err), d.close())
 	}
-	return m, s, nil
+	return d, s, nil
 }
 
 func (d *stateDir) open(trust attest.Digest, learn func(translog.Fact) error) (*state, error) {
@@ -194,9 +194,9 @@ func parseState(data []byte) (*state, error) {
 
 // replay calls each for every committed fact. Any lines after the first s.Facts bytes come
 // from an interrupted save, and the next save overwrites them.
-func (d *stateDir) replay(s *state, each func(translog.Fact) error) error {
+func (d *stateDir) replay(s *state, visit func(translog.Fact) error) error {
 	lines := bufio.NewReader(io.NewSectionReader(d.facts, 0, s.Facts))
-	if err := eachFact(lines, s.Entries, each); err != nil {
+	if err := eachFact(lines, s.Entries, visit); err != nil {
 		return err
 	}
 	if _, err := lines.ReadByte(); !errors.Is(err, io.EOF) {
@@ -207,8 +207,8 @@ func (d *stateDir) replay(s *state, each func(translog.Fact) error) error {
 
 // readFacts calls each for the facts of the first size entries, all of which must be
 // stored.
-func (d *stateDir) readFacts(size int64, each func(translog.Fact) error) error {
-	return eachFact(bufio.NewReader(io.NewSectionReader(d.facts, 0, math.MaxInt64)), size, each)
+func (d *stateDir) readFacts(size int64, visit func(translog.Fact) error) error {
+	return eachFact(bufio.NewReader(io.NewSectionReader(d.facts, 0, math.MaxInt64)), size, visit)
 }
 
 // root computes the Merkle root of the first size entries from the stored facts.
@@ -221,7 +221,7 @@ func (d *stateDir) root(size int64) (tlog.Hash, error) {
 }
 
 // eachFact parses n facts from lines, and calls each for every one.
-func eachFact(lines *bufio.Reader, n int64, each func(translog.Fact) error) error {
+func eachFact(lines *bufio.Reader, n int64, visit func(translog.Fact) error) error {
 	for i := range n {
 		line, err := durable.ReadLine(lines, translog.MaxFact)
 		if err != nil {
@@ -229,7 +229,7 @@ func eachFact(lines *bufio.Reader, n int64, each func(translog.Fact) error) erro
 		}
 		fact, err := translog.ParseFact(line[:len(line)-1])
 		if err == nil {
-			err = each(fact)
+			err = visit(fact)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: line %d: %w", factsFile, i+1, err)

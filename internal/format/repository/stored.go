@@ -57,8 +57,8 @@ func Stored(dir string, kind policy.IndexFormat, index string, packages []string
 	var stored []Package
 	for _, file := range files {
 		fileName := filepath.Base(file)
-		beginsFile := func(name string) bool { return strings.HasPrefix(fileName, name) }
-		if !r.isPoolFile(file) || !slices.ContainsFunc(packages, beginsFile) {
+		isPrefix := func(name string) bool { return strings.HasPrefix(fileName, name) }
+		if !r.isPoolFile(file) || !slices.ContainsFunc(packages, isPrefix) {
 			continue
 		}
 		p, err := ReadPackage(kind, index, r.Path(file))
