@@ -54,7 +54,8 @@ var earlierSchemas = []string{
 }
 
 // state is the content of the state file: everything that the monitor stores about a log
-// apart from the facts. Writing the file commits the progress of a pass.
+// apart from the facts. Writing the file commits the progress of a pass, one round of
+// checking the log.
 type state struct {
 	Schema string        `json:"schema"`
 	Trust  attest.Digest `json:"trust"` // the policy that was pinned when the facts file was started
@@ -74,9 +75,10 @@ type state struct {
 	// Complaints holds the rebuilders' complaints that were read and not judged yet.
 	Complaints []complaint             `json:"complaints,omitzero"`
 	Alarms     []alarmRecord           `json:"alarms"`
-	Device     map[string]deviceRecord `json:"device,omitzero"`  // by certificate
+	Device     map[string]deviceRecord `json:"device,omitzero"`  // the HSM's signature counts, by certificate
 	Signers    []signerRecord          `json:"signers,omitzero"` // in the order of the settings
-	// Restoring is when the current restore of the device began, or zero if there is none.
+	// Restoring is when the current restore of the HSM from a backup began, or zero if
+	// there is none.
 	Restoring attest.Time `json:"restoring,omitzero"`
 }
 
@@ -192,7 +194,7 @@ func parseState(data []byte) (*state, error) {
 	return &s, nil
 }
 
-// replay calls each for every committed fact. Any lines after the first s.Facts bytes come
+// replay calls visit for every committed fact. Any lines after the first s.Facts bytes come
 // from an interrupted save, and the next save overwrites them.
 func (d *stateDir) replay(s *state, visit func(translog.Fact) error) error {
 	lines := bufio.NewReader(io.NewSectionReader(d.facts, 0, s.Facts))
@@ -205,7 +207,7 @@ func (d *stateDir) replay(s *state, visit func(translog.Fact) error) error {
 	return nil
 }
 
-// readFacts calls each for the facts of the first size entries, all of which must be
+// readFacts calls visit for the facts of the first size entries, all of which must be
 // stored.
 func (d *stateDir) readFacts(size int64, visit func(translog.Fact) error) error {
 	return eachFact(bufio.NewReader(io.NewSectionReader(d.facts, 0, math.MaxInt64)), size, visit)
@@ -220,7 +222,7 @@ func (d *stateDir) root(size int64) (tlog.Hash, error) {
 	return edge.Root(), err
 }
 
-// eachFact parses n facts from lines, and calls each for every one.
+// eachFact parses n facts from lines, and calls visit for each.
 func eachFact(lines *bufio.Reader, n int64, visit func(translog.Fact) error) error {
 	for i := range n {
 		line, err := durable.ReadLine(lines, translog.MaxFact)
@@ -317,10 +319,10 @@ func (d *stateDir) keepCopy(name string) (string, error) {
 	return dir, nil
 }
 
-// stateDirPath returns the state directory below parent for the log whose source name has
-// the digest sourceDigest. The directory's name begins with the origin that was pinned when
-// it was created. A later policy may have changed the origin, so an existing directory for
-// the same source is used even if its origin differs.
+// stateDirPath returns a log's state directory below parent. sourceDigest is the digest of
+// the location from which the log is read. The directory is named after the log's origin
+// (its name in the policy) and that digest. A later policy may have changed the origin, so
+// an existing directory for the same digest is used even if its origin differs.
 func stateDirPath(parent, origin string, sourceDigest attest.Digest) string {
 	suffix := "-" + sourceDigest.Short()
 	dir := filepath.Join(parent, origin+suffix)

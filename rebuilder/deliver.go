@@ -26,9 +26,9 @@ const (
 )
 
 // deliverOutputs uploads the build outputs that publishers wait for, until ctx ends. It
-// polls the coordinators for the releases concerned, and offers the outputs of those about
-// which the spool (the agent's state directory) has a statement. The coordinators' reply to
-// an offer names the next file to upload.
+// polls the coordinators for the releases concerned. If the spool (the agent's state
+// directory) has a statement about such a release, it offers the outputs. The coordinators'
+// reply to an offer names the next file to upload.
 func (a *Agent) deliverOutputs(ctx context.Context) error {
 	var running sync.Map // set of the releases being delivered
 	var uploads errgroup.Group

@@ -10,13 +10,14 @@ import (
 )
 
 // followerState is the in-memory state that results from all log entries so far, each
-// summarized as a [Fact]. A [Follower] answers queries from it. A file or release is called
-// decided if the log has a decision to sign it. To save memory, the state refers to
+// summarized as a [Fact]. A [Follower] answers queries from it. A release is one attempt at
+// a publisher's request, and its first log entry is its opening. A file or release is
+// called decided if the log has a decision to sign it. To save memory, the state refers to
 // releases, files and frequent strings by their position in a slice.
 //
 // Where possible, its large maps hold no pointers, so that the garbage collector need not
-// scan millions of entries. The map names has string keys all the same: if its keys were
-// digests, hashing would take half the time of checking a repository index.
+// scan millions of entries. The field names is an exception and has string keys: with
+// digests as keys, hashing would take half the time of checking a repository index.
 type followerState struct {
 	versions      []*policy.Version               // the policies under which releases were opened
 	interned      []string                        // strings that many releases share; see [followerState.intern]
@@ -42,14 +43,14 @@ type followerState struct {
 	withdrawals     map[attest.Digest][]withdrawal // by request
 	fileWithdrawals map[attest.Digest][]withdrawal // by the SHA-256 that they name
 	reopened        map[attest.Digest]attemptOrder // by request: the last attempt, if not the first
-	equivocators    map[attest.Digest][]string     // by release
-	complainants    map[attest.Digest][]string     // by release
+	equivocators    map[attest.Digest][]string     // by release: rebuilders whose operator cast two different votes
+	complainants    map[attest.Digest][]string     // by release: rebuilders that complained about the decision
 	refused         map[attest.Digest]string       // by release: why a decision had no effect
 	contradicted    string                         // describes an unresolved conflict between two policies, or is ""
 
 	indexes        map[indexName]*history                // repository indexes
 	indexDecisions map[attest.Digest]*indexDecisionState // their decisions, by statement
-	exempt         map[attest.Digest]Exemption           // by SHA-256
+	exempt         map[attest.Digest]Exemption           // by SHA-256: files that an index may list without a decision
 	exemptNames    map[suitePackage]Exemption
 	rollbacks      map[indexName][]loggedRollback
 	exemptions     []loggedApproval // the approvals that grant exemptions and were not voided, in log order
@@ -58,7 +59,8 @@ type followerState struct {
 	approvals approvals
 	// spellings finds the other names under which a file was decided.
 	spellings spellings
-	// losses holds the names and withdrawals that were lost in a restore.
+	// losses holds the file names and withdrawals that were lost when the coordinator was
+	// restored from a backup.
 	losses losses
 
 	revocations []RevocationFact // in the order of the log
@@ -108,7 +110,9 @@ type contentKey [32]byte
 
 // nameOwner is the file, the source and the release that a file name is bound to.
 type nameOwner struct {
-	file    uint32 // its position in followerState.files
+	file uint32 // its position in followerState.files
+	// source is a position in followerState.interned, and release one in
+	// followerState.releases.
 	source  uint32
 	release uint32
 }

@@ -21,10 +21,10 @@ import (
 // poll's wait. Database queries time out earlier.
 const requestTime = 15 * time.Second
 
-// A response body stays in memory until its client has read it. So exports, and files of
-// more than largeFile bytes that are loaded for a single client, may take at most
-// maxSending bytes together while they are sent. Beyond that, such requests fail with
-// errBusy.
+// A response body stays in memory until its client has read it, so the large ones share a
+// budget of maxSending bytes. They are the exports, and the files of more than largeFile
+// bytes that are loaded for a single client. A request that would exceed the budget fails
+// with errBusy.
 const (
 	largeFile  = 1 << 20
 	maxSending = 512 << 20

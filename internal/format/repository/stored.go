@@ -23,8 +23,8 @@ type Package struct {
 	Entry repoindex.Entry
 }
 
-// ReadPackage describes a package file for an index of this format. index is the name for [Open]; only the
-// directory in Entry.File depends on it.
+// ReadPackage describes the package file at path for an index of the format kind. index is
+// the index's name, as for [Open]; only the directory in Entry.File depends on it.
 func ReadPackage(kind policy.IndexFormat, index, path string) (Package, error) {
 	r, err := locate("", kind, index)
 	if err != nil {
