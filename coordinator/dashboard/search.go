@@ -180,6 +180,7 @@ func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text 
 		return page, nil
 	}
 	m := found.Matches[0]
+	// The query matched a file's digest. MatchedOther means a file that was not agreed on.
 	if m.By == bus.MatchedFile || m.By == bus.MatchedOther {
 		return b.findDigest(r, page, m.Digest)
 	}
