@@ -49,9 +49,9 @@ func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T,
 		return value, nil // if the refresh keeps failing, callers get its error once the value is older than usable
 	}
 	select {
-	case m := <-refreshed:
-		value, _ := m.Val.(*T)
-		return value, m.Err
+	case result := <-refreshed:
+		value, _ := result.Val.(*T)
+		return value, result.Err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

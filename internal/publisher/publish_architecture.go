@@ -29,10 +29,10 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 		if architecture == run.format.AnyArchitecture {
 			continue
 		}
-		other, isListed := byPackage[file.Name]
+		listedArchitecture, isListed := byPackage[file.Name]
 		matchesPolicy := architecture == run.target.Index.Architecture
-		if isListed && other != architecture && !matchesPolicy {
-			return failure.Advise(refusedf("%s", describeMix(file, other)), "%s", run.adviseOwnIndex(architecture))
+		if isListed && listedArchitecture != architecture && !matchesPolicy {
+			return failure.Advise(refusedf("%s", describeMix(file, listedArchitecture)), "%s", run.adviseOwnIndex(architecture))
 		}
 		byPackage[file.Name] = architecture
 		if slices.Contains(served, architecture) {

@@ -215,15 +215,15 @@ func agedByChanges(tb testing.TB, changes []policyChange) (all []Aged) {
 	tb.Helper()
 	for _, c := range changes {
 		p := newPast(tb, c.world, c.step)
-		plain, proven := p.aged(c.name, nil, p.trustWithHistory()), p.aged(c.name+", with a proof", p.prove(tb, 1), p.bareTrust())
-		plain.Insecure, proven.Unwitnessed = c.insecure, c.unwitnessed
+		unproven, proven := p.aged(c.name, nil, p.trustWithHistory()), p.aged(c.name+", with a proof", p.prove(tb, 1), p.bareTrust())
+		unproven.Insecure, proven.Unwitnessed = c.insecure, c.unwitnessed
 		switch {
 		case c.stolen != "":
-			all = append(all, plain.refused(evidence.ErrStolen, c.stolen), proven.refused(evidence.ErrStolen, c.stolen))
+			all = append(all, unproven.refused(evidence.ErrStolen, c.stolen), proven.refused(evidence.ErrStolen, c.stolen))
 		case c.needsProof != "":
-			all = append(all, plain.refused(evidence.ErrNeedsProof, c.needsProof), proven)
+			all = append(all, unproven.refused(evidence.ErrNeedsProof, c.needsProof), proven)
 		default:
-			all = append(all, plain)
+			all = append(all, unproven)
 		}
 	}
 	return all

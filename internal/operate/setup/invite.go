@@ -22,8 +22,8 @@ const invitationsDir = "invitations"
 
 // NewInvitation returns an invitation with the policy p and the bus URL bus. ca is the file
 // with the bus's certificate, or empty if there is none.
-func NewInvitation(p *attest.Envelope, bus, ca string) (Invitation, error) {
-	i := Invitation{Bus: bus, Policy: p}
+func NewInvitation(p *attest.Envelope, busURL, ca string) (Invitation, error) {
+	i := Invitation{Bus: busURL, Policy: p}
 	if ca != "" {
 		certificate, err := os.ReadFile(ca)
 		if err != nil {
