@@ -16,8 +16,9 @@ import (
 // Files fetches the data that the signer needs from the coordinators to check an index: the
 // files of repositories, and the votes of earlier releases. The signer does not trust the
 // results. It compares an index or a list of packages with its digest before it
-// decompresses or parses any of it, and votes with the digests in their decision. The
-// headers of a package are parsed earlier, see [Signer.confirmEntry].
+// decompresses or parses any of it. It compares votes with the digests in their decision.
+// Only the headers of an rpm package are parsed before its digest is compared; see
+// [Signer.confirmEntry].
 type Files interface {
 	// Piece returns one piece of a file, which is split to fit into the messages of the
 	// bus. If the file does not exist, the error must have the kind [bus.KindNotFound].

@@ -59,8 +59,8 @@ const (
 	MaxValidity = 366 * 24 * time.Hour
 	// MaxDeadline is the longest time that a suite may wait for its rebuilders.
 	MaxDeadline = 90 * 24 * time.Hour
-	// DefaultMaxCheckpointAge is how old a signer's newest checkpoint may be, for a suite
-	// that does not set MaxCheckpointAge.
+	// DefaultMaxCheckpointAge is how old a signer's newest checkpoint of the log may be
+	// when it signs, for a suite that does not set MaxCheckpointAge.
 	DefaultMaxCheckpointAge = time.Hour
 	// MaxCheckpointInterval bounds the time between checkpoints, so that commands and
 	// monitors that wait for a checkpoint do not time out.
@@ -69,9 +69,9 @@ const (
 	LongestCheckpointAge = 7 * 24 * time.Hour
 	// MaxRetries bounds the attempts after the first.
 	MaxRetries = attest.MaxAttempts - 1
-	// maxUnbroken bounds the consecutive policies that [Chain.To] keeps in an evidence
-	// bundle so that a verifier can walk back through them. Even if all are of the maximum
-	// size, they leave room for the rest of the bundle.
+	// maxUnbroken bounds the run of consecutive policies that [Chain.To] keeps in an
+	// evidence bundle, so that a verifier can walk back from a newer policy to an older
+	// one. Even if all are of the maximum size, they leave room for the rest of the bundle.
 	maxUnbroken = 64
 	// Grace is how long after its deadline a release whose quorum is complete
 	// may still be decided.

@@ -80,8 +80,9 @@ func makeDirectories(s settings.Rebuilder) error {
 	return nil
 }
 
-// makePassable creates dir and its missing parents with mode 0711, regardless of the umask.
-// Existing directories keep their modes. It does nothing for a relative path.
+// makePassable creates dir and its missing parents with mode 0711, regardless of the umask,
+// so that all users can traverse them. Existing directories keep their modes. It does
+// nothing for a relative path.
 func makePassable(dir string) error {
 	const passable = 0o711
 	if _, err := os.Stat(dir); !filepath.IsAbs(dir) || !errors.Is(err, fs.ErrNotExist) {

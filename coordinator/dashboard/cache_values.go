@@ -16,7 +16,7 @@ import (
 type valueCache[T any] struct {
 	fresh, usable time.Duration
 
-	// keyed by generation
+	// refreshes lets concurrent callers share one read. Its key is the generation.
 	refreshes singleflight.Group
 
 	mu         sync.Mutex

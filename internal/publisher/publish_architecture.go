@@ -46,8 +46,9 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 	return nil
 }
 
-// clientArchitecture returns architecture as clients spell it. A misspelled architecture
-// gets its own warning, and must not be mistaken for a second architecture.
+// clientArchitecture returns architecture as the package manager spells it, such as x86_64
+// for amd64. Another spelling gets its own warning, and must not be mistaken for a second
+// architecture.
 func (run *publishRun) clientArchitecture(architecture string) string {
 	return repository.ClientsArchitecture(run.format.Name, architecture)
 }
@@ -87,6 +88,8 @@ func (run *publishRun) adviseOwnIndex(architecture string) string {
 	return fmt.Sprintf("have the admins add a second index with `%s`, and then %s", add, run.adviseOwnDirectory(architecture, index))
 }
 
+// adviseOwnDirectory returns advice with the command that publishes the added files for
+// architecture as index, in another directory.
 func (run *publishRun) adviseOwnDirectory(architecture, index string) string {
 	args := []string{"publish", "OTHER_DIR"}
 	for _, file := range run.given {

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// nextYear is a step, a function that puts a new policy in force in the test world w. The
-// new policy differs in its dates, which lie after the expiry of the current policy.
+// nextYear puts a new policy in force in the test world w, so it can be used as a [step].
+// The new policy differs in its dates, which lie after the expiry of the current policy.
 func nextYear(tb testing.TB, w *World) {
 	tb.Helper()
 	editRules(func(p *policy.Policy, _ *policy.Suite) {
@@ -85,7 +85,7 @@ func replaceKeys(r replacement) step {
 }
 
 // steal returns a step that replaces keys with r. The new policy declares the old keys
-// stolen, from the log entry with the index since on.
+// stolen; since is the index of the first log entry that this affects.
 func steal(r replacement, since int64) step {
 	return edit(func(tb testing.TB, w *World, p *policy.Policy) {
 		for _, key := range r(tb, w, p) {
@@ -117,7 +117,9 @@ type policyChange struct {
 	needsProof string // expected error text if the evidence then needs a proof
 	stolen     string // expected error text if the evidence then depends on a stolen key
 
-	// These are the expected warnings: insecure without a proof, and unwitnessed with one.
+	// insecure is true if the verifier must warn of an insecure policy in the case without
+	// a proof. unwitnessed is true if it must warn of too few witnesses in the case with a
+	// proof.
 	insecure, unwitnessed bool
 }
 

@@ -20,8 +20,8 @@ import (
 // and the policy to trust.
 const invitationsDir = "invitations"
 
-// NewInvitation returns an invitation with the policy p and the bus URL bus. ca is the file
-// with the bus's certificate, or empty if there is none.
+// NewInvitation returns an invitation with the policy p and the bus at busURL. ca is the
+// file with the bus's certificate, or empty if there is none.
 func NewInvitation(p *attest.Envelope, busURL, ca string) (Invitation, error) {
 	i := Invitation{Bus: busURL, Policy: p}
 	if ca != "" {
@@ -38,7 +38,7 @@ func NewInvitation(p *attest.Envelope, busURL, ca string) (Invitation, error) {
 // [JoinRoles].
 func (i Invitation) EncodeFor(role string) ([]byte, error) { return i.forRole(role).encode() }
 
-// InvitationFor returns the file with which a machine joins in a role.
+// InvitationFor returns the path of the invitation file for role.
 func (p Place) InvitationFor(role string) string {
 	if role == rebuilderName || role == witnessName {
 		return p.Public("invitation.json")
@@ -60,7 +60,7 @@ func (p Place) PublicDashboard() string {
 // the invitation of rebuilders.
 var openRoles = []string{rebuilderName, busName, monitorName, publisherName, signerName}
 
-// invitations returns the files for [openRoles].
+// invitations returns the invitation files for [openRoles].
 func (in Installation) invitations() (files []File) {
 	for _, role := range openRoles {
 		what := "invitation for a " + role
