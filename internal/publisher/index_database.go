@@ -68,22 +68,22 @@ func (x *Index) readFilesDatabase() (*filesDatabase, error) {
 	if _, err := os.Stat(f.path); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	index, err := ReadIndex(f.path)
-	if err == nil && index.format != x.format {
+	filesIndex, err := ReadIndex(f.path)
+	if err == nil && filesIndex.format != x.format {
 		err = fmt.Errorf("%s is not a database", f.path)
 	}
 	if err == nil {
-		_, err = index.readDatabase()
+		_, err = filesIndex.readDatabase()
 	}
 	f.unreadable = err
 	if err != nil {
 		return f, nil //nolint:nilerr // the signer could not read it either, which must not hold back the database
 	}
-	if !listing.SamePackages(index.listing) {
+	if !listing.SamePackages(filesIndex.listing) {
 		return nil, failure.Advise(refusedf("%s and %s list different packages; nothing was signed", f.path, x.path),
 			"write both again with repo-add, or delete %s", f.path)
 	}
-	f.index = index
+	f.index = filesIndex
 	return f, nil
 }
 

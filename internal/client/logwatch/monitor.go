@@ -93,9 +93,9 @@ func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
 	}
 	c.Directory("state", s.State)
 	read := func(what string, source monitor.Source, file string) {
-		within, cancel := context.WithTimeout(ctx, program.CheckTime)
+		readCtx, cancel := context.WithTimeout(ctx, program.CheckTime)
 		defer cancel()
-		_, err := source.Get(within, file, attest.MaxIndex)
+		_, err := source.Get(readCtx, file, attest.MaxIndex)
 		c.Report(what, source.String(), err)
 	}
 	for _, l := range m.Logs {
