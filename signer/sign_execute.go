@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// maxParallel limits how many signatures of one warrant the signer requests at a time. The device has a
-// lower limit of its own, so this number only keeps the device's queue full.
+// maxParallel limits how many signatures the signer requests from the device at a time, in
+// one call of [Signer.execute]. The device has a lower limit of its own, so this number
+// only keeps the device's queue full.
 const maxParallel = 8
 
 // deviceError marks an error from step 3 of [Signer.execute], after the checks had
@@ -42,6 +43,8 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	// Making the warrant can take many seconds, and an admin may have withdrawn the release or declared a
 	// key stolen in that time. If the signer cannot read the log, it signs nothing.
 	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) error {
+		// A restore from a backup may have lost the decision that an earlier promise names.
+		// Let the orders replace such promises in step 2.
 		s.replaceLostPromises(v, w.orders)
 		return s.checkWarrant(v, w)
 	})

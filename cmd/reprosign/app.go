@@ -29,7 +29,8 @@ type app struct {
 
 	config   string // --config
 	settings settings.CLI
-	// settingFlags has the flags for the settings. Each command adds those that it takes.
+	// settingFlags has one flag for each setting. A command adds those that it accepts with
+	// [app.addSettingFlags].
 	settingFlags *pflag.FlagSet
 	argsParsed   bool // the arguments are valid, so later errors are not syntax errors
 	newConfig    bool // the command creates the configuration file that was named
@@ -177,7 +178,7 @@ func (a *app) addSettingFlags(cmd *cobra.Command, settings ...string) {
 // not identify them, because some commands define their own --name or --role.
 const busAnnotation = "bus"
 
-// cobra has this setting only for the whole process.
+// init turns off cobra's sorting of commands, which can be set only for the whole process.
 func init() {
 	cobra.EnableCommandSorting = false // the most used commands come first
 }

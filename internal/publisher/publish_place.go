@@ -49,8 +49,8 @@ func (b *base) wrongPlacef(format string, args ...any) error {
 
 // checkSameRepository returns [ErrWrongPlace] if listed, the entries of an index that the
 // coordinators do not know, shares no package name with the last signed index. An empty
-// index passes, because it may merely be damaged. Any index passes if there are no signed
-// packages to compare with.
+// listed passes, because its index may merely be damaged. Any index passes if there are no
+// signed packages to compare with.
 func (b *base) checkSameRepository(ctx context.Context, listed []repoindex.Entry) error {
 	last, err := b.LastSigned(ctx, b.target)
 	if errors.Is(err, ErrIndexUnavailable) {

@@ -14,7 +14,7 @@ import (
 // rewrite it safely.
 var ErrNotOneCertificate = errors.New("cannot be read as one certificate")
 
-// AddToFile adds to the OpenPGP certificate at path those of revocations that apply to it.
+// AddToFile adds each of the revocations that applies to the OpenPGP certificate at path.
 // If that changes the certificate, it rewrites the file in armored form.
 func AddToFile(path string, revocations []Revocation) error {
 	for _, r := range revocations {
@@ -43,7 +43,8 @@ func addToFile(path string, r Revocation) error {
 	if err != nil {
 		return fmt.Errorf("%s %w: %w", path, ErrNotOneCertificate, err)
 	}
-	// The file has keys that parsing dropped, which rewriting it would lose.
+	// Refuse a file with keys that parsing has dropped, because rewriting it would lose
+	// them. s.certificates has one entry for each key in the file.
 	if len(openpgp.ListKeys(before.Binary())) != len(s.certificates) {
 		return fmt.Errorf("%s %w", path, ErrNotOneCertificate)
 	}

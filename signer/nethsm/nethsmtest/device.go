@@ -14,7 +14,7 @@ func getInfo(*call) reply {
 }
 
 // getAlive serves health/alive, for which a NetHSM returns 200 only while it waits to be
-// provisioned or unlocked.
+// provisioned or unlocked. Each state is one bit.
 func getAlive(c *call) reply { return healthIf(c.state()&(unprovisioned|locked) != 0) }
 func getReady(c *call) reply { return healthIf(c.state() == operational) }
 
