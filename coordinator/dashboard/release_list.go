@@ -99,10 +99,10 @@ func (b *Board) list(r *http.Request) (any, error) {
 	found, err := b.reader.Releases(r.Context(), f, limit+1)
 	// Sources and architectures are case-sensitive, so try them in lower case only if
 	// nothing matched as typed.
-	if low, changed := q.lower("source", "architecture"); err == nil && len(found) == 0 && changed {
-		q = low
-		f.Source = low["source"]
-		f.Architecture = low["architecture"]
+	if lowered, changed := q.lower("source", "architecture"); err == nil && len(found) == 0 && changed {
+		q = lowered
+		f.Source = lowered["source"]
+		f.Architecture = lowered["architecture"]
 		found, err = b.reader.Releases(r.Context(), f, limit+1)
 	}
 	if err != nil {

@@ -164,16 +164,16 @@ func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus
 		wrong = false
 		var id int64
 		var pieces int
-		var state []byte
+		var hashState []byte
 		err := tx.QueryRow(ctx, `
 			SELECT id, pieces, hash FROM delivery_copies c
 			 WHERE release = $1 AND name = $2 AND rebuilder = $3 AND sha256 = $4 AND size = $5 AND state <> 'failed' AND pieces >= $6
 			   AND NOT EXISTS (SELECT FROM agreed_copies g WHERE g.release = $1 AND g.name = $2 AND g.id <> c.id)
-			   FOR NO KEY UPDATE`, f.Release[:], f.Name, rebuilder, f.File.SHA256[:], f.File.Size, p.Number).Scan(&id, &pieces, &state)
+			   FOR NO KEY UPDATE`, f.Release[:], f.Name, rebuilder, f.File.SHA256[:], f.File.Size, p.Number).Scan(&id, &pieces, &hashState)
 		if err != nil || p.Number < pieces { // a duplicate piece is ignored
 			return err
 		}
-		state, sum, err := continueHash(state, p.Data)
+		hashState, sum, err := continueHash(hashState, p.Data)
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus
 			return send(ctx, tx, b)
 		}
 		exec(b, `INSERT INTO delivery_pieces (copy, number, data) VALUES ($1, $2, $3)`, id, p.Number, p.Data)
-		exec(b, `UPDATE delivery_copies SET pieces = pieces + 1, hash = $2, used_at = now() WHERE id = $1`, id, state)
+		exec(b, `UPDATE delivery_copies SET pieces = pieces + 1, hash = $2, used_at = now() WHERE id = $1`, id, hashState)
 		if last {
 			exec(b, `UPDATE delivery_copies SET state = 'whole' WHERE id = $1`, id)
 			exec(b, `DELETE FROM delivery_requests WHERE release = $1 AND name = $2`, f.Release[:], f.Name)

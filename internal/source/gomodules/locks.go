@@ -88,19 +88,19 @@ func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 // workspaceOf returns the workspace or single module for which the go command uses the
 // checksum file sums.
 func workspaceOf(tree fs.FS, sums string) (*workspace, error) {
-	b := modBudget()
+	sizeLimit := modBudget()
 	dir := path.Dir(sums)
 	w := &workspace{modules: map[string]*modfile.File{}}
 	if path.Base(sums) == "go.work.sum" {
-		return w, w.readWork(tree, ModFile(sums), b)
+		return w, w.readWork(tree, ModFile(sums), sizeLimit)
 	}
 	// A go.sum belongs to the nearest go.work if that uses its module.
 	if work, found := findWork(tree, dir); found && path.Base(sums) == "go.sum" {
-		if err := w.readWork(tree, work, b); err != nil || w.modules[dir] != nil {
+		if err := w.readWork(tree, work, sizeLimit); err != nil || w.modules[dir] != nil {
 			return w, err
 		}
 	}
-	return readModule(tree, ModFile(sums), b)
+	return readModule(tree, ModFile(sums), sizeLimit)
 }
 
 // findWork returns the nearest go.work in or above a directory.

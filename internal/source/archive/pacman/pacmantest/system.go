@@ -64,9 +64,9 @@ func (r *Repository) System(only ...string) []packaging.InstalledPackage {
 		}
 		seen[name] = true
 		for relation := range strings.SplitSeq(p.Get("Pre-Depends")+","+p.Get("Depends"), ",") {
-			first, _, _ := strings.Cut(strings.TrimSpace(relation), " ")
-			first, _, _ = strings.Cut(first, ":")
-			wanted = append(wanted, first)
+			dependency, _, _ := strings.Cut(strings.TrimSpace(relation), " ")
+			dependency, _, _ = strings.Cut(dependency, ":")
+			wanted = append(wanted, dependency)
 		}
 		version := strings.ReplaceAll(p.Get("Version"), "-", ".") + "-1"
 		system = append(system, packaging.InstalledPackage{Name: name, Version: version, Architecture: "x86_64"})
