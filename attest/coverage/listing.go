@@ -105,8 +105,8 @@ const (
 	archSpecific = "*"   // the package is for one specific architecture, whichever that is
 )
 
-// keysOf returns the keys of a package that match its versions with each other. See the
-// fields of the same names in [listedFile].
+// keysOf returns the keys that identify a package regardless of its version. See the fields
+// of the same names in [listedFile].
 func keysOf(name, architecture string) (id, classKey, otherClassKey attest.Key) {
 	id = attest.KeyOfPackage(name, architecture)
 	if architecture == archAll {
@@ -128,6 +128,7 @@ func (p *listedFile) asRemoved() []attest.Removed {
 }
 
 const (
+	// Values of the field irregular of [listedFile].
 	reasonOtherName  = "in the index it has another name, version or architecture than in its file name"
 	reasonOtherEntry = "another entry gives the same file another name, version or architecture"
 )

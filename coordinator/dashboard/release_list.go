@@ -147,6 +147,8 @@ func filterOf(q query) (f coordinator.Filter, err error) {
 	if f.Published != "" && f.Result != "" {
 		return f, badRequest("The parameters published and result cannot be combined.")
 	}
+	// Both lists hold valid values of Result; ratings also tells whether two builds were
+	// compared.
 	if f.Result != "" && !slices.Contains(results, f.Result) && !slices.Contains(ratings, f.Result) {
 		return f, badRequest("The parameter result must be reproduced, not-reproduced, built-once, failed, waiting, equal or differs.")
 	}

@@ -9,8 +9,9 @@ import (
 )
 
 // Statements returns the opening of a release (the coordinator's signed statement that
-// starts it), and the rebuilders' signed statements about it, ordered by digest. It returns
-// no statements while the release's digests are secret (under embargo).
+// starts it), and the rebuilders' signed statements about it, ordered by digest. While the
+// release's digests are secret (under embargo), the database view hides the statements, so
+// none are returned.
 func (r *Reader) Statements(ctx context.Context, release attest.Digest) (opening *attest.Envelope, statements []*attest.Envelope, err error) {
 	doing := "reading the statements about release " + release.Short()
 	encoded, err := r.queryBytes(ctx, doing, `SELECT envelope FROM openings WHERE id = $1`, release[:])

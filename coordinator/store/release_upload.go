@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// onSchedule is the SQL condition that the upload of the copy c is progressing at four
-	// pieces per second or more, with three seconds of slack. If it is not, another
-	// rebuilder is asked as well, so that a slow sender cannot delay a file for long.
+	// onSchedule is the SQL condition that the upload c, a row of delivery_copies, is
+	// progressing at four pieces per second or more, with three seconds of slack. If it is
+	// not, another rebuilder is asked as well, so that a slow sender cannot delay a file
+	// for long.
 	onSchedule = `(c.state = 'partial' AND LEAST(c.used_at, c.begun_at + c.pieces * interval '250 milliseconds') > now() - interval '3 seconds')`
 
 	// failureRetention is how long a rebuilder is not asked again for a file that it lacked
@@ -90,6 +91,8 @@ func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a atte
 // the rebuilder has begun. Unless unsolicited is true, a publisher must be waiting for the
 // file, and a new upload starts only if no other upload of the file is on schedule.
 func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unsolicited bool) (a attest.Artifact, err error) {
+	// The view covered_artifacts lists withdrawn files, and agreed_copies lists complete
+	// uploads that match a logged decision.
 	err = tx.QueryRow(ctx, `
 		SELECT a.name, a.sha256, a.size FROM artifacts a
 		  LEFT JOIN delivery_copies own ON own.release = a.release AND own.name = a.name AND own.rebuilder = $2
@@ -151,9 +154,10 @@ func beginCopy(ctx context.Context, tx pgx.Tx, o coordinator.Offered, a attest.A
 	return next, err
 }
 
-// StoreArtifactPiece implements [coordinator.DeliveryStore]. Only the last piece is
-// committed synchronously, because the rebuilder may exit after it. Earlier pieces that a
-// crash loses are requested again.
+// StoreArtifactPiece implements [coordinator.DeliveryStore]. wrong reports that the
+// complete file has the wrong digest. Only the last piece is committed synchronously,
+// because the rebuilder may exit after it. Earlier pieces that a crash loses are requested
+// again.
 func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
 	f, last := p.File, p.Number == p.File.File.Pieces()-1
 	transaction := w.txAsync

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// nativeArchitectures maps the architecture in a file name to the architecture that nfpm writes into
-// each kind of package.
+// nativeArchitectures maps a kind of package, and the architecture in a file name, to the
+// architecture that the packaging tool nfpm writes into the package.
 var nativeArchitectures = map[string]map[string]string{
 	"deb":  {"x86_64": "amd64", "64bit": "amd64", "aarch64": "arm64", "386": "i386", "armv6": "armhf", "armv7": "armhf", "ppc64le": "ppc64el"},
 	"rpm":  {"amd64": "x86_64", "64bit": "x86_64", "arm64": "aarch64", "386": "i386", "armv6": "armv6hl", "armv7": "armv7hl", "all": "noarch"},

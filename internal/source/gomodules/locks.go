@@ -43,8 +43,8 @@ func ModFile(sums string) string {
 func ReadLocks(tree fs.FS, names []string) (*Locks, error) { return readLocks(tree, names, false) }
 
 // ReadAllSums returns a module that depends on every file that the checksum files pin, or
-// nil if they pin none. go mod tidy requires all of them, including those that only tests
-// of dependencies import.
+// nil if they pin none. Unlike a build, go mod tidy requires all of them, including the
+// modules that only the tests of dependencies import.
 func ReadAllSums(tree fs.FS, names []string) (*Module, error) {
 	l, err := readLocks(tree, names, true)
 	if err != nil || l.files == nil {
@@ -147,7 +147,8 @@ func union(a, b []File) ([]File, error) {
 	return files, nil
 }
 
-// Dependencies returns a module with nothing but the locked files, for a build that has its own Go.
+// Dependencies returns a module that has only the locked files and no toolchain, for a
+// build whose environment provides Go.
 func (l *Locks) Dependencies() *Module { return &Module{dependencies: l.files} }
 
 // Extend returns a copy of top, the module at the top of the project, with the locked files

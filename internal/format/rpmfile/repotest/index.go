@@ -79,7 +79,7 @@ func Opener(files map[string][]byte) func(repoindex.File) (io.ReadCloser, error)
 	}
 }
 
-// Gzip packs a text into one member.
+// Gzip returns text as a single gzip member, without compression.
 func Gzip(text string) []byte {
 	var packed bytes.Buffer
 	w := testkit.Must(gzip.NewWriterLevel(&packed, gzip.NoCompression))

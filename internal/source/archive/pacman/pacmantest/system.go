@@ -149,7 +149,8 @@ func (r *Repository) installedFiles(name, architecture string) []File {
 	return files
 }
 
-// SystemWith is [Repository.System] for a root directory that also has these Debian packages.
+// SystemWith is like [Repository.System], but adds the Debian packages in more to the
+// default list.
 func (r *Repository) SystemWith(more ...string) []packaging.InstalledPackage {
 	r.t.Helper()
 	return r.System(slices.Concat(programs, more)...)
