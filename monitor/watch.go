@@ -359,25 +359,25 @@ func (w *watch) trustedWitnesses() policy.Witnesses {
 // auditCosignatures raises or resolves the [Unwitnessed] and [Stale] alarms for the last
 // accepted checkpoint.
 func (w *watch) auditCosignatures() {
-	from, limit := w.state.First, w.patience.Stale
+	since, limit := w.state.First, w.patience.Stale
 	if set := w.trustedWitnesses(); !set.IsZero() {
-		by, err := cosigned(w.state.Seen, set)
+		cosignatures, err := cosigned(w.state.Seen, set)
 		if err != nil {
 			w.raiseStanding(alarm(Unwitnessed, "checkpoint", "the newest checkpoint of %s: %v", w.origin, err))
 			return
 		}
 		w.resolveKind(Unwitnessed)
 		// The checkpoint's age counts from the cosignature that completed the quorum.
-		from = by[len(by)-1].At
+		since = cosignatures[len(cosignatures)-1].At
 		if limit == 0 {
 			limit = 2 * w.allowedAge()
 		}
 	}
-	if limit == 0 || w.time() < from.Add(limit) {
+	if limit == 0 || w.time() < since.Add(limit) {
 		w.resolveKind(Stale)
 		return
 	}
-	w.raiseStanding(alarm(Stale, "checkpoint", "the newest checkpoint of %s is dated %v, more than %v ago", w.origin, from, limit))
+	w.raiseStanding(alarm(Stale, "checkpoint", "the newest checkpoint of %s is dated %v, more than %v ago", w.origin, since, limit))
 }
 
 // allowedAge returns the greatest checkpoint age that any suite of the newest policy
@@ -442,13 +442,13 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 		w.raiseStanding(alarm(Damaged, fmt.Sprintf("bundle %d", n), "%s: entries from %d on cannot be read: %v", w.origin, follower.Size(), err))
 		return false, nil
 	}
-	serial := follower.InForce().Serial
+	serialBefore := follower.InForce().Serial
 	facts, alarms, err := w.auditor.read(entries)
 	for _, a := range alarms {
 		w.raiseOnce(a)
 	}
 	for _, v := range follower.Policies() {
-		if w.MaxSerial > 0 && v.Serial > max(serial, w.MaxSerial) {
+		if w.MaxSerial > 0 && v.Serial > max(serialBefore, w.MaxSerial) {
 			w.raiseOnce(alarm(UnexpectedPolicy, fmt.Sprint(v.Serial), "policy %d, %v, is in force; the highest expected serial is %d", v.Serial, v.Digest, w.MaxSerial))
 		}
 	}
@@ -482,7 +482,7 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 func (w *watch) deliverAlarms(ctx context.Context) error {
 	before := len(w.state.Alarms)
 	undelivered := slices.ContainsFunc(w.state.Alarms, func(a alarmRecord) bool { return !a.Told })
-	left := 0
+	remaining := 0
 	for i := range w.state.Alarms {
 		a := &w.state.Alarms[i]
 		switch {
@@ -490,18 +490,18 @@ func (w *watch) deliverAlarms(ctx context.Context) error {
 		case w.hook == nil:
 			a.Told = true
 		case w.webhookFailed:
-			left++
+			remaining++
 		default:
 			if err := w.hook.post(ctx, a.Alarm); err != nil {
 				w.logger.WarnContext(ctx, "posting an alarm failed, retrying", slog.Any("reason", err))
 				w.webhookFailed = true
-				left++
+				remaining++
 				continue
 			}
 			a.Told = true
 		}
 	}
-	w.metrics.undelivered.WithLabelValues(w.Source.String()).Set(float64(left))
+	w.metrics.undelivered.WithLabelValues(w.Source.String()).Set(float64(remaining))
 	if !undelivered || before == 0 {
 		return nil
 	}

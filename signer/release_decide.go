@@ -29,7 +29,7 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 		return fail(refusal(bus.KindInvalid, "%d cases, at most %d allowed", len(req.Cases), MaxCases))
 	}
 	// The signer reads the log once for all cases.
-	log := make([]*logView, len(req.Cases))
+	views := make([]*logView, len(req.Cases))
 	endReservations := func() {}
 	defer func() { endReservations() }()
 	isPublished := func(v ledger.View) bool { return allOpened(v, req.Cases) }
@@ -38,7 +38,7 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 		// returns.
 		endReservations = s.pending.begin(v)
 		for i, c := range req.Cases {
-			log[i] = s.viewLog(v, c.Opening, c.Artifacts)
+			views[i] = s.viewLog(v, c.Opening, c.Artifacts)
 		}
 	})
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 				if i >= len(req.Cases) {
 					return
 				}
-				reply.Results[i] = s.handleCase(ctx, req.Cases[i], log[i])
+				reply.Results[i] = s.handleCase(ctx, req.Cases[i], views[i])
 			}
 		})
 	}
@@ -109,14 +109,14 @@ func allOpened(v ledger.View, cases []bus.DecideCase) bool {
 // decide returns the signed decision.
 func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error) {
 	at := attest.At(s.now())
-	k, suite, err := log.openCase(c.Request, c.Opening, c.Claim, at)
+	policyCase, suite, err := log.openCase(c.Request, c.Opening, c.Claim, at)
 	if err != nil {
 		return nil, err
 	}
 	if err := log.checkMayDecide(s.key); err != nil {
 		return nil, err
 	}
-	if err := openVotes(k, c.Votes); err != nil {
+	if err := openVotes(policyCase, c.Votes); err != nil {
 		return nil, err
 	}
 	set, err := c.Artifacts.SetDigest()
@@ -124,8 +124,8 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 		return nil, err
 	}
 	// Votes name a set of artifacts by its digest, so the evaluation needs the set itself.
-	k.Lists = map[attest.Digest]attest.Artifacts{set: c.Artifacts}
-	verdict := policy.Evaluate(*k, at)
+	policyCase.Lists = map[attest.Digest]attest.Artifacts{set: c.Artifacts}
+	verdict := policy.Evaluate(*policyCase, at)
 	switch verdict.Outcome {
 	case policy.Agreed:
 	case policy.Waiting:
@@ -138,7 +138,7 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	if set != verdict.Set {
 		return nil, refusal(bus.KindDenied, "artifact list is not the set that the operators agree on")
 	}
-	if err := suite.CheckRelease(k.Request.Source, c.Artifacts); err != nil {
+	if err := suite.CheckRelease(policyCase.Request.Source, c.Artifacts); err != nil {
 		return nil, err
 	}
 	if log.nameErr != nil {
@@ -148,16 +148,16 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 		return nil, err
 	}
 	// This is the last check, because it reserves the names.
-	if err := s.pending.reserve(suite.Name, k.Request.Source, k.Request.Version, c.Artifacts, at); err != nil {
+	if err := s.pending.reserve(suite.Name, policyCase.Request.Source, policyCase.Request.Version, c.Artifacts, at); err != nil {
 		return nil, err
 	}
 	decision, err := attest.Decision{
-		Signer: s.key.Name(), Release: k.Release, Request: k.RequestDigest,
-		Policy: k.Policy.Digest, PolicySerial: k.Policy.Serial,
+		Signer: s.key.Name(), Release: policyCase.Release, Request: policyCase.RequestDigest,
+		Policy: policyCase.Policy.Digest, PolicySerial: policyCase.Policy.Serial,
 		Decided: at, Ground: attest.GroundQuorum,
 		Set: set, Artifacts: attest.AgreedOf(c.Artifacts),
 		Threshold: verdict.Threshold, Operators: verdict.Operators, Votes: verdict.Accepted,
-		Blind: !k.Request.ClaimPublic, Reproduced: verdict.Reproduced,
+		Blind: !policyCase.Request.ClaimPublic, Reproduced: verdict.Reproduced,
 	}.Seal(s.key)
 	if err != nil {
 		return nil, err
