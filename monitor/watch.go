@@ -68,7 +68,8 @@ func (w *watch) open(dir string) error {
 	}
 	// Read the log again if a stored fact may record the rejection of an entry that would
 	// be accepted now: a policy that leads to a newly pinned policy, or an approval in a
-	// newer format.
+	// newer format. Pending returns an error while the entries read so far lack the pinned
+	// policy.
 	mayLackPin := rejected && w.state.Trust != pinned && a.follower.Pending() != nil
 	if mayLackApproval || mayLackPin {
 		w.state.forgetEntries()
@@ -347,8 +348,8 @@ func (w *watch) rootAt(ctx context.Context, newer translog.Checkpoint, size int6
 	return w.log.Tree(newer).Root(ctx, size)
 }
 
-// trustedWitnesses returns the witnesses that count: the trust's own witnesses if it names any, and
-// otherwise the witnesses of the newest policy.
+// trustedWitnesses returns the witnesses whose cosignatures count: those in w.Trust if it
+// names any, and otherwise those of the newest policy.
 func (w *watch) trustedWitnesses() policy.Witnesses {
 	if !w.Trust.Witnesses.IsZero() {
 		return w.Trust.Witnesses
@@ -357,7 +358,8 @@ func (w *watch) trustedWitnesses() policy.Witnesses {
 }
 
 // auditCosignatures raises or resolves the [Unwitnessed] and [Stale] alarms for the last
-// accepted checkpoint.
+// accepted checkpoint. Without witnesses, its age counts from when the monitor first saw
+// it, and is checked only if [Patience.Stale] is set.
 func (w *watch) auditCosignatures() {
 	since, limit := w.state.First, w.patience.Stale
 	if set := w.trustedWitnesses(); !set.IsZero() {

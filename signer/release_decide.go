@@ -32,6 +32,7 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	views := make([]*logView, len(req.Cases))
 	endReservations := func() {}
 	defer func() { endReservations() }()
+	// readLog waits a short time for the openings to appear in the log.
 	isPublished := func(v ledger.View) bool { return allOpened(v, req.Cases) }
 	err := s.readLog(ctx, isPublished, func(v ledger.View) {
 		// The cases reserve their file names against this view of the log, until Decide

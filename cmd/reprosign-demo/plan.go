@@ -34,7 +34,8 @@ func (d *demo) plan(ctx context.Context) error {
 	d.screen.explain("Four rebuilders build the same source. A hardware security module (HSM, here in software) signs the result only\n" +
 		"if at least three of them get the same files. Every party runs on this machine, as a process with its own keys.\n" +
 		"The first column shows the seconds since the start.")
-	// IsolationUID is the fallback sandbox, which only runs each build as a separate user.
+	// IsolationUID is the fallback sandbox, whose only protection is a separate user for
+	// each build.
 	if box.Level() == attest.IsolationUID {
 		why := fmt.Errorf("builds run as separate users but can use the network, because the full sandbox does not work here (%s)", box.Report().Cause())
 		d.skip("network isolation", failure.Advise(why, "%s", box.Report().Advice()))

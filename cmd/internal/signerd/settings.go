@@ -35,7 +35,7 @@ func readRevocations(s settings.Signer) openpgp.Revocations {
 }
 
 // settingsFile detects changes to the settings file of a running signer. It compares the
-// file with its own earlier content, so flags and environment variables do not cause
+// file with its content at startup, so flags and environment variables do not cause
 // differences.
 type settingsFile struct {
 	from  config.Source

@@ -22,7 +22,8 @@ type Outside struct {
 	// lists, such as "1 file that is not in the tag: NAME from URL". It is empty if there
 	// are none. The list is never shortened, so that no file can hide behind the others.
 	Files string `json:"files,omitzero"`
-	// Dependencies names the submodules, the build environment and the downloads of lock files.
+	// Dependencies names the build environment, the Go toolchain, the submodules, and the
+	// downloads that lock files list.
 	Dependencies string `json:"dependencies"`
 }
 
@@ -77,7 +78,8 @@ func describeInput(s attest.Source) string {
 	return s.Name + " from " + words.Or(s.URLs)
 }
 
-// isSubmodulePack reports whether a pack holds another commit than the tagged one, and no history.
+// isSubmodulePack reports whether the pack called name holds a submodule: it is neither a
+// history pack nor the pack of the tagged commit.
 func isSubmodulePack(name, tagged string) bool {
 	return !strings.HasSuffix(name, ".history.pack") && name != tagged+".pack"
 }
