@@ -182,7 +182,7 @@ func (r *entryReader) readOpening() error {
 	if _, err := version.Suite(request.Suite); err != nil {
 		return problemf("request of an opening: %w", err)
 	}
-	if first, twice := r.f.Release(r.fact.Statement); twice {
+	if first, isLogged := r.f.Release(r.fact.Statement); isLogged {
 		return problemf("opening is in the log already, at entry %d", first.Index)
 	}
 	git, _ := request.Recipe.Git()

@@ -61,10 +61,10 @@ func (c *choice) findReasons(changes []Change) []Reason {
 // change.After, and are not above the highest listed or bad version.
 func (c *choice) findSkipped(change Change) []Span {
 	spans := c.spansIn(change.Slot)
-	from := c.highest(filter(spans, func(s Span) bool { return s.IsListed() || c.isBad[s.SHA256] }))
+	top := c.highest(filter(spans, func(s Span) bool { return s.IsListed() || c.isBad[s.SHA256] }))
 	skipped := filter(spans, func(s Span) bool {
 		isAboveTarget := change.After == nil || c.compare(s.File, *change.After) > 0
-		return from != nil && c.compare(s.File, from.File) <= 0 && isAboveTarget && !c.isBad[s.SHA256] && s == c.lastSpanOf(s)
+		return top != nil && c.compare(s.File, top.File) <= 0 && isAboveTarget && !c.isBad[s.SHA256] && s == c.lastSpanOf(s)
 	})
 	slices.SortFunc(skipped, func(a, b Span) int { return c.compareSpans(b, a) })
 	return skipped
