@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Errors that stop a follower.
+// Errors that stop a [Follower], which reads and verifies the log entry by entry.
 var (
 	// ErrMissingBody indicates that the log's server did not return an envelope that an
 	// entry refers to, or returned a different one. The entry's meaning is then unknown, so
@@ -113,7 +113,7 @@ type entryReader struct {
 // key signed the statement. It skips the signature for a leaf that the caller trusts; see
 // [Follower.Trust]. keyOf looks up author in the role that may sign this kind of statement.
 //
-// On success it sets the fact's Kind and Statement. Until then the entry counts as foreign.
+// On success it sets the fact's Kind and Statement. Until then the Kind is [KindForeign].
 func (r *entryReader) authenticate(kind Kind, author string, keyOf func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
 	i := slices.IndexFunc(policies, func(p *policy.Policy) bool {
 		k, err := keyOf(p, author)
@@ -228,9 +228,10 @@ func (r *entryReader) readDecision() error {
 	return r.judgeLateness(d, release)
 }
 
-// judgeLateness rejects a decision whose policy had ended, with one exception, for which it
-// sets the fact's Late instead. The exception applies if a next policy is in the log, the
-// release was opened before that policy was logged, and the signer's key is still in force.
+// judgeLateness rejects a decision whose policy had expired or been replaced, with one
+// exception, for which it sets the fact's Late instead. The exception applies if a next
+// policy is in the log, the release was opened before that policy was logged, and the
+// signer's key is still in force.
 //
 // The exception exists because earlier coordinator versions could log a decision that the
 // signer made just before it learned of the next policy, and signers then signed under it.

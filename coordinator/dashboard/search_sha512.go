@@ -33,6 +33,7 @@ var sha512Parameters = parameters{"suite": "only releases of this suite"}
 // given SHA-512. A file whose digest is still secret gets the same empty list as an unknown
 // file.
 func (b *Board) releasesWith(r *http.Request) (any, error) {
+	// The board's reader cannot look up files by SHA-512.
 	if b.bySHA512 == nil {
 		return nil, errNoPage
 	}

@@ -20,20 +20,20 @@ type shortName struct {
 }
 
 // namesake is a file that the signer has decided to sign, and that has the same short name
-// as a wanted file, a file of a release that is yet to be decided. wantedSource and
-// wantedVersion describe the release of the wanted file.
+// as a wanted file. A wanted file belongs to a release that is yet to be decided, whose
+// source and version are wantedSource and wantedVersion.
 type namesake struct {
 	spelling.File
 
 	wantedSource, wantedVersion string
 }
 
-// spellingConflicts returns a problem for each release with a file for which other content
-// was decided under another spelling of its name, such as the short name instead of the
-// qualified name.
+// spellingConflicts returns a problem for each release in r with a file whose name is
+// already decided in another spelling and with other content, for example as a short name
+// instead of a qualified name.
 //
-// It does not compare undecided names. If two conflicting releases close at the same time,
-// the signer decides one, and [endBlocked] then ends the other.
+// It does not compare undecided names. If two conflicting releases get enough votes at the
+// same time, the signer decides one, and [endBlocked] then ends the other.
 func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	namesakes, err := r.namesakes(ctx, tx)
 	if err != nil {

@@ -24,8 +24,9 @@ type Tree struct {
 	Annotated bool
 	// Submodules are the paths of the submodules that were not skipped, parents first.
 	Submodules []string
-	// LFS lists the files that the tree's Git LFS pointers stand for, unless the selection
-	// has [IgnoreLFS]. A checkout has the pointers, and the build replaces them.
+	// LFS lists the files that the tree's Git LFS pointers stand for, unless the build
+	// file's [Selection] has [IgnoreLFS]. A checkout has the pointers, and the build
+	// replaces them.
 	LFS []LFSObject
 
 	top          *node
@@ -34,7 +35,7 @@ type Tree struct {
 	repositories []*node          // the top and the submodules
 	// hasHistory is true if the ancestors and earlier tags were requested.
 	hasHistory     bool
-	lazyLinkChecks bool // links are checked only when they are followed
+	lazyLinkChecks bool // symlinks are checked only when they are followed
 }
 
 // Open verifies the Git pack files that a publisher has uploaded, and returns their tree.

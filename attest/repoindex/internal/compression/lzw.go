@@ -8,7 +8,8 @@ import (
 	"slices"
 )
 
-// Codes of the program compress. Each code below lzwClear stands for one byte.
+// Constants of the format of Unix compress(1). Each code below lzwClear stands for one
+// byte, and lzwClear resets the table.
 const (
 	lzwClear    = 256
 	lzwMinWidth = 9 // bits
@@ -37,7 +38,7 @@ func newLZW(r *bufio.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	const clearable = 0x80 // every version since 1985 sets it
+	const clearable = 0x80 // the flag for block mode, which permits lzwClear; every version since 1985 sets it
 	z := &lzw{r: r, maxWidth: int(head[2]) - clearable, table: make([]lzwString, lzwClear+1)}
 	if z.maxWidth <= lzwMinWidth || z.maxWidth > lzwMaxWidth {
 		return nil, damaged("compress", "written with unusual options")
