@@ -60,13 +60,13 @@ func Probe[T any](ctx context.Context, targets []T, probe func(context.Context, 
 // returns the server's own certificate, or nil.
 func FirstToEnd(state tls.ConnectionState) *x509.Certificate {
 	byEnd := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
-	var ends []*x509.Certificate
+	var firstOfChains []*x509.Certificate
 	for _, chain := range state.VerifiedChains {
-		ends = append(ends, slices.MinFunc(chain, byEnd))
+		firstOfChains = append(firstOfChains, slices.MinFunc(chain, byEnd))
 	}
 	switch {
-	case len(ends) > 0:
-		return slices.MaxFunc(ends, byEnd) // one valid chain is enough
+	case len(firstOfChains) > 0:
+		return slices.MaxFunc(firstOfChains, byEnd) // one valid chain is enough
 	case len(state.PeerCertificates) > 0:
 		return state.PeerCertificates[0]
 	}
@@ -183,12 +183,12 @@ func OfServers(role Role, servers []Server, now time.Time) []Finding {
 		}
 		findings = append(findings, f)
 		if s.Certificate != nil {
-			end := OfTLSCertificate(role, "the TLS certificate of "+what, s.Certificate, now).About(role, s.Host)
-			end.Name = f.Name
-			if end.Level != OK {
-				end.Detail = fmt.Sprintf("%s: %v", s.Host, s.Certificate.Subject)
+			expiry := OfTLSCertificate(role, "the TLS certificate of "+what, s.Certificate, now).About(role, s.Host)
+			expiry.Name = f.Name
+			if expiry.Level != OK {
+				expiry.Detail = fmt.Sprintf("%s: %v", s.Host, s.Certificate.Subject)
 			}
-			findings = append(findings, end)
+			findings = append(findings, expiry)
 		}
 	}
 	return findings
