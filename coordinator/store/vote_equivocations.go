@@ -11,8 +11,11 @@ import (
 
 // UnloggedEquivocations returns up to limit proofs of equivocation that have no log entry
 // yet. Such a proof is two different votes of one operator on one release. The votes
-// contain the release's digests, so it skips releases whose digests are still secret (under
-// embargo).
+// contain the release's digests, so releases whose digests are still secret (under embargo)
+// are skipped.
+//
+// The query finds the few unlogged proofs first, to avoid evaluating the view embargoes for
+// all releases.
 func (w *Writer) UnloggedEquivocations(ctx context.Context, limit int) ([]coordinator.Equivocation, error) {
 	const doing = "reading unlogged equivocations"
 	rows, err := w.pool.Query(ctx, `

@@ -15,8 +15,9 @@ type RebuiltRequest struct {
 	Piece   *PieceOf      `json:"piece,omitzero"`
 }
 
-// RebuiltFile describes a file whose claimed version no rebuilder built. File is the
-// version that most rebuilders built instead. It is not signed.
+// RebuiltFile describes a file that no rebuilder built with the content that the publisher
+// claimed. File identifies the content that most rebuilders built instead, which is not
+// signed.
 type RebuiltFile struct {
 	Name string         `json:"name"`
 	File RepositoryFile `json:"file"`

@@ -21,8 +21,8 @@ import (
 // key, RSA-8192, with its tags, so the buffer never grows and leaves no copy of the key.
 const maxImportBytes = 8 << 10
 
-// KeyImport is a key to import. In the device it gets only the signing mechanism that
-// package key needs.
+// KeyImport is a key to import. The device will permit only one operation with it: the
+// signing mechanism of its type (see [KeyType.Mechanism]).
 type KeyImport struct {
 	ID      string
 	Private crypto.Signer // an ed25519.PrivateKey or *rsa.PrivateKey of two primes

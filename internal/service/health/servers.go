@@ -25,7 +25,7 @@ type Server struct {
 	// These fields apply only to database servers.
 	Empty       bool // it runs, but does not have our database
 	Primary     bool // it accepts writes
-	Unconfirmed bool // its commits wait for a synchronous standby
+	Unconfirmed bool // its synchronous standby did not confirm a test commit in time
 	NoFsync     bool // it does not write its commits through to the disk
 }
 

@@ -17,8 +17,8 @@ import (
 )
 
 // snapshotDelays are added to a time at which a mirror had a file, to get the times of the
-// apt snapshots to try. A snapshot service keeps past states of an archive. It returns the
-// last state before the requested time, which may lack a file that had just been published.
+// apt snapshots to try. A snapshot service serves the last saved state of an archive before
+// the requested time, and that state may lack a file that had just been published.
 var snapshotDelays = []time.Duration{0, 6 * time.Hour, 24 * time.Hour, 4 * 24 * time.Hour}
 
 // Places returns the URLs at which a file of the archive a may be found: first on the
@@ -61,7 +61,8 @@ func appendNew(list, more []string) []string {
 	return list
 }
 
-// pacmanFile matches NAME-VERSION-RELEASE-ARCHITECTURE.pkg.tar.zst. Only the name can have hyphens.
+// pacmanFile matches NAME-VERSION-RELEASE-ARCHITECTURE.pkg.tar.zst and captures NAME, the
+// only part that can have hyphens.
 var pacmanFile = regexp.MustCompile(`\A(.+)(?:-[^-]+){3}\z`)
 
 // snapshotAt returns the URL of an archive as it was at a time.
@@ -82,8 +83,8 @@ func PacmanPool(a policy.Archive, name string) string {
 	return inArchArchive(a, "packages", strings.ToLower(name[:1]), name)
 }
 
-// inArchArchive returns the URL of the path names below the root of the Arch Linux Archive.
-// a.Snapshots may be that root or its directory repos.
+// inArchArchive joins names to a path, and returns its URL below the root of the Arch Linux
+// Archive. a.Snapshots may be that root or its subdirectory "repos".
 func inArchArchive(a policy.Archive, names ...string) string {
 	return fetch.URLs([]string{strings.TrimSuffix(a.Snapshots, "/repos")}, path.Join(names...))[0]
 }
