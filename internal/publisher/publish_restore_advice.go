@@ -64,10 +64,10 @@ func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error 
 		r.withdrawn[e.SHA256].By, describeEntries([]repoindex.Entry{e}), r.rollbackCommand([]repoindex.Entry{e}))
 }
 
-// rollbackCommand returns the command that withdraws the release of the first entry in
-// packages that is not irregular. An irregular entry may hold arbitrary text, so it must
-// not appear in a command. The command names no directory, because the admin may not have
-// the repository.
+// rollbackCommand returns the command that withdraws the release of the first regular entry
+// in packages. An irregular entry, such as one with an invalid name, may hold arbitrary
+// text, so it must not appear in a command. The command names no directory, because the
+// admin may not have the repository.
 func (r *restoreReview) rollbackCommand(packages []repoindex.Entry) string {
 	nameAndVersion := "NAME=VERSION"
 	if i := slices.IndexFunc(packages, func(e repoindex.Entry) bool { return e.Irregular == "" }); i >= 0 {

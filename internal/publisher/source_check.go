@@ -50,8 +50,9 @@ func (c *Client) checkSources(ctx context.Context, digest attest.Digest, request
 	if err != nil || len(problems) == 0 {
 		return err
 	}
-	// Accept a request that the coordinator already has (err is nil), so that a repeated
-	// command finds its release even if the sources are gone by now.
+	// Refuse only a request that the coordinator does not know, so that a repeated command
+	// finds its release even if the sources are gone by now. For a known request, err and
+	// the result of submitFailed are nil.
 	if _, err := c.Conn.Status(ctx, bus.StatusRequest{Request: digest}); bus.KindOf(err) != bus.KindNotFound {
 		return submitFailed(err)
 	}

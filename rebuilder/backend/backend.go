@@ -16,8 +16,9 @@ import (
 )
 
 // Backend is one way to build a recipe, the publisher's description of a build. [Run] calls
-// its methods for the agent, which is the rebuilder's process. Implementations must hold
-// only configuration, and be safe for concurrent builds.
+// its methods for the agent, which is the rebuilder's process, and passes them a [Site]:
+// the job's sandbox and directories. Implementations must hold only configuration, and be
+// safe for concurrent builds.
 type Backend interface {
 	// Name returns the name by which recipes select the back-end.
 	Name() string
@@ -168,6 +169,8 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err := site.openInputs(); err != nil {
 		return fmt.Errorf("making inputs readable for the build: %w", err)
 	}
+	// If the recipe pins a list of packages or an image, build in that environment instead
+	// of the host's system.
 	if hasRoot(job.Recipe) {
 		tools, leave, err := site.enter(ctx, job, o.Roots, o.Log)
 		if err != nil {
