@@ -149,7 +149,7 @@ func (c *indexCase) findEarlierIndexes(v ledger.View, previous attest.Digest) er
 	c.previous = previous
 	c.before = nil
 	c.signed = nil
-	signedByThisProcess, _ := c.signedIndexes.Load(indexName{c.suite.Name, c.rules.Name})
+	lastSignedDecision, _ := c.signedIndexes.Load(indexName{c.suite.Name, c.rules.Name})
 	for {
 		d, found := v.IndexDecision(previous)
 		if !found {
@@ -162,7 +162,7 @@ func (c *indexCase) findEarlierIndexes(v ledger.View, previous attest.Digest) er
 		if c.before == nil {
 			c.before = index
 		}
-		if d.Signed || d.Statement == signedByThisProcess {
+		if d.Signed || d.Statement == lastSignedDecision {
 			c.signed = index
 			return nil
 		}

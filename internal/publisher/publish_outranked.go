@@ -16,24 +16,24 @@ func (run *publishRun) reviewOutranked(difference offer.Difference) {
 	for _, f := range difference.Added() {
 		added[f.Name] = true
 	}
-	var files, chosen []string
+	var files, preferred []string
 	for _, r := range rivals {
 		files = append(files, r.New.FileName)
-		chosen = append(chosen, r.Other.Name+" "+r.Other.Version)
+		preferred = append(preferred, r.Other.Name+" "+r.Other.Version)
 	}
-	run.warnOfOutranked(files, chosen)
+	run.warnOfOutranked(files, preferred)
 }
 
 // warnOfOutranked sends one warning that clients will not install files, unless files is
 // empty. chosen has the name and version of each package that clients prefer, in any order.
-func (run *publishRun) warnOfOutranked(files, chosen []string) {
+func (run *publishRun) warnOfOutranked(files, preferred []string) {
 	if len(files) == 0 {
 		return
 	}
-	slices.Sort(chosen)
+	slices.Sort(preferred)
 	format := "clients stay on %s, which %s sorts above the versions of %s; if they are to get these files, build them with a higher version, or see reprosign rollback"
 	if len(files) == 1 {
 		format = "clients stay on %s, which %s sorts above the version of %s; if they are to get that file, build it with a higher version, or see reprosign rollback"
 	}
-	run.Progress.Warnf(format, abbreviateList(slices.Compact(chosen)), run.format.Name, abbreviateList(files))
+	run.Progress.Warnf(format, abbreviateList(slices.Compact(preferred)), run.format.Name, abbreviateList(files))
 }

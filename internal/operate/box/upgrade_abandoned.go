@@ -47,12 +47,12 @@ func findUpgradeServer(data string) (pid int, found bool) {
 	if err != nil {
 		return 0, false
 	}
-	number, _, _ := strings.Cut(string(text), "\n")
-	pid, err = strconv.Atoi(number)
-	if err != nil || !worksIn(number, data) {
+	pidText, _, _ := strings.Cut(string(text), "\n")
+	pid, err = strconv.Atoi(pidText)
+	if err != nil || !worksIn(pidText, data) {
 		return 0, false
 	}
-	args, err := os.ReadFile(filepath.Join("/proc", number, "cmdline"))
+	args, err := os.ReadFile(filepath.Join("/proc", pidText, "cmdline"))
 	return pid, err == nil && slices.Contains(strings.Split(string(args), "\x00"), "-b")
 }
 
