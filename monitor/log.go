@@ -50,8 +50,8 @@ func (l *Log) Checkpoint(ctx context.Context) (signed []byte, err error) {
 	return l.source.Get(ctx, "checkpoint", translog.MaxCheckpoint)
 }
 
-// Body returns the envelope that is served under a digest. The
-// caller must check that it is the right one.
+// Body returns the signed statement that the log serves under digest. The caller must check
+// that the statement has that digest.
 func (l *Log) Body(ctx context.Context, digest attest.Digest) (*attest.Envelope, error) {
 	data, err := l.source.Get(ctx, "body/"+digest.String(), attest.MaxEnvelope)
 	if err != nil {
@@ -72,10 +72,10 @@ func (l *Log) Evidence(ctx context.Context, release attest.Digest) (*evidence.Bu
 	return f.Release, nil
 }
 
-// wholeEvidence returns the evidence at path with all its signatures, unverified. Unless it
-// is asked for them, the dashboard that serves a log leaves out the short signatures for
-// old versions of rpm, because older verifiers refuse them. The first request has no query,
-// because a [Source] need not support queries.
+// wholeEvidence returns the evidence at path with all its signatures, unverified. By
+// default, the dashboard that serves a log omits the shorter signatures that are made for
+// old versions of rpm, because older verifiers refuse them. wholeEvidence adds a query for
+// them only if some are missing, because a [Source] need not support queries.
 func (l *Log) wholeEvidence(ctx context.Context, path string) (*evidencefile.File, error) {
 	f, err := l.evidenceAt(ctx, path)
 	if err != nil || f.Release == nil || !evidencefile.IsReduced(f.Release) {

@@ -65,8 +65,8 @@ func (s *Signer) handleIndexRequest(ctx context.Context, work func(context.Conte
 	return s.refuse(ctx, "index", "repository index refused", err)
 }
 
-// errSignedBefore refuses an old index file. The same bytes get only one signature, and that signature
-// names the old decision.
+// errSignedBefore refuses an index file that was signed before. The same bytes are signed
+// only once, and their signature names the earlier decision, so it cannot serve a new one.
 var errSignedBefore = refusal(bus.KindDenied, "an index with exactly these bytes was signed before, and others followed it; write it again so that it differs, as the hook repo-sign does")
 
 // indexCase is a publisher's verified request for an index, together with that index's
@@ -149,6 +149,7 @@ func (c *indexCase) findEarlierIndexes(v ledger.View, previous attest.Digest) er
 	c.previous = previous
 	c.before = nil
 	c.signed = nil
+	// The published log may not yet report a signature that this process has just made.
 	lastSignedDecision, _ := c.signedIndexes.Load(indexName{c.suite.Name, c.rules.Name})
 	for {
 		d, found := v.IndexDecision(previous)
@@ -200,8 +201,8 @@ func decidedIndexOf(v ledger.View, d attest.IndexDecision) (*decidedIndex, error
 // evaluate checks the packages of the requested index against the index's rule and the log
 // in v.
 func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earlierIndexes) coverage.Result {
-	// The packages of the last signed index may stay under the rule "new", and versions are
-	// compared with theirs. See [coverage.Question].
+	// Versions are compared with those in the last signed index. Under the rule "new", the
+	// packages of that index may stay without a decision. See [coverage.Question].
 	q := coverage.Question{
 		Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher,
 		At: c.at, Previous: c.previous, MayStay: earlier.signed.listing, RefuseFallbacks: true,

@@ -75,7 +75,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.repeatClaim(ctx, s, q); err != nil {
 		return Submitted{}, err
 	}
-	// This may change the claim, so it must precede the search for an earlier release.
+	// addDerivations may change the claim, so it must precede continueGit, which searches
+	// for an earlier release.
 	if err := c.addDerivations(&r); err != nil {
 		return Submitted{}, err
 	}
@@ -99,6 +100,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 			return Submitted{}, err
 		}
 	}
+	// pinEnvironment adds to g's recipe, so copy it again.
 	q.Recipe = g.Recipe
 	r.Files = uploadsOf(g.Files)
 	defer c.Progress.Idle()
@@ -178,8 +180,8 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 	for _, warning := range g.Warnings() {
 		c.Progress.Warnf("%s", warning)
 	}
-	// This is a placeholder. The claim is added later, and SubmitSource has checked whether
-	// the suite requires one.
+	// Set a placeholder claim, so that Admit does not refuse q for lacking one. The real
+	// claim is added later, and SubmitSource has checked whether the suite requires one.
 	q.Claim = attest.Digest{1}
 	if err := c.Policy.Admit(q); err != nil {
 		err = failure.New(failure.Denied, err)

@@ -25,7 +25,8 @@ func (run *publishRun) reviewOutranked(difference offer.Difference) {
 }
 
 // warnOfOutranked sends one warning that clients will not install files, unless files is
-// empty. chosen has the name and version of each package that clients prefer, in any order.
+// empty. preferred has the name and version of each package that clients install instead,
+// in any order.
 func (run *publishRun) warnOfOutranked(files, preferred []string) {
 	if len(files) == 0 {
 		return
