@@ -80,14 +80,14 @@ func maskLine(text string) masked {
 // differences. It reports whether masks or a changed order explain all changed lines. It
 // returns false once r.budget is used up.
 func (r *report) examine(s section, f *file) bool {
-	var first, second []string // all lines of each side, masked
+	var oldSide, newSide []string // all lines of each side, masked
 	var added []masked
 	// The key is the masked text.
 	removed := map[string][]masked{}
 	for _, line := range s.lines {
 		if line[0] == ' ' {
-			first = append(first, line)
-			second = append(second, line)
+			oldSide = append(oldSide, line)
+			newSide = append(newSide, line)
 			continue
 		}
 		r.budget -= len(line)
@@ -96,22 +96,22 @@ func (r *report) examine(s section, f *file) bool {
 			return false
 		}
 		if m := maskLine(line[1:]); line[0] == '-' {
-			first = append(first, m.rest)
+			oldSide = append(oldSide, m.rest)
 			removed[m.rest] = append(removed[m.rest], m)
 		} else {
-			second = append(second, m.rest)
+			newSide = append(newSide, m.rest)
 			added = append(added, m)
 		}
 	}
-	order := LineOrder
+	orderKind := LineOrder
 	if title := s.titles[len(s.titles)-1]; title == fileListTitle || strings.HasPrefix(title, "zip") {
-		order = FileOrder
+		orderKind = FileOrder
 	}
 	if len(added) > 0 && sameLines(s.lines) {
-		f.examples[order] = example{}
+		f.examples[orderKind] = example{}
 		return true
 	}
-	allPaired := len(added) > 0 && len(first) == len(second)
+	allPaired := len(added) > 0 && len(oldSide) == len(newSide)
 	for _, b := range added {
 		alike := removed[b.rest]
 		if len(alike) == 0 {
@@ -122,8 +122,8 @@ func (r *report) examine(s section, f *file) bool {
 		r.compare(alike[0], b, f)
 	}
 	// All lines have a partner, so any remaining difference is in their order.
-	if allPaired && !slices.Equal(first, second) {
-		f.examples[order] = example{}
+	if allPaired && !slices.Equal(oldSide, newSide) {
+		f.examples[orderKind] = example{}
 	}
 	return allPaired
 }

@@ -24,7 +24,7 @@ type rebuilderSecrets struct {
 }
 
 // inviteRebuilder adds the name and keys of the rebuilder at p to the invitation to.
-func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) error {
+func inviteRebuilder(_ context.Context, i Installer, p Place, invitation *Invitation) error {
 	f, err := readSettings(p.rebuilderFile())
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) er
 	}
 	defer clear(seed)
 	name := f.get("name")
-	to.Rebuilder = &rebuilderSecrets{
+	invitation.Rebuilder = &rebuilderSecrets{
 		Architecture: architectureOf(request), Key: string(key), Name: name, Operator: cmp.Or(request.Operator, name), Seed: string(seed),
 	}
 	return nil

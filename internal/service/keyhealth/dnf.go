@@ -79,14 +79,14 @@ func isListedForRPM(p *policy.Policy, suite string) bool {
 // a rotation as its advice. If the rotation has yet to begin, it also makes the warning
 // begin earlier. key is h's entry in p, and holds has the signer's certificates by
 // fingerprint.
-func (h Held) adviseRotation(e health.Expiry, p *policy.Policy, key DNFKey, holds map[string]Held, now time.Time) health.Expiry {
+func (h Held) adviseRotation(e health.Expiry, p *policy.Policy, key DNFKey, heldByFingerprint map[string]Held, now time.Time) health.Expiry {
 	const (
 		reason  = "dnf never learns that a key was extended, so replace the key with a key that does not expire: "
 		deliver = "then run `reprosign trust export --dir trust`, release a tag with its keyring/, and upload the page"
 	)
 	old := h.Fingerprint()
 	switch {
-	case h.hasSuccessor(p, key, holds):
+	case h.hasSuccessor(p, key, heldByFingerprint):
 		e.Advice = fmt.Sprintf("the policy has the next key; when your customers have upgraded the keyring package, and before that date, "+
 			"run `reprosign policy edit --remove-certificate %s --key KEY`; %s (%s)", old, deliver, RotationPage)
 	case now.Before(e.Ends.Time()):
@@ -102,11 +102,11 @@ func (h Held) adviseRotation(e health.Expiry, p *policy.Policy, key DNFKey, hold
 
 // hasSuccessor reports whether p gives key's purpose to another certificate that the signer
 // holds, that is not revoked, and that outlasts h.
-func (h Held) hasSuccessor(p *policy.Policy, key DNFKey, holds map[string]Held) bool {
+func (h Held) hasSuccessor(p *policy.Policy, key DNFKey, heldByFingerprint map[string]Held) bool {
 	ends, _ := h.Expires()
 	for _, other := range DNFKeys(p) {
 		hasSamePurpose := other.Suite == key.Suite && other.Use == key.Use && other.Index == key.Index
-		next, isHeld := holds[other.Fingerprint]
+		next, isHeld := heldByFingerprint[other.Fingerprint]
 		if !hasSamePurpose || !isHeld || next.Revoked {
 			continue
 		}
