@@ -14,9 +14,9 @@ import (
 // the recipe has its own list. A derived value is something that rebuilders compute from a
 // built file and vote on, such as an rpm header.
 //
-// r may claim the complete set of the release's files by their digests. If that set has no
-// derived values, although the rebuilders will add some, addDerivations turns the claim
-// into a partial claim, which allows further artifacts.
+// r may have a claim: the digests of all files that the publisher expects the release to
+// have. If the claim lacks the derived values that the rebuilders will add, addDerivations
+// turns it into a partial claim, which allows further artifacts.
 func (c *Client) addDerivations(r *Request) (err error) {
 	q := &r.Statement
 	if _, given := q.Recipe.Parameters[attest.DeriveParameter]; !given && c.Policy != nil {
@@ -24,8 +24,8 @@ func (c *Client) addDerivations(r *Request) (err error) {
 	}
 	asked, _ := derive.Asked(q.Recipe) // CheckRecipe refuses a malformed list
 	mayGain := func(a attest.Artifact) bool { return mayGainDerived(a.Kind, asked) }
-	// Keep the claim if its set has derived values already, or if none of its files gets
-	// one.
+	// Keep the claim if its set has derived values already (Files omits them, so its result
+	// is then shorter), or if none of its files gets one.
 	if len(r.claimedSet.Files()) < len(r.claimedSet) || !slices.ContainsFunc(r.claimedSet, mayGain) {
 		return nil
 	}

@@ -24,10 +24,10 @@ const (
 	lostRetryDelay = 10 * time.Second
 )
 
-// lost holds what the present log lacks of earlier logs. When the admins restore a backup,
-// they end the log and begin a next log without the newest entries. The signer must still
-// honor the withdrawals in those entries, and their names: the names of files and tags,
-// each bound to the content that was signed.
+// lost holds the entries of earlier logs that the present log lacks. When the admins
+// restore a backup, they end the log and begin a next log without the newest entries. The
+// signer must still honor two things in those entries: the withdrawals, and the names of
+// files and tags, each of which stays bound to the content that was signed under it.
 //
 // The ledger has a copy of an ended log only if the operator has confirmed the next log, so
 // a coordinator alone cannot make a decision count as lost.
@@ -42,7 +42,8 @@ type lost struct {
 // the present log.
 func (v View) Lost(decision attest.Digest) bool { return v.lost != nil && v.lost.decisions[decision] }
 
-// CheckLostName is [translog.Follower.CheckName] for the log together with its lost decisions.
+// CheckLostName is like [translog.Follower.CheckName], but also considers the names in lost
+// decisions.
 func (v View) CheckLostName(suite, source, name string, sha256 attest.Digest) error {
 	return lostnames.Set{}.CheckName(v.Follower, suite, source, name, sha256)
 }

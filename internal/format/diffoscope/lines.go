@@ -76,11 +76,12 @@ func maskLine(text string) masked {
 	return m
 }
 
-// examine pairs the removed and the added lines of s, and records in f the kinds of their
-// differences. It reports whether masks or a changed order explain all changed lines. It
-// returns false once r.budget is used up.
+// examine pairs the removed and the added lines of s, a section of diffoscope's output, and
+// records in f the kinds of their differences. It reports whether masks or a changed order
+// explain all changed lines. It returns false once r.budget, the bytes of changed lines
+// that may still be examined, is used up.
 func (r *report) examine(s section, f *file) bool {
-	var oldSide, newSide []string // all lines of each side, masked
+	var oldSide, newSide []string // the lines of each side, with changed lines masked
 	var added []masked
 	// The key is the masked text.
 	removed := map[string][]masked{}

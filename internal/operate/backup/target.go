@@ -96,6 +96,8 @@ func (t target) prune(keep int) error {
 	}
 	dir := filepath.Dir(t.file)
 	entries, err := os.ReadDir(dir)
+	// ReadDir sorts by name, so this visits the newest backup first. The last of the keep
+	// places is reserved for t.file.
 	for _, e := range slices.Backward(entries) {
 		switch name := e.Name(); {
 		case !datedPattern.MatchString(name) || name == filepath.Base(t.file):

@@ -23,7 +23,7 @@ type rebuilderSecrets struct {
 	Seed string `json:"seed"`
 }
 
-// inviteRebuilder adds the name and keys of the rebuilder at p to the invitation to.
+// inviteRebuilder adds the name and keys of the rebuilder at p to invitation.
 func inviteRebuilder(_ context.Context, i Installer, p Place, invitation *Invitation) error {
 	f, err := readSettings(p.rebuilderFile())
 	if err != nil {

@@ -77,8 +77,8 @@ func isListedForRPM(p *policy.Policy, suite string) bool {
 
 // adviseRotation returns e, the expiry of the signer's certificate h, with the next step of
 // a rotation as its advice. If the rotation has yet to begin, it also makes the warning
-// begin earlier. key is h's entry in p, and holds has the signer's certificates by
-// fingerprint.
+// begin earlier. key is h's entry in p, and heldByFingerprint has all the signer's
+// certificates.
 func (h Held) adviseRotation(e health.Expiry, p *policy.Policy, key DNFKey, heldByFingerprint map[string]Held, now time.Time) health.Expiry {
 	const (
 		reason  = "dnf never learns that a key was extended, so replace the key with a key that does not expire: "
