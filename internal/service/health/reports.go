@@ -120,15 +120,17 @@ func retireAdvice(role Role, name string) string {
 type replica struct {
 	Report
 
-	label  string // the public name
+	label string // the name in public texts
+	// party and detail are the values for [Finding].Party and [Finding].Detail, which are
+	// private and may name the host.
 	party  string
 	detail string
 	// retire is the advice for the case that the process has been retired.
 	retire string
 }
 
-// newReplica returns the replica for r. If shares is true, other processes have the same
-// name, so the process is identified by its instance ID and its host.
+// newReplica returns the replica for r. If sharesName is true, other processes have the
+// same name, so the process is identified by its instance ID and its host.
 func newReplica(r Report, sharesName bool) replica {
 	if !sharesName {
 		return replica{Report: r, label: r.Name, party: r.Name, retire: retireAdvice(r.Role, r.Name)}
@@ -159,10 +161,11 @@ func (p replica) missing() Finding {
 	return f
 }
 
-// findings returns the findings that the process has reported, without those about the
-// policy's and the rebuilder keys' validity or about its own readiness. Unless one of them
-// is [Stopped], a summary follows that says whether the process works or is not ready.
-// current are the current reports of all processes with its role.
+// findings returns the findings that the process has reported. It leaves out those about
+// the validity of the policy and of rebuilder keys, and those about the process's own
+// readiness. Unless a remaining finding is [Stopped], it appends a summary that says
+// whether the process works or is not ready. current are the current reports of all
+// processes with p's role.
 func (p replica) findings(current []Report) []Finding {
 	var findings []Finding
 	summary := p.finding(OK, "works")

@@ -29,8 +29,8 @@ func mayUse(u *user, k *key) bool {
 	return len(k.Tags) == 0 || slices.ContainsFunc(k.Tags, func(tag string) bool { return slices.Contains(u.Tags, tag) })
 }
 
-// listKeys serves both /keys and /keys/prefix*. The query parameter filter selects the keys
-// that the caller may use, and label those with that label.
+// listKeys serves both /keys and /keys/prefix*. The query parameter "filter" selects the
+// keys that the caller may use, and "label" selects the keys with the given label.
 func listKeys(c *call) reply {
 	prefix, withPrefix := c.arguments["prefix"]
 	if withPrefix && prefix == "" {
