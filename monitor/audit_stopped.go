@@ -20,46 +20,46 @@ var errStolenBefore = errors.New("its signatures were logged after a key was dec
 // certificate for the decision on. A decision can be stopped after it was made, for example
 // by a withdrawal, by a revocation, or by a policy that drops the certificate. Only the
 // evidence shows who voted, so stolen keys of rebuilders are left to [auditor.checkStolen].
-func (a *auditor) checkNotStopped(on subject, certificate string) error {
+func (a *auditor) checkNotStopped(decided subject, certificate string) error {
 	log := a.follower
 	inForce := log.InForce()
-	named := func(s policy.Suite) bool {
+	hasCertificate := func(s policy.Suite) bool {
 		return slices.Contains(s.SecureBoot, certificate) ||
 			slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool { return c.Fingerprint == certificate })
 	}
-	if !slices.ContainsFunc(inForce.Suites, named) {
+	if !slices.ContainsFunc(inForce.Suites, hasCertificate) {
 		return fmt.Errorf("policy %d no longer has the certificate", inForce.Serial)
 	}
 	if log.Revoked(certificate) {
 		return errors.New("the log has a revocation of the certificate")
 	}
-	if approved, known := log.ApprovedDecision(on.Approved); known {
+	if approved, known := log.ApprovedDecision(decided.Approved); known {
 		return stop.CheckApproval(log, approved)
 	}
-	if on.Release.IsZero() {
+	if decided.Release.IsZero() {
 		return nil // the log does not record what an index lists
 	}
 	// The withdrawals are looked up by digest, so the digest also stands in for the file's
 	// name.
 	var files []attest.Agreed
-	for _, sha256 := range log.DecidedIn(on.Release) {
+	for _, sha256 := range log.DecidedIn(decided.Release) {
 		files = append(files, attest.Agreed{Name: sha256.String(), SHA256: sha256})
 	}
-	if err := stop.CheckNotWithdrawn(log, on.Release, files); err != nil {
+	if err := stop.CheckNotWithdrawn(log, decided.Release, files); err != nil {
 		return err
 	}
-	return stop.CheckTag(log, on.Release, log.Revoked)
+	return stop.CheckTag(log, decided.Release, log.Revoked)
 }
 
 // learnStolen records the policy in force when signatures for the decision on are logged,
 // if it declares keys stolen and is newer than the decision's policy.
-func (a *auditor) learnStolen(on subject) {
+func (a *auditor) learnStolen(decided subject) {
 	inForce := a.follower.InForce()
 	if inForce.Stolen == nil {
 		return
 	}
-	if d, err := a.decision(on); err == nil && d.policy.Serial < inForce.Serial {
-		a.signedUnder[on] = inForce
+	if d, err := a.decision(decided); err == nil && d.policy.Serial < inForce.Serial {
+		a.signedUnder[decided] = inForce
 	}
 }
 

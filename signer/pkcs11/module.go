@@ -95,9 +95,9 @@ func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cr
 	if r.Call == cryptoki.Generate {
 		limit = max(limit, generateTimeout)
 	}
-	within, cancel := context.WithTimeout(ctx, limit)
+	callCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	interrupt := context.AfterFunc(within, func() {
+	stopInterrupt := context.AfterFunc(callCtx, func() {
 		_, _ = m.requests.SetDeadline(time.Now()), m.answers.SetDeadline(time.Now())
 	})
 	var a cryptoki.Answer
@@ -105,7 +105,7 @@ func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cr
 	if err == nil {
 		err = m.conn.Receive(&a)
 	}
-	if !interrupt() {
+	if !stopInterrupt() {
 		err = os.ErrDeadlineExceeded // even after a response, because the pipes' deadlines have passed
 	}
 	switch {

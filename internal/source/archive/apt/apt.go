@@ -98,9 +98,9 @@ func (a *Catalog) readIndexAndLists(ctx context.Context, repo policy.Archive) (*
 		if a.binariesOnly {
 			x.lists = slices.DeleteFunc(x.lists, func(l *list) bool { return l.contents != ofPackages })
 		}
-		lists, within := errgroup.WithContext(ctx)
+		lists, listsCtx := errgroup.WithContext(ctx)
 		for _, l := range x.lists {
-			lists.Go(func() error { return l.read(within, a.cache) })
+			lists.Go(func() error { return l.read(listsCtx, a.cache) })
 		}
 		err = lists.Wait()
 		if err == nil {
@@ -165,8 +165,8 @@ func (a *Catalog) Available() []archive.Available {
 	var all []archive.Available
 	for _, versions := range a.sources {
 		s := newestOf(versions)
-		if of := a.available(s); !s.extraSourceOnly && of.Size > 0 {
-			all = append(all, of)
+		if summary := a.available(s); !s.extraSourceOnly && summary.Size > 0 {
+			all = append(all, summary)
 		}
 	}
 	slices.SortFunc(all, func(a, b archive.Available) int { return cmp.Compare(a.Name, b.Name) })
@@ -197,14 +197,14 @@ func (*Catalog) Builds(s archive.Available, only archive.Packages) []archive.Pac
 // available summarizes s and the binary packages that were published from it.
 func (a *Catalog) available(s *source) archive.Available {
 	component, _, _ := strings.Cut(s.list.Name, "/source/")
-	of := archive.Available{Archive: s.list.index.archive.Name, Component: component, Name: s.name, Version: s.version, Installer: s.installer}
+	summary := archive.Available{Archive: s.list.index.archive.Name, Component: component, Name: s.name, Version: s.version, Installer: s.installer}
 	for _, b := range a.publishedFrom(s) {
-		if packaging.CompareVersions(b.rebuild(), of.Rebuild) > 0 {
-			of.Rebuild = b.rebuild()
+		if packaging.CompareVersions(b.rebuild(), summary.Rebuild) > 0 {
+			summary.Rebuild = b.rebuild()
 		}
-		of.Dependent = of.Dependent || b.architecture != packaging.Independent
-		of.Independent = of.Independent || b.architecture == packaging.Independent
-		of.Size += b.size
+		summary.Dependent = summary.Dependent || b.architecture != packaging.Independent
+		summary.Independent = summary.Independent || b.architecture == packaging.Independent
+		summary.Size += b.size
 	}
-	return of
+	return summary
 }
