@@ -16,10 +16,11 @@ import (
 // were logged.
 var errStolenBefore = errors.New("its signatures were logged after a key was declared stolen")
 
-// checkNotStopped returns an error if the entries read so far have stopped the signing by
-// certificate for the decision on. A decision can be stopped after it was made, for example
-// by a withdrawal, by a revocation, or by a policy that drops the certificate. Only the
-// evidence shows who voted, so stolen keys of rebuilders are left to [auditor.checkStolen].
+// checkNotStopped returns an error if the entries read so far forbid certificate to sign
+// for the decision that decided identifies. A decision can be stopped after it was made,
+// for example by a withdrawal, by a revocation, or by a policy that drops the certificate.
+// Only the evidence shows who voted, so stolen keys of rebuilders are left to
+// [auditor.checkStolen].
 func (a *auditor) checkNotStopped(decided subject, certificate string) error {
 	log := a.follower
 	inForce := log.InForce()
@@ -51,8 +52,8 @@ func (a *auditor) checkNotStopped(decided subject, certificate string) error {
 	return stop.CheckTag(log, decided.Release, log.Revoked)
 }
 
-// learnStolen records the policy in force when signatures for the decision on are logged,
-// if it declares keys stolen and is newer than the decision's policy.
+// learnStolen is called when signatures for a decision are logged. It records the policy in
+// force, if that policy declares keys stolen and is newer than the decision's policy.
 func (a *auditor) learnStolen(decided subject) {
 	inForce := a.follower.InForce()
 	if inForce.Stolen == nil {

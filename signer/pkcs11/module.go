@@ -39,8 +39,8 @@ type module struct {
 }
 
 // startModule starts [Program] and makes it load the module. Here and in [module.call], the
-// end of ctx is reported as key.ErrClosed, because sessions run under the device's
-// lifetime.
+// end of ctx is reported as key.ErrClosed, because the context of a session ends only when
+// the device is closed.
 func (d *Device) startModule(ctx context.Context) (*module, error) {
 	if ctx.Err() != nil {
 		return nil, key.ErrClosed

@@ -31,10 +31,10 @@ var sourceFormats = []sourceFormat{
 	{".zip", "dist-zip", `tar -xf "$top.tar" && zip -qry "$top.zip" "$top"`, "zip", regexp.MustCompile(`dist-zip|(git[ _]archive|meson dist)[^|\n]*\bzip`)},
 }
 
-// archiveSource makes the draft of a build file release the files of git archive, as
-// .tar.gz, .tar.xz and those other sourceFormats that the project seems to publish. The
-// .tar.gz comes from the built-in rule that "tarball: true" selects. The command converts
-// it to the other formats, because unlike git archive that rule includes submodules.
+// archiveSource adds source archives to d, the draft of a build file: .tar.gz, .tar.xz, and
+// those other sourceFormats that the project seems to publish. The .tar.gz comes from the
+// built-in rule that "tarball: true" selects. The added commands convert it to the other
+// formats. They do not call git archive, which unlike that rule omits submodules.
 func (d *draft) archiveSource(t *tree) {
 	const top = "$REPROSIGN_NAME-$REPROSIGN_VERSION"
 	d.addCommands("top="+top, `gzip -dc "$REPROSIGN_OUT/$top.tar.gz" >"$top.tar"`)
@@ -73,7 +73,9 @@ func (d *draft) warnOfOtherFormats(t *tree) {
 	}
 }
 
-// topDocuments returns the README and license files at the top of the tree, which belong into an archive of programs.
+// topDocuments returns the README and license files at the top of the tree, which belong in
+// an archive of programs. It skips names that begin with "-", which a command would take
+// for options.
 func topDocuments(t *tree) []string {
 	var files []string
 	for _, pattern := range []string{"README*", "*LICEN[CS]E*", "COPYING*"} {
