@@ -18,7 +18,8 @@ func (r Reason) String() string { return fmt.Sprintf("%s %s %s", r.Source, r.Ver
 // A Cause is the part of a [Reason] that follows the version.
 type Cause string
 
-// The causes of a [Reason].
+// The causes of a [Reason]. The host is the server that serves the repository to clients.
+// The other index is another one that the same rollback changes.
 const (
 	IsWithdrawn    Cause = "is skipped because it is withdrawn"
 	IsUnserved     Cause = "is skipped because nothing on the host shows that it was ever served"
@@ -56,9 +57,10 @@ func (c *choice) findReasons(changes []Change) []Reason {
 	return reasons
 }
 
-// findSkipped returns the files that change skips, the highest version first. These are the
-// files of its [Slot] (one package on one architecture) that are not bad, are above
-// change.After, and are not above the highest listed or bad version.
+// findSkipped returns the files that change skips, the highest version first, each as the
+// last [Span] during which the index listed it. These are the files of its [Slot] (one
+// package on one architecture) that are not in a bad release, are above change.After, and
+// are not above the highest listed or bad version.
 func (c *choice) findSkipped(change Change) []Span {
 	spans := c.spansIn(change.Slot)
 	top := c.highest(filter(spans, func(s Span) bool { return s.IsListed() || c.isBad[s.SHA256] }))
