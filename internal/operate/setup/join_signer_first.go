@@ -58,13 +58,13 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 	if len(fileKeys(&g.trusted.Suites[0])) == 0 {
 		s.ShortRPMSignaturesFrom = shortRPMSignaturesAlways
 	}
-	m := g.baseSignerPlan(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
+	plan := g.baseSignerPlan(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
 	if !g.options.DryRun && !osfile.NameExists(s.file) {
 		c, err := i.newCertifier(in, o.Import)
 		if err != nil {
 			return rolePlan{}, err
 		}
-		m.close = c.close
+		plan.close = c.close
 		in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
 			// Save the answers, which flags may have corrected. Once a key exists, they
 			// cannot change.
@@ -74,13 +74,13 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 			return c.certify(ctx, k)
 		}
 	}
-	m.Files = append(m.Files, File{g.Public(signerAnswersFile), "your answers", public, func(context.Context) ([]byte, error) { return answers.Encode() }})
-	m.Files = append(m.Files, in.deviceFiles()...)
-	m.Files = append(m.Files, File{s.file, "settings of reprosign-signer", public, func(ctx context.Context) ([]byte, error) {
+	plan.Files = append(plan.Files, File{g.Public(signerAnswersFile), "your answers", public, func(context.Context) ([]byte, error) { return answers.Encode() }})
+	plan.Files = append(plan.Files, in.deviceFiles()...)
+	plan.Files = append(plan.Files, File{s.file, "settings of reprosign-signer", public, func(ctx context.Context) ([]byte, error) {
 		in.setDevice(&s.Signer) // again, because the ids of keys may depend on their certificates
 		return s.encode(ctx)
 	}})
-	m.request = func() (policydiff.JoinRequest, error) {
+	plan.request = func() (policydiff.JoinRequest, error) {
 		r, err := g.signerRequest()
 		if err != nil {
 			return r, err
@@ -91,7 +91,7 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 		r.Certificates, err = in.certificates()
 		return r, err
 	}
-	return m, nil
+	return plan, nil
 }
 
 // signerAnswers returns the answers about the device and its keys: those of an earlier run,

@@ -96,17 +96,17 @@ func (in Installation) firstPolicy(now attest.Time) (policy.Policy, error) {
 
 // certificates returns the policy's entries for the first suite and its indexes.
 func (in Installation) certificates() ([]policy.Certificate, error) {
-	files, err := readCertificate(in.certificateOf(in.FilesKey().ID))
+	filesCertificate, err := readCertificate(in.certificateOf(in.FilesKey().ID))
 	if err != nil {
 		return nil, err
 	}
-	all := []policy.Certificate{{Fingerprint: files.Fingerprint(), Use: policy.UseArtifacts, Shared: in.OneKey()}}
+	all := []policy.Certificate{{Fingerprint: filesCertificate.Fingerprint(), Use: policy.UseArtifacts, Shared: in.OneKey()}}
 	for _, x := range in.Indexes() {
-		index, err := readCertificate(in.certificateOf(in.IndexKey(x).ID))
+		indexCertificate, err := readCertificate(in.certificateOf(in.IndexKey(x).ID))
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, policy.Certificate{Fingerprint: index.Fingerprint(), Use: policy.UseIndex, Index: x.Name, Shared: in.OneKey()})
+		all = append(all, policy.Certificate{Fingerprint: indexCertificate.Fingerprint(), Use: policy.UseIndex, Index: x.Name, Shared: in.OneKey()})
 	}
 	return all, nil
 }

@@ -38,19 +38,19 @@ const maxRounds = 20
 // with returns a copy of the selection that also contains b and its dependencies. It does
 // not modify s.
 func (s *selection) with(b *binary) (*selection, error) {
-	more := &selection{
+	extended := &selection{
 		pool: s.pool, chosen: maps.Clone(s.chosen), fixed: maps.Clone(s.fixed), conflicts: maps.Clone(s.conflicts),
 		active: map[*binary]bool{}, failed: map[*binary]error{},
 	}
 	// b has no alternative, so it is required.
-	err := more.install(b, true)
-	if err == nil && more.unsettled {
-		err = more.settle(append(slices.Collect(maps.Values(s.chosen)), b))
+	err := extended.install(b, true)
+	if err == nil && extended.unsettled {
+		err = extended.settle(append(slices.Collect(maps.Values(s.chosen)), b))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return more, nil
+	return extended, nil
 }
 
 // install adds b and its dependencies. If required is true, b has no alternative and
@@ -95,18 +95,18 @@ func (s *selection) tryInstall(b *binary, required bool) error {
 	}
 	// Choose b before its dependencies, because they may depend on b in turn.
 	s.chosen[b.name] = b
-	for _, some := range relations.conflicts {
-		name := some[0].name
-		s.conflicts[name] = append(slices.Clip(s.conflicts[name]), conflict{b, some[0]})
+	for _, excluded := range relations.conflicts {
+		name := excluded[0].name
+		s.conflicts[name] = append(slices.Clip(s.conflicts[name]), conflict{b, excluded[0]})
 	}
 	if required {
 		s.fixed[b] = true
 	}
 	s.active[b] = true
 	defer delete(s.active, b)
-	for _, some := range relations.needs {
-		if err := s.satisfy(some, required); err != nil {
-			return fmt.Errorf("%s requires %s: %w", b, some, err)
+	for _, dependency := range relations.needs {
+		if err := s.satisfy(dependency, required); err != nil {
+			return fmt.Errorf("%s requires %s: %w", b, dependency, err)
 		}
 	}
 	return nil
@@ -115,11 +115,11 @@ func (s *selection) tryInstall(b *binary, required bool) error {
 // satisfy installs the first installable package that satisfies one of the alternatives,
 // unless such a package is chosen already. fixed tells whether the dependent package is
 // fixed. If so, and only one package is possible, that package becomes fixed too.
-func (s *selection) satisfy(some alternatives, fixed bool) error {
+func (s *selection) satisfy(dependency alternatives, fixed bool) error {
 	var possible []*binary
 	var reason error
 	satisfied := false
-	for _, b := range s.pool.satisfyingAny(some) {
+	for _, b := range s.pool.satisfyingAny(dependency) {
 		conflicting := s.conflicting(b)
 		if at := slices.IndexFunc(conflicting, func(other *binary) bool { return s.fixed[other] }); at >= 0 {
 			reason = fmt.Errorf("%s conflicts with %s, which is also required", b, conflicting[at])
@@ -142,11 +142,11 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 		}
 	}
 	if reason == nil {
-		reason = s.pool.holdsBack(some)
+		reason = s.pool.holdsBack(dependency)
 	}
 	if reason == nil {
 		reason = errNoPackage
-		if b := s.pool.packages[some[0].name]; b != nil {
+		if b := s.pool.packages[dependency[0].name]; b != nil {
 			reason = fmt.Errorf("the newest version is %s", b.version)
 		}
 	}
@@ -165,8 +165,8 @@ func (s *selection) conflicting(b *binary) []*binary {
 			found = append(found, other)
 		}
 	}
-	for _, some := range relations.conflicts { // there are no alternatives in such fields
-		for _, other := range s.pool.satisfying(some[0]) {
+	for _, excluded := range relations.conflicts { // there are no alternatives in such fields
+		for _, other := range s.pool.satisfying(excluded[0]) {
 			add(other)
 		}
 	}
@@ -198,15 +198,15 @@ func (s *selection) settle(roots []*binary) error {
 			if err != nil {
 				return err
 			}
-			for _, some := range relations.needs {
-				found := slices.DeleteFunc(s.pool.satisfyingAny(some), func(b *binary) bool { return s.chosen[b.name] != b })
+			for _, dependency := range relations.needs {
+				found := slices.DeleteFunc(s.pool.satisfyingAny(dependency), func(b *binary) bool { return s.chosen[b.name] != b })
 				queue = append(queue, found...)
 				if len(found) > 0 {
 					continue
 				}
 				broken = true
-				if err := s.satisfy(some, s.fixed[b]); err != nil {
-					return fmt.Errorf("%s requires %s: %w", b, some, err)
+				if err := s.satisfy(dependency, s.fixed[b]); err != nil {
+					return fmt.Errorf("%s requires %s: %w", b, dependency, err)
 				}
 			}
 		}

@@ -129,12 +129,12 @@ func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) 
 // forward, and then back if no probe found an older version either. The distance from built
 // grows with each step, up to horizon and not beyond now.
 func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
-	nextDistance := func(l probe) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
+	nextDistance := func(p probe) time.Duration { return max(archiveCycle, 4*p.at.Sub(built).Abs()) }
 	oldest := t.probes[0]
 	newest := t.probes[len(t.probes)-1]
 	for _, key := range missing {
-		firstNewer := slices.IndexFunc(t.probes, func(l probe) bool { return l.versions[key] > 0 })
-		sawOlder := slices.ContainsFunc(t.probes, func(l probe) bool { return l.versions[key] < 0 })
+		firstNewer := slices.IndexFunc(t.probes, func(p probe) bool { return p.versions[key] > 0 })
+		sawOlder := slices.ContainsFunc(t.probes, func(p probe) bool { return p.versions[key] < 0 })
 		switch {
 		case firstNewer > 0:
 			before := t.probes[firstNewer-1].at
