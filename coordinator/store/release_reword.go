@@ -14,8 +14,9 @@ import (
 // voting closed or the release ended, and returns how many releases it processed. It never
 // changes a release's state.
 //
-// It calls judge with the time of that event. If the result does not match the stored
-// state, something other than votes ended the release, and the stored explanation is kept.
+// It passes judge the time at which voting closed, or else at which the release ended. If
+// the result does not match the stored state, something other than votes ended the release,
+// and the stored explanation is kept.
 func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
 	err = w.txAsync(ctx, "updating explanations after late statements", func(tx pgx.Tx) error {
 		type settled struct {
@@ -63,6 +64,8 @@ func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.C
 		if err := diagnosed.write(ctx, tx); err != nil {
 			return err
 		}
+		// The column codes maps texts to their machine-readable codes. With a new
+		// explanation, keep only the code of the reason, and add that of the explanation.
 		_, err = tx.Exec(ctx, `
 			UPDATE releases r
 			   SET reword_at = NULL, views = COALESCE(u.views::text[], r.views), explanation = COALESCE(u.explanation, r.explanation),

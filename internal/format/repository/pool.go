@@ -69,7 +69,8 @@ func (r *Repository) unlistedRecord() string {
 	return filepath.Join(filepath.Dir(r.writer.servedDir()), "."+name+unlistedEnding)
 }
 
-// oldUnlistedRecord is where earlier versions store the record of an rpm index.
+// oldUnlistedRecord is where earlier versions of this program store the record of an rpm
+// index.
 const oldUnlistedRecord = ".rpm/" + Repodata + unlistedEnding
 
 // readUnlisted returns the content of [Repository.unlistedRecord]. A record at

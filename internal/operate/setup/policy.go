@@ -94,7 +94,8 @@ func (in Installation) firstPolicy(now attest.Time) (policy.Policy, error) {
 	return p, parties.err
 }
 
-// certificates returns the policy's entries for the first suite and its indexes.
+// certificates returns the policy's entries for the certificates that sign the first
+// suite's files and indexes.
 func (in Installation) certificates() ([]policy.Certificate, error) {
 	filesCertificate, err := readCertificate(in.certificateOf(in.FilesKey().ID))
 	if err != nil {

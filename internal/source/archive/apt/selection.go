@@ -17,7 +17,7 @@ type selection struct {
 	// be removed in favor of a package that conflicts with them, unless they are active.
 	fixed  map[*binary]bool
 	active map[*binary]bool // packages whose dependencies are being installed
-	// conflicts are relations of chosen packages, by the names that they exclude.
+	// conflicts maps a package name to the relations by which chosen packages exclude it.
 	conflicts map[string][]conflict
 	// failed records why a package could not be installed, so that it is not tried again.
 	failed    map[*binary]error

@@ -29,8 +29,8 @@ const (
 	archiveCycle = 6 * time.Hour
 )
 
-// horizons are growing distances from the time of the build. All releases are searched
-// within one horizon before any release is searched within the next.
+// horizons are increasing limits on how far from the time of the build the search goes. All
+// releases are searched up to one limit before any release is searched up to the next.
 var horizons = []time.Duration{day, 16 * day, 1024 * day}
 
 // timeline is one release in the snapshots of an archive.
@@ -48,9 +48,10 @@ type probe struct {
 	at time.Time
 }
 
-// searchSnapshots searches the snapshots for the things that are still missing. It first
-// probes each release at the time of the build, and then earlier or later, depending on
-// whether it found newer or older versions. An incomplete search is not an error; see
+// searchSnapshots searches the snapshots for what is still missing to repeat the build: the
+// packages that were installed for it, its source, and the published files. It first probes
+// each release at the time of the build, and then earlier or later, depending on whether it
+// found newer or older versions. An incomplete search is not an error; see
 // [history.checkComplete].
 func (h *history) searchSnapshots(ctx context.Context) error {
 	if h.missing() == nil || !h.catalog.hasSnapshots() {
@@ -68,7 +69,8 @@ func (h *history) searchSnapshots(ctx context.Context) error {
 			return err
 		}
 	}
-	// The builder ran the release that has most of the packages.
+	// The builder probably ran the release that has the most of the installed packages, so
+	// search that one first.
 	slices.SortStableFunc(lines, func(a, b *timeline) int { return b.probes[0].recorded - a.probes[0].recorded })
 	now := time.Now().Truncate(time.Minute)
 	for _, horizon := range horizons {
@@ -133,6 +135,8 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 	oldest := t.probes[0]
 	newest := t.probes[len(t.probes)-1]
 	for _, key := range missing {
+		// versions[key] is positive if a snapshot has a newer version than the wanted one,
+		// and negative if it has only older ones.
 		firstNewer := slices.IndexFunc(t.probes, func(p probe) bool { return p.versions[key] > 0 })
 		sawOlder := slices.ContainsFunc(t.probes, func(p probe) bool { return p.versions[key] < 0 })
 		switch {
@@ -144,7 +148,7 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 		case firstNewer < 0 && nextDistance(newest) <= horizon && newest.at.Before(now):
 			return built.Add(min(nextDistance(newest), now.Sub(built))), true
 		case key == publishedKey: // the files cannot have been published before the build
-		case (firstNewer == 0 || !sawOlder) && nextDistance(oldest) <= horizon: // without any version, it may have been removed
+		case (firstNewer == 0 || !sawOlder) && nextDistance(oldest) <= horizon: // if no snapshot has any version, the package may have been removed
 			return built.Add(-nextDistance(oldest)), true
 		}
 	}
