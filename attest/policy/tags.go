@@ -108,12 +108,12 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 // source, and the rules apply to its last part. The rule for * does not reserve a last part
 // that has no version in it.
 func (s *Suite) CheckFileName(source, file string) error {
-	owner, file := outputname.Split(file)
-	if owner != "" && owner != source {
-		return fmt.Errorf("suite %q: the file name %q is qualified for another source, %s", s.Name, file, owner)
+	qualifier, file := outputname.Split(file)
+	if qualifier != "" && qualifier != source {
+		return fmt.Errorf("suite %q: the file name %q is qualified for another source, %s", s.Name, file, qualifier)
 	}
 	rule := s.narrowestTagRule(file, reservesFileName)
-	if rule != nil && rule.Source == "*" && owner != "" && !versionInside.MatchString(file) {
+	if rule != nil && rule.Source == "*" && qualifier != "" && !versionInside.MatchString(file) {
 		return nil // the rule * reserves no name such as SHA256SUMS, which every project has
 	}
 	if rule == nil || rule.HasAll(s.TagKeys(source)) {

@@ -261,8 +261,8 @@ func (run *publishRun) keepPublished(ctx context.Context) (*IndexResult, error) 
 	if err := run.repo.Publish(); err != nil {
 		return run.resumed, err
 	}
-	refused, err := run.checkPublished(ctx)
-	return cmp.Or(refused, run.resumed), err
+	refusedResult, err := run.checkPublished(ctx)
+	return cmp.Or(refusedResult, run.resumed), err
 }
 
 // checkPublished adds any missing evidence for the published index, and requests the
@@ -281,9 +281,9 @@ func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error)
 	if err := q.servePublished(ctx); err != nil {
 		return nil, err
 	}
-	within, cancel := context.WithTimeout(ctx, checkTimeout)
+	checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	result, err := q.preview(within)
+	result, err := q.preview(checkCtx)
 	switch {
 	case err == nil || ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -397,8 +397,8 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 			return result, err
 		}
 	}
-	if failed := r.Discard(); failed != nil {
-		return result, failed
+	if discardErr := r.Discard(); discardErr != nil {
+		return result, discardErr
 	}
 	return result, err
 }
