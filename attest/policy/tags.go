@@ -95,14 +95,6 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 		s.Name, s.Name, git.Image)
 }
 
-// CheckFileName returns an error if a release of source may not contain a file with the
-// name file.
-//
-// A user who verifies a signature with gpg sees only the file's name, not its source. A tag
-// rule therefore also reserves the file names that look like those of its sources. The
-// source may use a reserved name only if it has tag keys, and all of them are in the most
-// specific rule that reserves the name.
-//
 // A qualified name, such as hello@1.2@amd64@SHA256SUMS, begins with a source and ends with
 // the name that the build gave the file (docs/spec/git-backend.md). It must begin with
 // source, and the rules apply to its last part. The rule for * does not reserve a last part

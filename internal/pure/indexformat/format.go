@@ -97,7 +97,8 @@ type Format struct {
 	// recognizes reports whether content looks like an index file of this format rather
 	// than of another format. It does not validate content.
 	recognizes func(content []byte) bool
-	// evidenceOf returns the path of the file that the evidence of an index is named after.
+	// evidenceOf returns the path of an index's evidence without [EvidenceEnding], given
+	// the path of the index file.
 	evidenceOf func(index string) string
 }
 
