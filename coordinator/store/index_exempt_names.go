@@ -93,11 +93,11 @@ func (r *Reader) NameExemptions(ctx context.Context) ([]coordinator.NameExemptio
 
 // RecentNameExemptions is like [Reader.NameExemptions], but includes exemptions that ended
 // less than the duration within ago.
-func (r *Reader) RecentNameExemptions(ctx context.Context, within time.Duration) ([]coordinator.NameExemption, error) {
+func (r *Reader) RecentNameExemptions(ctx context.Context, maxAge time.Duration) ([]coordinator.NameExemption, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, array_agg(name ORDER BY name COLLATE "C"), reason, ends_at, log_index FROM exempt_names
 		 WHERE ends_at > now() - make_interval(secs => $1)
-		 GROUP BY log_index, suite, reason, ends_at ORDER BY ends_at, log_index`, within.Seconds())
+		 GROUP BY log_index, suite, reason, ends_at ORDER BY ends_at, log_index`, maxAge.Seconds())
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.NameExemption, error) {
 		var x coordinator.NameExemption
 		err := row.Scan(&x.Suite, &x.Packages, &x.Reason, timestamp{&x.Until}, &x.LogIndex)

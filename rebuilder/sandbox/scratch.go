@@ -23,24 +23,24 @@ const (
 // A build owns nothing in its root directory, so these are the places where an overlay
 // would let it create files. Mounting a tmpfs on each avoids overlayfs, which bubblewrap
 // 0.8 cannot mount and which would expose more of the kernel to a build.
-func appendScratchDirs(dirs []string, host, inside string) ([]string, error) {
+func appendScratchDirs(dirs []string, hostDir, sandboxDir string) ([]string, error) {
 	const othersWrite, othersEnter = 0o002, 0o001
-	info, err := os.Lstat(host)
+	info, err := os.Lstat(hostDir)
 	if err != nil || info.Mode()&othersEnter == 0 || len(dirs) == maxScratchDirs {
 		return dirs, err
 	}
-	entries, err := os.ReadDir(host)
+	entries, err := os.ReadDir(hostDir)
 	if err != nil && !errors.Is(err, fs.ErrPermission) { // if permission is denied, a build cannot list it either
 		return nil, err
 	}
 	if len(entries) == 0 && info.Mode()&othersWrite != 0 {
-		return append(dirs, inside), nil
+		return append(dirs, sandboxDir), nil
 	}
 	for _, e := range entries {
 		if !e.IsDir() { // also skips symlinks, which could lead to the host's files
 			continue
 		}
-		if dirs, err = appendScratchDirs(dirs, filepath.Join(host, e.Name()), path.Join(inside, e.Name())); err != nil {
+		if dirs, err = appendScratchDirs(dirs, filepath.Join(hostDir, e.Name()), path.Join(sandboxDir, e.Name())); err != nil {
 			return nil, err
 		}
 	}

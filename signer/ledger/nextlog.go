@@ -35,7 +35,7 @@ func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Versio
 	if ended.Size == 0 || note == nil || translog.Origin(note) == ended.Origin {
 		return nil, nil
 	}
-	chains, incomplete := l.chainsAhead(ctx)
+	chains, fetchErr := l.chainsAhead(ctx)
 	for _, chain := range chains {
 		next := chain.Newest()
 		if _, err := translog.OpenCheckpoint(note, next.Log.Key); err != nil {
@@ -45,7 +45,7 @@ func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Versio
 			return next, nil
 		}
 	}
-	return nil, incomplete
+	return nil, fetchErr
 }
 
 // lastPolicyOf returns the last policy that was in force for the log with this origin, or

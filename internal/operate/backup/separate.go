@@ -148,12 +148,12 @@ func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	if _, err := r.examine(ctx, &r.result, db); err != nil {
 		return err
 	}
-	ended := r.result.Before.Log.Key.Fingerprint() != r.logKey.Fingerprint()
-	if known := max(r.manifest.Entries, r.result.Lost.Size); r.result.Entries < known && !ended {
+	logKeyChanged := r.result.Before.Log.Key.Fingerprint() != r.logKey.Fingerprint()
+	if known := max(r.manifest.Entries, r.result.Lost.Size); r.result.Entries < known && !logKeyChanged {
 		return failure.Advise(fmt.Errorf("the database has %d entries of the log, which had at least %d", r.result.Entries, known),
 			"put its newest copy back; if that is lost, stop all coordinators and run %s", inPlaceCommand(in.Place))
 	}
-	if ended {
+	if logKeyChanged {
 		r.Warn("the log's key has changed since the backup; join with a new invitation from another coordinator, or, if there is none, stop this one and run %s", inPlaceCommand(in.Place))
 	}
 	r.result.Lost = Lost{}
