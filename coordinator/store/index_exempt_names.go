@@ -92,7 +92,7 @@ func (r *Reader) NameExemptions(ctx context.Context) ([]coordinator.NameExemptio
 }
 
 // RecentNameExemptions is like [Reader.NameExemptions], but includes exemptions that ended
-// less than the duration within ago.
+// less than maxAge ago.
 func (r *Reader) RecentNameExemptions(ctx context.Context, maxAge time.Duration) ([]coordinator.NameExemption, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, array_agg(name ORDER BY name COLLATE "C"), reason, ends_at, log_index FROM exempt_names

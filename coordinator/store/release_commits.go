@@ -56,6 +56,8 @@ func checkTagNotMoved(ctx context.Context, tx pgx.Tx, r attest.Request) error {
 		return o, err
 	})
 	for _, o := range others {
+		// Different spellings of a version, such as 1.2.0-rc.1 and 1.2rc1, count as the
+		// same.
 		if pep440.Equal(o.version, r.Version) {
 			return bus.Errorf(bus.KindConflict, "the tag was moved: version %s is now commit %.64s, but %s", r.Version, commit, o.explain())
 		}

@@ -17,8 +17,8 @@ const (
 )
 
 // appendScratchDirs appends to dirs the scratch directories that a build can reach at and
-// below host, such as PHP's session directory, until dirs has maxScratchDirs entries. It
-// appends the paths that builds see. inside is that path for host itself.
+// below hostDir, such as PHP's session directory, until dirs has maxScratchDirs entries. It
+// appends their paths inside the sandbox, where hostDir appears as sandboxDir.
 //
 // A build owns nothing in its root directory, so these are the places where an overlay
 // would let it create files. Mounting a tmpfs on each avoids overlayfs, which bubblewrap

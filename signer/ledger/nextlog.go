@@ -60,10 +60,10 @@ func (l *Ledger) lastPolicyOf(origin string) *policy.Version {
 	return l.follower.InForce()
 }
 
-// changeLog switches to the next log that the policy next names, although that log lacks
-// verified entries. It keeps a copy of the ledger's file and restarts the ledger. If the
-// operator has not named the log in [Config].NextLog, it halts the ledger with [ErrNextLog]
-// instead.
+// changeLog switches to the log that the policy next names, although that log lacks entries
+// that the ledger has verified. It keeps a copy of the ledger's file and restarts the
+// ledger. If the operator has not named the log in [Config].NextLog, it halts the ledger
+// with [ErrNextLog] instead.
 //
 // The admins' signatures are not enough: a policy does not say which entries may be lost,
 // so a coordinator could drop withdrawals whenever the log changes.

@@ -17,10 +17,11 @@ import (
 
 const lostDatabaseAdvice = "if the database is lost, run reprosign restore FILE --database admin.dsn, which names an empty server"
 
-// checkDatabase returns an error if the PostgreSQL that is to load the backup's dump cannot
-// do so. That is either the separate server that r.Database names, or the private database,
-// which the coordinator runs itself. It sets r.loaded if an interrupted call has already
-// loaded the dump into the separate server.
+// checkDatabase returns an error if the target PostgreSQL cannot load the backup's dump.
+// The target is either the separate server that r.Database names, or the private database,
+// which the coordinator runs itself. r.progress records what an interrupted restore has
+// done. If that restore has already loaded the dump into the separate server, checkDatabase
+// sets r.loaded.
 func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	switch in := r.result.Existing; {
 	case !r.mustUnpack():
@@ -31,7 +32,8 @@ func (r *restore) checkDatabase(ctx context.Context) (err error) {
 		return checkPrivate(ctx, in.Data.Database(), r.manifest.Postgres)
 	case r.Database == "":
 		return nil
-	// The installation may have run with that database since.
+	// An earlier call has put a database in place, and the installation may have run with
+	// it since.
 	case r.progress.Unpacked && (r.progress.Moved || in.PrivateDatabase()):
 		return failure.Usagef("the unfinished restore in %s has its database already; omit --database", in.Public(""))
 	}
@@ -86,8 +88,9 @@ func checkMajor(who string, major, dumpMajor int) error {
 	return failure.Advise(fmt.Errorf("the backup is of PostgreSQL %d, and %s has version %d", dumpMajor, who, major), "install version %d or a newer one", dumpMajor)
 }
 
-// checkSurvivor checks that the existing coordinator here can keep its files and get only
-// the database from the backup, and configures r for that.
+// checkSurvivor is for a coordinator whose machine has survived. It checks that the
+// installation can keep its files and get only the database from the backup, and configures
+// r for that.
 func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error {
 	if r.replacesDatabase {
 		r.result.Moved = false
@@ -129,7 +132,8 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	if _, err := db.query(ctx, afterLoad); err != nil {
 		return err
 	}
-	// A private database that has moved would fork the log, if old settings started it again.
+	// Rename the former private database, if there is one. If old settings started it
+	// again, it would fork the log.
 	former := in.Data.Database()
 	if err := os.Rename(former, former+".moved"); err != nil {
 		return osfile.IgnoreMissing(err)
@@ -138,8 +142,9 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	return nil
 }
 
-// rejoin reconnects a restored coordinator to a separate database that has outlived it. It
-// never ends the log, because a newer copy of that database may exist.
+// rejoin reconnects a restored coordinator to a separate database that has outlived it. If
+// that database lacks entries, rejoin fails rather than begin a new log, because a newer
+// copy of the database may exist.
 func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	db, err := openDatabase(ctx, in)
 	if err != nil {

@@ -16,8 +16,8 @@ var errNameNotExempt = errors.New("it was not rebuilt, and the exemption of its 
 // that have no decision and depend on an exemption by name. Such an exemption is the
 // admins' temporary permission to list any version of a package without a rebuild. The
 // value for a file is nil if clients accept the exemption, and otherwise the reason why
-// they do not. addExemptNames needs entries for the package names, and does nothing if
-// entries is nil.
+// they do not. The iterator entries supplies the package names; if it is nil, nothing is
+// added.
 func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string, entries Entries) {
 	rules := u.rulesOf(index)
 	undecided := u.inventory.Indexes[index].Undecided
