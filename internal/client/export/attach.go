@@ -198,8 +198,8 @@ func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []str
 // a file may still be truncated, because an EFI program does not record how much data
 // follows its last section.
 func (o AttachOptions) otherFileError(report *evidence.Report) error {
-	of := report.Request
-	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, from %s %s %s", o.Evidence, of.Source, of.Version, of.Architecture)
+	request := report.Request
+	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, from %s %s %s", o.Evidence, request.Source, request.Version, request.Architecture)
 	if verify.DecidedName(report, filepath.Base(o.File)) != "" {
 		return adviseFetch(fmt.Errorf("it is truncated, changed or from another build: %w", err), report)
 	}
@@ -318,9 +318,9 @@ func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 func (r *AttachResult) addRefusalCaveats(path string, report *evidence.Report) {
 	// Check the file under its present name, because a release may have the same bytes
 	// under two names.
-	here := r.Artifact
-	here.Name = verify.DecidedName(report, filepath.Base(path))
-	if here.Name == "" || report.Covers(here) != nil {
+	renamed := r.Artifact
+	renamed.Name = verify.DecidedName(report, filepath.Base(path))
+	if renamed.Name == "" || report.Covers(renamed) != nil {
 		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", outputname.Short(r.Artifact.Name)))
 	}
 	for _, ending := range []string{verify.ArmoredEnding, verify.BinaryEnding} {

@@ -59,18 +59,18 @@ func (p *part) readSettings() error {
 		return err
 	}
 	var (
-		d settings.Dashboard
-		b settings.BusHost
-		w settings.Witness
+		dashboardSettings settings.Dashboard
+		busSettings       settings.BusHost
+		witnessSettings   settings.Witness
 	)
 	byKind := map[string]any{
-		coordinator: &p.coordinator, signer: &p.signer.Signer, rebuilder: &p.rebuilder, dashboard: &d, witness: &w, monitor: &p.monitor, busHost: &b,
+		coordinator: &p.coordinator, signer: &p.signer.Signer, rebuilder: &p.rebuilder, dashboard: &dashboardSettings, witness: &witnessSettings, monitor: &p.monitor, busHost: &busSettings,
 	}
 	err = toml.Unmarshal(data, byKind[p.kind])
 	config.ResolvePaths(p.file, byKind[p.kind])
-	p.address = cmp.Or(p.coordinator.Listen, p.signer.Listen, p.rebuilder.Listen, b.Listen, d.Metrics, w.Metrics, p.monitor.Metrics)
+	p.address = cmp.Or(p.coordinator.Listen, p.signer.Listen, p.rebuilder.Listen, busSettings.Listen, dashboardSettings.Metrics, witnessSettings.Metrics, p.monitor.Metrics)
 	p.policy = cmp.Or(p.coordinator.Policy, p.signer.Policy, p.rebuilder.Policy)
-	p.party = cmp.Or(p.coordinator.Name, p.signer.Name, p.rebuilder.Name, w.Name, p.monitor.Name)
+	p.party = cmp.Or(p.coordinator.Name, p.signer.Name, p.rebuilder.Name, witnessSettings.Name, p.monitor.Name)
 	p.nats = cmp.Or(p.coordinator.NATS.Bus, p.signer.NATS, p.rebuilder.NATS, p.monitor.NATS)
 	return err
 }

@@ -44,11 +44,11 @@ type Path struct {
 
 // String returns the path below the root of the repository.
 func (p Path) String() string {
-	signed := p.Header.String()
+	headerAndCertificate := p.Header.String()
 	if p.Certificate != "" {
-		signed += "-" + p.Certificate
+		headerAndCertificate += "-" + p.Certificate
 	}
-	return Pool + "/" + p.Built.String() + "/" + signed + "/" + p.FileName
+	return Pool + "/" + p.Built.String() + "/" + headerAndCertificate + "/" + p.FileName
 }
 
 const fileNameCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789@_+.:~^-"
