@@ -6,9 +6,11 @@ import (
 )
 
 // walk reads or writes the members of a bundle with package canonical, depending on the
-// direction of w. [Parse] uses it. The other kinds of evidence are parsed through their
-// struct tags, but release bundles need this faster parser, because a user's machine reads
-// hundreds of them before an upgrade.
+// direction of w. Each call handles a value and the fixed JSON text before it.
+//
+// [Parse] uses walk. The other kinds of evidence are parsed through their struct tags, but
+// release bundles need this faster parser, because a user's machine reads hundreds of them
+// before an upgrade.
 func (b *Bundle) walk(w *canonical.Walk) {
 	w.Text(`{"artifacts":`)
 	b.Artifacts.Walk(w)

@@ -86,9 +86,9 @@ func (p *policies) checkSuccessor(at int64, e *attest.Envelope) error {
 	return err
 }
 
-// isImposed reports whether a trusted policy names the policy in force as its predecessor, although the
-// admins in force did not sign it. If these admins have lost their keys, pinning such a policy is the
-// only way to continue.
+// isImposed reports whether the trusted policy v names the policy in force as its
+// predecessor, although the admins in force did not sign v. If these admins have lost their
+// keys, pinning such a policy is the only way to continue.
 func (p *policies) isImposed(v *policy.Version) bool {
 	inForce := p.inForce()
 	return v.Previous == inForce.Digest && errors.Is(policy.ChainOf(inForce).Check(v.Envelope), policy.ErrNotSigned)
@@ -143,7 +143,8 @@ func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error)
 	if err != nil {
 		return false, err
 	}
-	// Older programs also stored a fact when a policy was logged a second time. The first entry counts.
+	// Older versions of this program also recorded a policy that was logged a second time.
+	// The first entry counts.
 	if _, twice := p.entries[v.Digest]; !twice {
 		p.entries[v.Digest] = at
 	}

@@ -282,7 +282,7 @@ func (a *app) printOutcome(d *query.Release) {
 		a.Printf("  diagnosis %s", d.Diagnosis.Text)
 	}
 	switch {
-	// the text only says which files differ
+	// Without a known cause, d.Cause only says which files differ.
 	case !reason.NamesCause(d.Cause):
 		a.Printf("  cause     unknown. %s", d.Cause)
 	case d.Cause != "":

@@ -279,7 +279,9 @@ func (to destination) write(ctx context.Context, file *derive.SignedFile, chosen
 	if err != nil {
 		return err
 	}
-	_ = durable.RemovePartial(filepath.Dir(to.path)) // in a shared directory they may be another user's
+	// Remove the leftovers of interrupted writes. That may fail in a shared directory,
+	// where they can be another user's.
+	_ = durable.RemovePartial(filepath.Dir(to.path))
 	fill := func(f *os.File) error {
 		if _, err := io.Copy(f, content); err != nil {
 			return err

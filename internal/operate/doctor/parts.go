@@ -98,6 +98,8 @@ func readInstallation(dir string) (installation, error) {
 		return installation{}, err
 	}
 	var in installation
+	// The zero Place stands for the system's directories, and Instances adds those of
+	// rebuilders for further installations.
 	systemPlaces := append(setup.Instances(), setup.Place{})
 	if i := slices.IndexFunc(systemPlaces, func(p setup.Place) bool { return p.Public("") == dir }); i >= 0 {
 		in.Place = systemPlaces[i]

@@ -63,8 +63,9 @@ func IsFileName(name string) bool {
 	if !isRPM || stem == "" || len(name) > maxFileName {
 		return false
 	}
-	// The name must not begin with one of ".:~^-". A regular expression would take a tenth
-	// of the time for reading an index.
+	// The name must not begin with one of ".:~^-", and must consist of fileNameCharacters.
+	// A regular expression would be too slow: it would take a tenth of the time spent
+	// reading an index.
 	return strings.IndexAny(stem, ".:~^-") != 0 && strings.TrimLeft(stem, fileNameCharacters) == ""
 }
 
