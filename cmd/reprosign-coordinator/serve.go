@@ -144,11 +144,11 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	p.Diagnose(examiner.Findings)
 	p.Measure(domain, seq)
 	p.Live("log", seq.Alive)
-	anchoring, err := openAnchor(s.Anchor, w, p)
+	runAnchor, err := openAnchor(s.Anchor, w, p)
 	if err != nil {
 		return err
 	}
-	notifying, err := openWebhooks(s, w, p)
+	runWebhooks, err := openWebhooks(s, w, p)
 	if err != nil {
 		return err
 	}
@@ -160,8 +160,8 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })
 	group.Go(func() error { return examiner.Run(ctx) })
 	group.Go(func() error { return certificates.run(ctx, p.Log) })
-	group.Go(func() error { return anchoring(ctx) })
-	group.Go(func() error { return notifying(ctx) })
+	group.Go(func() error { return runAnchor(ctx) })
+	group.Go(func() error { return runWebhooks(ctx) })
 	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })
 	group.Go(func() error { return conn.ServeLog(ctx, domain.API()) })
 	p.Log.InfoContext(ctx, "coordinator ready", slog.Any("coordinator", s.Name), slog.Any("policy", trust.Newest().Serial))

@@ -74,7 +74,7 @@ func (d *Device) restore(ctx context.Context, o RestoreOptions) (Restored, error
 	if err := d.Lock(ctx); err != nil {
 		return Restored{}, err
 	}
-	p, backup, err := d.planRestore(ctx, o)
+	progress, backup, err := d.planRestore(ctx, o)
 	if err != nil {
 		return Restored{}, err
 	}
@@ -86,20 +86,20 @@ func (d *Device) restore(ctx context.Context, o RestoreOptions) (Restored, error
 		return Restored{}, err
 	}
 	if o.DryRun {
-		return Restored{File: p.File, Backup: p.Backup}, nil
+		return Restored{File: progress.File, Backup: progress.Backup}, nil
 	}
 	if backup != nil {
-		if err := d.upload(ctx, p, backup); err != nil {
+		if err := d.upload(ctx, progress, backup); err != nil {
 			return Restored{}, err
 		}
 	}
-	keys, found, err := d.adoptRestored(ctx)
+	keys, differences, err := d.adoptRestored(ctx)
 	if err != nil {
 		return Restored{}, failure.Advise(err, unfinishedAdvice)
 	}
-	d.warnOfRestart(p.Backup)
-	r := Restored{File: p.File, Backup: p.Backup, Moved: p.Moved}
-	if err := Unfixed(found); err != nil {
+	d.warnOfRestart(progress.Backup)
+	r := Restored{File: progress.File, Backup: progress.Backup, Moved: progress.Moved}
+	if err := Unfixed(differences); err != nil {
 		return r, failure.Advise(fmt.Errorf("the HSM is restored, but %w", err), "to restore a newer backup, reset the device to its factory state, and name that file")
 	}
 	r.Keys = keys

@@ -89,15 +89,15 @@ func eachMember(database string, visit func(entry, file string, size int64, cont
 // Every member gets date as its time, so that two databases with the same packages still
 // differ. The signer does not sign the same bytes again after another index, but a
 // repository must be able to return to an earlier state.
-func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries, plain string, date time.Time) error {
+func (r *pacman) writeDatabase(ctx context.Context, target, kind string, all entries, uncompressed string, date time.Time) error {
 	if len(all) == 0 {
-		return errors.Join(writeFile(to, func(w io.Writer) error { return writeEmpty(w, date) }), touch(date, to))
+		return errors.Join(writeFile(target, func(w io.Writer) error { return writeEmpty(w, date) }), touch(date, target))
 	}
-	dated := plain + ".dated"
+	dated := uncompressed + ".dated"
 	err := writeFile(dated, func(w io.Writer) error {
 		d := database{tar.NewWriter(w), date, maps.Clone(all)}
 		if kind == filesKind {
-			if err := d.addFileLists(plain); err != nil {
+			if err := d.addFileLists(uncompressed); err != nil {
 				return err
 			}
 			if len(d.remaining) > 0 {
@@ -111,14 +111,14 @@ func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries
 	}
 	// Compress the archive by the suffix of to (-a); "@" makes bsdtar copy an archive's
 	// members. bsdtar supports every compression suffix that repo-add does.
-	if err := r.run(ctx, "bsdtar", "--format", "ustar", "-caf", to, "@"+dated); err != nil {
+	if err := r.run(ctx, "bsdtar", "--format", "ustar", "-caf", target, "@"+dated); err != nil {
 		return err
 	}
-	f, err := os.Open(to)
+	f, err := os.Open(target)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close(), touch(date, to))
+	return errors.Join(f.Sync(), f.Close(), touch(date, target))
 }
 
 // writeEmpty writes a database without packages. repo-add would reject any member in it, so
@@ -149,8 +149,8 @@ type database struct {
 // addFileLists writes each remaining entry for which the archive from has a file list,
 // together with that list. It skips other file lists, because the signer requires the same
 // packages in both databases, which repo-add does not ensure.
-func (d database) addFileLists(from string) error {
-	return eachMember(from, func(entry, file string, size int64, content io.Reader) error {
+func (d database) addFileLists(archive string) error {
+	return eachMember(archive, func(entry, file string, size int64, content io.Reader) error {
 		if _, listed := d.remaining[entry]; !listed || file != "files" {
 			return nil
 		}
