@@ -72,6 +72,7 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 		if err := accepted.CheckDatabase(ctx, w, s.Policy, trust.Newest()); err != nil {
 			return err
 		}
+		// The private bus must admit the parties of the newest stored policy.
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}

@@ -17,11 +17,12 @@ const (
 	maxCertificate = 64
 )
 
-// form enters the checksum of the first line, so that the book refuses a file of another format.
+// form names the file's format. It goes into the checksum of the first line, so that a
+// [Book] refuses a file of another format.
 const form = "reprosign signer's promises, form 1"
 
 // line is one line of the file of promises. A [Promise] records, before the signer signs
-// some bytes, which decision the signature names.
+// some bytes, which decision the signature will name.
 type line struct {
 	Promises []entry `json:"promises"`
 	// Sum covers Promises and the previous line's Sum, so that a changed line or a gap

@@ -26,8 +26,8 @@ import (
 // File, URL or Trust takes its value from an interrupted restore, if there is one.
 type RestoreOptions struct {
 	File string // the backup; by default the newest
-	// URL and Trust are the new device's address and its TLS trust setting, such as a list
-	// of pinned fingerprints. They default to the signer's settings.
+	// URL is the new device's address. Trust is how its TLS certificate is verified, such
+	// as by a list of pinned fingerprints. They default to the signer's settings.
 	URL, Trust string
 	// DryRun checks the backup, the device and the shares, and changes nothing.
 	DryRun bool
@@ -56,8 +56,8 @@ type Restored struct {
 // other steps, and returns both a result and an error that describes them.
 func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error) {
 	r, err := d.restore(ctx, o)
-	// Replace the error only if ctx ended before the restore was complete. r.File is set
-	// once it is.
+	// If ctx ended before the restore was complete, report that instead of err, with
+	// advice. r.File is set once the restore is complete.
 	switch {
 	case err == nil || ctx.Err() == nil || r.File != "":
 		return r, err

@@ -97,7 +97,8 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 		if err != nil || at == notFound {
 			return err
 		}
-		// The files of other slots count too, because the next release may have renamed them.
+		// Add every file that left in this decision, even from another slot, because the
+		// next release may have renamed a package.
 		var others []olderFile
 		for _, f := range files {
 			if !f.leavesIn(history.decisions[at]) {
@@ -200,7 +201,8 @@ func (x *indexRollback) addOlderSpan(ctx context.Context, history *indexHistory,
 		return err
 	}
 	s := offer.Span{File: indexrecord.FileOf(p.Entry), Component: component, Entered: indexrecord.Unrecorded, Keep: 1}
-	// A decision also names a file that was removed earlier, as soon as its package is listed again.
+	// The decision at position at may repeat an earlier removal: a removed file is named
+	// again as soon as its package is listed again. So look for the removal itself.
 	removedAt, err := history.find(ctx, at, f.since, f.isRemovedIn)
 	if err != nil {
 		return err

@@ -82,9 +82,10 @@ func eachMember(database string, visit func(entry, file string, size int64, cont
 	}
 }
 
-// writeDatabase writes a pacman database with the entries all to the path to. kind is
+// writeDatabase writes a pacman database with the entries all to the path target. kind is
 // [packagesKind] or [filesKind]. A files database also lists the files in each package;
-// these lists come from plain, the uncompressed archive that repo-add or repo-remove wrote.
+// these lists come from uncompressed, the path of the archive that repo-add or repo-remove
+// wrote.
 //
 // Every member gets date as its time, so that two databases with the same packages still
 // differ. The signer does not sign the same bytes again after another index, but a
@@ -109,7 +110,7 @@ func (r *pacman) writeDatabase(ctx context.Context, target, kind string, all ent
 	if err != nil {
 		return err
 	}
-	// Compress the archive by the suffix of to (-a); "@" makes bsdtar copy an archive's
+	// Compress the archive by the suffix of target (-a); "@" makes bsdtar copy an archive's
 	// members. bsdtar supports every compression suffix that repo-add does.
 	if err := r.run(ctx, "bsdtar", "--format", "ustar", "-caf", target, "@"+dated); err != nil {
 		return err
@@ -146,9 +147,9 @@ type database struct {
 	remaining entries // not written yet
 }
 
-// addFileLists writes each remaining entry for which the archive from has a file list,
-// together with that list. It skips other file lists, because the signer requires the same
-// packages in both databases, which repo-add does not ensure.
+// addFileLists writes each remaining entry for which archive has a file list, together with
+// that list. It skips other file lists, because the signer requires the same packages in
+// both databases, which repo-add does not ensure.
 func (d database) addFileLists(archive string) error {
 	return eachMember(archive, func(entry, file string, size int64, content io.Reader) error {
 		if _, listed := d.remaining[entry]; !listed || file != "files" {

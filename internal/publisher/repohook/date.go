@@ -18,13 +18,13 @@ import (
 const maxAhead = 5 * time.Minute
 
 // nextSecond returns the time for a new index: the next whole second after both the current
-// time and the time of the index that clients get now, whose path is served. It ignores a
+// time and the time of the index at the path served, which clients get now. It ignores a
 // time that is [maxAhead] or more in the future.
 //
 // Each index needs its own second, because the signer requires a later Date or different
 // bytes, and HTTP compares times in whole seconds. A hook requests no signature before the
-// index's time (see [Hook.sleepUntil]), so the current time also covers earlier requests
-// that left no file here.
+// index's time (see [Hook.sleepUntil]), so the current time is also past that of earlier
+// requests that left no file here.
 func nextSecond(served string) time.Time {
 	now := time.Now()
 	latest := now
@@ -72,10 +72,9 @@ var (
 	validUntilLine = regexp.MustCompile(`(?im)^Valid-Until:.*\n`)
 )
 
-// redate sets the Date of the Release file at path to date, and adjusts Valid-Until. It
-// keeps the file's own validity period, unless the policy sets a shorter one or the file
-// has none. It then uses the policy's period, if any, because aptly has no setting for
-// that.
+// redate sets the Date of the Release file at path to date, and adjusts Valid-Until. The
+// validity period is the shorter of the file's own and the policy's, where they exist. The
+// policy's period is applied here because aptly has no setting for it.
 func (h *Hook) redate(ctx context.Context, path string, date time.Time) error {
 	validity, err := h.Signer.Find(ctx, path)
 	if err != nil {
