@@ -52,7 +52,7 @@ func NewFollower(chain *policy.Chain) *Follower {
 
 // Trust makes the follower skip verifying the signature in each leaf for whose hash known
 // returns true. This speeds up reading for a party that signed those entries itself.
-func (f *Follower) Trust(known func(leaf attest.Digest) bool) { f.isTrusted = known }
+func (f *Follower) Trust(isTrusted func(leaf attest.Digest) bool) { f.isTrusted = isTrusted }
 
 // Size returns the number of entries that were read.
 func (f *Follower) Size() int64 { return f.tree.Size() }

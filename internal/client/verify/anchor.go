@@ -18,8 +18,8 @@ type Anchored struct {
 
 // Anchor verifies the evidence at the path bundle. It then checks that the Sigstore bundle
 // at the path anchor proves the decision's inclusion in the external log whose key is log.
-func Anchor(anchor, bundle string, trust evidence.Trust, log attest.VerifierKey) (Anchored, error) {
-	b, err := ReadBundle(bundle)
+func Anchor(anchorPath, bundlePath string, trust evidence.Trust, logKey attest.VerifierKey) (Anchored, error) {
+	b, err := ReadBundle(bundlePath)
 	if err != nil {
 		return Anchored{}, err
 	}
@@ -27,11 +27,11 @@ func Anchor(anchor, bundle string, trust evidence.Trust, log attest.VerifierKey)
 	if err != nil {
 		return Anchored{}, err
 	}
-	data, err := userfile.ReadJSON(anchor, evidence.MaxAnchor)
+	data, err := userfile.ReadJSON(anchorPath, evidence.MaxAnchor)
 	if err != nil {
 		return Anchored{}, err
 	}
-	at, err := report.CheckAnchor(data, log)
+	at, err := report.CheckAnchor(data, logKey)
 	if err != nil {
 		return Anchored{}, err
 	}
