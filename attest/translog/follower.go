@@ -50,8 +50,8 @@ func NewFollower(chain *policy.Chain) *Follower {
 	return f
 }
 
-// Trust makes the follower skip verifying the signature in each leaf for whose hash known
-// returns true. This speeds up reading for a party that signed those entries itself.
+// Trust makes the follower skip the signature check of a leaf if isTrusted returns true for
+// the leaf's hash. This speeds up reading for a party that signed those entries itself.
 func (f *Follower) Trust(isTrusted func(leaf attest.Digest) bool) { f.isTrusted = isTrusted }
 
 // Size returns the number of entries that were read.

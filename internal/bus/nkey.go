@@ -48,9 +48,9 @@ func LoadSeed(path string) (Seed, error) {
 		return Seed{}, fmt.Errorf("reading the NATS seed: %w", err)
 	}
 	if agentKey != nil {
-		// AgentKey recognizes only a regular file, not a pipe. A rebuilder relies on it to
-		// find the agent's socket.
-		if config.AgentKey(path) == nil { // a rebuilder must know of the socket, to hide it from builds
+		// A rebuilder calls config.AgentKey to find the agent's socket and hide it from
+		// builds. That function reads only regular files, so refuse a pipe.
+		if config.AgentKey(path) == nil {
 			return Seed{}, fmt.Errorf("reading the NATS seed: the OpenSSH public key in %s must be in a regular file", path)
 		}
 		return seedInAgent(agentKey)

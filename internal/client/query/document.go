@@ -68,7 +68,8 @@ func parseJSON(saved []byte) *document {
 	if f, err := evidencefile.Parse(data); err == nil {
 		return documentOfEvidence(f)
 	}
-	// This is the prefix of reprosign's media types. Such a file yields no id.
+	// The file has one of reprosign's media types, but is not readable evidence, so it
+	// yields no id.
 	if bytes.Contains(saved, []byte(`"application/vnd.reprosign.`)) {
 		return &document{kind: "a policy, a trust file or unreadable evidence"}
 	}

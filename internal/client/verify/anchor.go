@@ -10,14 +10,14 @@ import (
 type Anchored struct {
 	Release attest.Digest `json:"release"`
 	Log     string        `json:"log"` // the origin of the log
-	// of the entry in that log
+	// the index of the entry in that log
 	Index int64 `json:"index"`
 	// the size of that log in the inclusion proof
 	TreeSize int64 `json:"tree_size"`
 }
 
-// Anchor verifies the evidence at the path bundle. It then checks that the Sigstore bundle
-// at the path anchor proves the decision's inclusion in the external log whose key is log.
+// Anchor verifies the evidence at bundlePath. It then checks that the Sigstore bundle at
+// anchorPath proves the decision's inclusion in the external log whose key is logKey.
 func Anchor(anchorPath, bundlePath string, trust evidence.Trust, logKey attest.VerifierKey) (Anchored, error) {
 	b, err := ReadBundle(bundlePath)
 	if err != nil {

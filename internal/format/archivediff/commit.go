@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// origin describes how an added member, which the reference archive lacks, relates to the
-// [Commit]. Its values are printed in the report.
+// origin describes how an added member relates to the [Commit]. A member is added if the
+// examined archive has it and the reference, the archive that it should equal, does not.
+// The values are printed in the report.
 type origin string
 
 const (
@@ -96,8 +97,9 @@ func (d *Difference) LookUpAdded(c *Commit) {
 	unfoldMixedDirectories(d.Added)
 }
 
-// unfoldMixedDirectories clears unmatchedDir in directories whose members have different
-// origins, so that the summary does not describe such a directory in one line.
+// unfoldMixedDirectories makes the summary list the members of an added directory one by
+// one if they have different origins. It clears their unmatchedDir, by which the summary
+// would fold them into one line.
 func unfoldMixedDirectories(members []Member) {
 	origins := map[string]origin{}
 	mixed := map[string]bool{}

@@ -111,7 +111,8 @@ func (d *draft) needCMakePackage(name string) {
 	d.need(asCMakePackage, name, strings.ToLower(name))
 }
 
-// cmakeModules maps find modules of CMake to Debian packages. It lists the modules that a lookup by file name gets wrong.
+// cmakeModules maps find modules of CMake to Debian packages. It lists only the modules for
+// which the lookup with asCMakePackage gives a wrong result.
 var cmakeModules = map[string]string{
 	"Git": "", "Iconv": "", "Intl": "", "OpenMP": "", "PkgConfig": "", "Threads": "", // no further package is needed
 
