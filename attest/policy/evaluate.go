@@ -83,8 +83,8 @@ import (
 // witnesses.
 func Evaluate(c Case, at attest.Time) Verdict { return evaluate(c, at, c.Opening.Opened) }
 
-// evaluate is [Evaluate] with a stricter rule for keys: a rebuilder's key must have been valid
-// from since on. since is the time of the opening, or earlier.
+// evaluate is [Evaluate] with a stricter rule for keys: a rebuilder's key must already have
+// been valid at the time since, which is the time of the opening or earlier.
 func evaluate(c Case, at, since attest.Time) Verdict {
 	suite, err := c.checkAdmitted()
 	if err != nil && c.withdrawn() { // rule 4 comes before rule 5

@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// These are the reasons for which a Signstar client gets no signature. An error's text
-// begins with one of them. Scripts read them, so docs/guides/signstar.md lists them.
+// These are the reasons for which a client of Signstar, Arch Linux's signing service, gets
+// no signature. An error's text begins with one of them. Scripts read them, so
+// docs/guides/signstar.md lists them.
 const (
 	unknown     = "unknown file"
 	waiting     = "waiting for votes"
@@ -51,8 +52,9 @@ func notVerified(r query.Listed, err error) error {
 	return refusef(unverified, "the evidence of %s: %w", releaseTitle(r), err)
 }
 
-// explainUnsigned returns the refusal for a release that is decided but provides no
-// signature.
+// explainUnsigned returns the refusal for a release that the signer has decided to sign,
+// but that provides no signature. In the state "stolen", the release depends on a key that
+// has been declared stolen.
 func explainUnsigned(r query.Listed) error {
 	if r.State == "withdrawn" {
 		return refusef(withdrawn, "%s: %s", releaseTitle(r), strings.TrimPrefix(r.Reason, "withdrawn: "))

@@ -12,11 +12,11 @@ import (
 // Bookworm is the version of glibc in Debian 12.
 const Bookworm = "2.36"
 
-// baselineGCC is the newest symbol version of libgcc_s that every release in distributions
-// provides.
+// baselineGCC is the newest symbol version of libgcc_s that all releases in [distributions]
+// provide.
 const baselineGCC = "7.0.0"
 
-// maxNamed limits the libraries that a sentence names.
+// maxNamed limits the number of libraries that [Needs.Sentence] names.
 const maxNamed = 6
 
 // A distroRelease is a release of a distribution, with its version of glibc.
@@ -83,7 +83,8 @@ func (n Needs) Sentence(name string) string {
 	return text
 }
 
-// systems continues a sentence about the release with the systems on which it runs.
+// systems returns the part of [Needs.Sentence] that names the systems, such as "runs on
+// Debian 12, Ubuntu 22.04, RHEL 9 and later".
 func (n Needs) systems() string {
 	var oldest, tooOld []string
 	for _, d := range distributions {

@@ -162,7 +162,7 @@ func Fingerprint(file string) (string, error) {
 const ReplacementPage = "docs/operate/stolen-key.md#an-openpgp-signing-key"
 
 // ReplaceCommand returns the command that edits the policy to name the certificate in file
-// instead of an old one. revoked is the fingerprint of the old certificate.
+// instead of the certificate old, which is given as a fingerprint or a file.
 func ReplaceCommand(file, old string) string {
 	return fmt.Sprintf("reprosign policy edit --add-certificate %s --beside %s --remove-certificate %[2]s --key KEY", file, old)
 }

@@ -19,10 +19,10 @@ func publicationsOf(indexes []*indexRollback) []publisher.Publication {
 	return changes
 }
 
-// publication returns the change that the rollback's plan makes to the index: the bad files
-// leave, and older files return. The returning files must have been fetched. The change
-// lists as Awaited the files that the signer may refuse until it has seen the admins' new
-// statements.
+// publication returns the change that the rollback's plan makes to the index: it removes
+// the bad files, and adds older files again, which must already have been fetched. Awaited
+// lists the files whose versions the signer may refuse until it has seen the admins' new
+// permissions and withdrawals.
 func (x *indexRollback) publication() publisher.Publication {
 	change := publisher.Publication{
 		Name:       x.index.Name(),
@@ -40,9 +40,9 @@ func (x *indexRollback) publication() publisher.Publication {
 	return change
 }
 
-// uploadReturning uploads the returning files if the repository is on a remote, a bucket or
-// a Git branch. If there is nothing to upload but an index will be signed, it checks for
-// write access instead.
+// uploadReturning uploads the older files that the indexes will list again, if the
+// repository is remote (a bucket or a Git branch). If there is nothing to upload but an
+// index will be signed, it checks for write access instead.
 func (r *rollback) uploadReturning(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
@@ -73,9 +73,9 @@ func (r *rollback) publish(ctx context.Context) error {
 	return nil
 }
 
-// checkOffers checks that the last signed index offers the planned files. With a directory
-// they can differ, because another run may have changed it meanwhile, or this run may have
-// completed an interrupted publication there.
+// checkOffers checks that clients get the planned files from the last signed index. If the
+// repository is a local directory, they may not: another run may have changed the directory
+// meanwhile, or this run may have completed an interrupted publication there.
 func (x *indexRollback) checkOffers(ctx context.Context) error {
 	if x.Remote != "" {
 		return nil // Any other signature would have made the rollback start again.
