@@ -95,6 +95,14 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 		s.Name, s.Name, git.Image)
 }
 
+// CheckFileName returns an error if a release of source may not contain a file with the
+// name file.
+//
+// A user who verifies a signature with gpg sees only the file's name, not its source. A tag
+// rule therefore also reserves the file names that look like those of its sources. The
+// source may use a reserved name only if it has tag keys, and all of them are in the most
+// specific rule that reserves the name.
+//
 // A qualified name, such as hello@1.2@amd64@SHA256SUMS, begins with a source and ends with
 // the name that the build gave the file (docs/spec/git-backend.md). It must begin with
 // source, and the rules apply to its last part. The rule for * does not reserve a last part
@@ -167,7 +175,7 @@ func (p *Policy) usesGit() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.Tags != nil || s.Images != nil })
 }
 
-// checkGit checks the members that only the back-end git uses.
+// checkGit validates the suite's settings that only the back-end git uses.
 func (s *Suite) checkGit() error {
 	if (s.SignedTagsOnly || s.Tags != nil || s.Images != nil) && !slices.Contains(s.Backends, attest.GitBackend) {
 		return malformed("signed_tags_only, tags and images require the back-end %s", attest.GitBackend)
@@ -215,6 +223,7 @@ func (r *TagRule) check() error {
 	return nil
 }
 
+// sentence describes the rule in English, for the explanation of a policy.
 func (r *TagRule) sentence() string {
 	sources := "Source " + r.Source
 	prefix, isPrefix := strings.CutSuffix(r.Source, "*")

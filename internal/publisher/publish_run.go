@@ -31,7 +31,8 @@ const maxAhead = 5 * time.Second
 // be maxAhead in the future.
 const maxRedates = int(maxAhead/time.Second) + 1
 
-// checkTimeout bounds the check of an index that is published already. The signer takes at most 50 seconds.
+// checkTimeout bounds the signer's check of an index that is already published. The signer
+// takes at most 50 seconds.
 const checkTimeout = time.Minute
 
 // publishRun holds the state of [Client.PublishAll] for one index. A run opens the
@@ -85,7 +86,7 @@ func (run *publishRun) checkMayCreate(ctx context.Context) error {
 		return err
 	}
 	// pacman, the only self-contained format, is exempt, because its scripts create an
-	// empty repository in this way.
+	// empty repository by publishing no packages.
 	if len(run.request.Add) == 0 && !run.format.SelfContained {
 		return failure.Advise(failure.Usagef("there is no directory %s, and no package to add", run.request.Dir),
 			"check its name; to publish an empty repository, create the directory first")
@@ -255,7 +256,8 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 	return run.continueServed()
 }
 
-// keepPublished ends a run that needs no new index.
+// keepPublished ends a run that needs no new index. It returns the result of
+// [publishRun.checkPublished] if there is one, and otherwise run.resumed.
 func (run *publishRun) keepPublished(ctx context.Context) (*IndexResult, error) {
 	run.repo.RepairModes(run.Progress.Warnf)
 	if err := run.repo.Publish(); err != nil {
@@ -373,8 +375,8 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	mayHaveUsedDate := false
 	result, err := q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := decide(files)
-		// Only a refusal of packages without a logged decision is known to leave the date
-		// unused.
+		// The index's date is known to be unused only if the signer refused some of its
+		// packages and no decision was logged.
 		mayHaveUsedDate = status != nil && (status.LogIndex != nil || !refusesPackages(status))
 		return status, err
 	})

@@ -59,7 +59,7 @@ func (r *Repository) Adopt(content []byte, open OpenList) error {
 // repository's directory of packages. For apt, it accepts the pool of any suite, because an
 // index keeps its files when the policy renames it.
 func (r *Repository) isPoolFile(file string) bool {
-	// Only rpm has this property.
+	// Only rpm has SignerReadsPackages set.
 	if r.format.SignerReadsPackages {
 		_, err := rpmname.ParsePath(file)
 		return err == nil
@@ -68,6 +68,7 @@ func (r *Repository) isPoolFile(file string) bool {
 	if !plainName.MatchString(name) || EndingOf(r.format, name) == "" {
 		return false
 	}
+	// pacman keeps its packages in the repository's top directory.
 	if r.writer.pool() == "." {
 		return file == name
 	}
