@@ -22,29 +22,29 @@ const maxScan = 1 << 16
 // on, checkpoints are signed with the new key. So if the known key fails, verifyCheckpoint
 // searches the entries, starting at index from, for a policy whose log key did sign. The
 // admins' signatures authenticate that policy, even though the tree is not verified yet.
-func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, signed []byte) (translog.Checkpoint, error) {
-	c, signatureErr := openUnder(chain, signed)
+func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, note []byte) (translog.Checkpoint, error) {
+	c, signatureErr := openUnder(chain, note)
 	if signatureErr == nil {
 		return c, nil
 	}
-	claimed, err := translog.ReadForeign(signed)
+	unverified, err := translog.ReadForeign(note)
 	if err != nil {
 		return c, signatureErr
 	}
 	starts := []int64{from}
-	if from > 0 && !slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == claimed.Origin }) {
+	if from > 0 && !slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == unverified.Origin }) {
 		// The origin is new, so the admins may have ended the log and started a next log.
 		// If that log has lost entries, its policy may be at an index that was already read
 		// in the old log, so also search the entries before from.
-		starts = append(starts, max(0, min(from, claimed.Size)-maxScan+translog.TileWidth))
+		starts = append(starts, max(0, min(from, unverified.Size)-maxScan+translog.TileWidth))
 	}
 	for _, start := range starts {
-		if start >= claimed.Size {
+		if start >= unverified.Size {
 			continue
 		}
 		found := false
-		if err := l.searchPolicies(ctx, chain.Newest(), claimed, start, func(later *policy.Chain) bool {
-			c, err = openUnder(later, signed)
+		if err := l.searchPolicies(ctx, chain.Newest(), unverified, start, func(later *policy.Chain) bool {
+			c, err = openUnder(later, note)
 			found = err == nil
 			return found
 		}); err != nil {
@@ -59,17 +59,17 @@ func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from in
 
 // openUnder parses the checkpoint signed, and verifies it with the origin and log key in
 // the newest policy of chain.
-func openUnder(chain *policy.Chain, signed []byte) (translog.Checkpoint, error) {
+func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	log := chain.Newest().Log
-	return translog.OpenForeign(signed, log.Origin, log.Key)
+	return translog.OpenForeign(note, log.Origin, log.Key)
 }
 
 // searchPolicies scans up to about maxScan entries of the tree claimed, starting at index
 // from, for policies that extend the chain after newest. It calls found with each extended
 // chain, until found returns true. It returns an error if the log is unreachable, ctx is
 // canceled or a policy is unreadable. Any other failure ends the search without an error.
-func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claimed translog.Checkpoint, from int64, found func(*policy.Chain) bool) error {
-	chain, tree := policy.ChainOf(newest), l.Tree(claimed)
+func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, unverified translog.Checkpoint, from int64, found func(*policy.Chain) bool) error {
+	chain, tree := policy.ChainOf(newest), l.Tree(unverified)
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {
 		leaves, err := tree.Leaves(ctx, n)
 		if err != nil {

@@ -24,8 +24,8 @@ func Written(dir string, release attest.Digest, files []string, trust evidence.T
 	}
 	d := newDirectory(dir)
 	for _, path := range paths {
-		info, unreadable := os.Lstat(path)
-		if err := d.add(path, fs.FileInfoToDirEntry(info), unreadable); err != nil {
+		info, statErr := os.Lstat(path)
+		if err := d.add(path, fs.FileInfoToDirEntry(info), statErr); err != nil {
 			return err
 		}
 	}

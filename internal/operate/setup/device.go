@@ -191,11 +191,11 @@ func agentOfService(given string) (string, error) {
 // (encrypted with a key that is split among several holders), and which driver and PIN it
 // uses. hasHolders is true if the user has named such holders, and withPIN if the user has
 // named a file with a PIN.
-func (i Installer) chooseAccess(ctx context.Context, in *Installation, hasHolders, withPIN bool) error {
+func (i Installer) chooseAccess(ctx context.Context, in *Installation, hasHolders, hasPINFile bool) error {
 	if err := in.chooseSealing(hasHolders); err != nil {
 		return err
 	}
-	if err := i.attachDriver(ctx, in); err != nil || !withPIN {
+	if err := i.attachDriver(ctx, in); err != nil || !hasPINFile {
 		return err
 	}
 	return in.checkGivenPIN()
