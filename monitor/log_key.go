@@ -15,13 +15,14 @@ import (
 // log's key. A monitor that runs regularly is not that far behind.
 const maxScan = 1 << 16
 
-// verifyCheckpoint parses the checkpoint signed, and verifies it with the log key in the
-// newest policy of chain.
+// verifyCheckpoint parses note, a signed checkpoint, and verifies it with the log key in
+// the newest policy of chain.
 //
-// A policy may change the log's key, and the origin with it. From that policy's own entry
-// on, checkpoints are signed with the new key. So if the known key fails, verifyCheckpoint
-// searches the entries, starting at index from, for a policy whose log key did sign. The
-// admins' signatures authenticate that policy, even though the tree is not verified yet.
+// A policy may change the log's key, and with it the log's name (the origin). From that
+// policy's own entry on, checkpoints are signed with the new key. So if the known key
+// fails, verifyCheckpoint searches the entries, starting at index from, for a policy whose
+// log key did sign. The admins' signatures authenticate that policy, even though the tree
+// is not verified yet.
 func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, note []byte) (translog.Checkpoint, error) {
 	c, signatureErr := openUnder(chain, note)
 	if signatureErr == nil {
@@ -33,9 +34,9 @@ func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from in
 	}
 	starts := []int64{from}
 	if from > 0 && !slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == unverified.Origin }) {
-		// The origin is new, so the admins may have ended the log and started a next log.
-		// If that log has lost entries, its policy may be at an index that was already read
-		// in the old log, so also search the entries before from.
+		// The origin is new, so the admins may have replaced the log, as after a restore
+		// from a backup. If the new log has lost entries, its policy may be at an index
+		// that was already read in the old log, so also search the entries before from.
 		starts = append(starts, max(0, min(from, unverified.Size)-maxScan+translog.TileWidth))
 	}
 	for _, start := range starts {
@@ -57,17 +58,18 @@ func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from in
 	return translog.Checkpoint{}, signatureErr
 }
 
-// openUnder parses the checkpoint signed, and verifies it with the origin and log key in
-// the newest policy of chain.
+// openUnder parses note, a signed checkpoint, and verifies it with the origin and log key
+// in the newest policy of chain.
 func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	log := chain.Newest().Log
 	return translog.OpenForeign(note, log.Origin, log.Key)
 }
 
-// searchPolicies scans up to about maxScan entries of the tree claimed, starting at index
-// from, for policies that extend the chain after newest. It calls found with each extended
-// chain, until found returns true. It returns an error if the log is unreachable, ctx is
-// canceled or a policy is unreadable. Any other failure ends the search without an error.
+// searchPolicies scans up to about maxScan entries of the unverified checkpoint's tree,
+// starting at index from, for policies that extend the chain after newest. It calls found
+// with each extended chain, until found returns true. It returns an error if the log is
+// unreachable, ctx is canceled or a policy is unreadable. Any other failure ends the search
+// without an error.
 func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, unverified translog.Checkpoint, from int64, found func(*policy.Chain) bool) error {
 	chain, tree := policy.ChainOf(newest), l.Tree(unverified)
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {

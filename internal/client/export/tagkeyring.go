@@ -15,9 +15,12 @@ const keyringSpec = "keyring.spec"
 // an ordinary upgrade. Several products (source packages) can share one such package.
 type TagKeyring struct {
 	Dir, Package string
-	// Owner is the only product whose tags build the package. It is empty if every project's tags do.
+	// Owner is the only product whose tags build the package, so that the versions of two
+	// products do not compete. If it is empty, the tags of any project that commits the
+	// directory build it.
 	Owner string
-	// Others are the further products that commit the directory, and whose users get the package too.
+	// Others are the other products that commit the directory, and whose users get the
+	// package too.
 	Others []string
 	// HasNewOwner reports whether there are Others, and the previous export's build script
 	// did not name Owner. Others may then have published the package with a higher version
@@ -28,13 +31,15 @@ type TagKeyring struct {
 	HasRPM bool
 	// HasNewRPM reports whether the directory can build the rpm, and the previous export's could not.
 	HasNewRPM bool
-	// HasChanged reports whether the directory is new, or whether a copy from the previous export
-	// would now give customers other files, or a build job other package archives.
+	// HasChanged reports whether the directory is new, or whether the previous export's
+	// copy is outdated: it would give customers different files, or give a build job
+	// different package archives.
 	HasChanged bool
 }
 
-// addTagKeyrings adds a directory for each keyring package of a Git suite. Such a suite
-// accepts no .dsc, so the project commits the directory and builds the package with each tag.
+// addTagKeyrings adds a directory for each keyring package of a suite that releases from
+// Git. Such a suite accepts no Debian source package (.dsc), so the project commits the
+// directory and builds the package with each tag.
 func (p *packages) addTagKeyrings(to *collection) []TagKeyring {
 	// Only the first project gets the plain directory keyring/. Projects with debs come
 	// first, so that adding an rpm index does not move their directory.

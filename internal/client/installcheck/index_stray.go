@@ -16,9 +16,10 @@ import (
 // update that ends before reprosign-verify's hook runs, and then serve another vendor's
 // genuine Release file. The list would then pass as that vendor's.
 
-// removeStrayListsOfOthers removes the stray lists of the sources that belong to no enabled
-// repository. That requires hashing their lists. So it examines only signed sources for
-// which the package manager may accept a key of a repository that is not set to warn.
+// removeStrayListsOfOthers removes the stray lists of s.others, the indexes that belong to
+// no repository for which the user has enabled the check. That requires hashing their
+// lists, so it examines only the indexes at risk: those that are signed, and for which the
+// package manager may accept the key of an enabled repository that does more than warn.
 func (s *survey) removeStrayListsOfOthers() {
 	for _, x := range s.others {
 		atRisk := s.enabledWhere(func(r *repository) bool { return r.canSign(x) })

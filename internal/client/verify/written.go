@@ -32,7 +32,9 @@ func Written(dir string, release attest.Digest, files []string, trust evidence.T
 	if d.check(trust, Expected{}, Approvals{}).Verified {
 		return nil
 	}
-	// A signature may belong to another release with the same file, so now read all the evidence.
+	// The check may have failed because a signature belongs to another release with the
+	// same file. So check the whole directory, with all its evidence, and use those results
+	// for these files.
 	whole, err := Directory(dir, trust, Expected{}, Approvals{})
 	if err != nil {
 		return err

@@ -12,9 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// readLacking fetches the packages that one index of a repository needs in order to go back
-// to the same release as the other index, if it has never listed that release. For example,
-// a release may have been published for apt but not for rpm. See [offer.Plan].Lacking.
+// readLacking helps both indexes of a repository roll back to the same release. If one
+// index has never listed that release, readLacking fetches the release's packages for it.
+// For example, a release may have been published for apt but not for rpm. See
+// [offer.Plan].Lacking.
 func (r *rollback) readLacking(ctx context.Context) error {
 	_ = r.updatePlans() // The final choice reports any refusal.
 	for _, x := range r.indexes {

@@ -38,9 +38,10 @@ const NoHSM = "none"
 // HasSigner reports whether the machine on which reprosign init ran has a signer.
 func (a Answers) HasSigner() bool { return a.HSM != NoHSM }
 
-// HasRebuilder reports whether the machine of init has a rebuilder. init installs a
-// rebuilder only together with a signer, because an operator who gives the signer its own
-// machine does not want builds next to the log's key either.
+// HasRebuilder reports whether the machine on which reprosign init ran has a rebuilder.
+// init installs a rebuilder only together with a signer, because an operator who gives the
+// signer its own machine does not want builds next to the log's key either. a.Rebuilder is
+// set if the signer has moved away since.
 func (a Answers) HasRebuilder() bool { return a.HasSigner() || a.Rebuilder }
 
 // lacks reports whether init leaves out a process.
@@ -187,10 +188,10 @@ func agentOfService(given string) (string, error) {
 	return socket, err
 }
 
-// chooseAccess sets how the device of in is opened: whether its passphrases are sealed
-// (encrypted with a key that is split among several holders), and which driver and PIN it
-// uses. hasHolders is true if the user has named such holders, and withPIN if the user has
-// named a file with a PIN.
+// chooseAccess sets how the installation's device is opened: whether its passphrases are
+// sealed (encrypted with a key that is split among several holders), and which driver and
+// PIN it uses. hasHolders is true if the user has named such holders, and hasPINFile if the
+// user has named a file with a PIN.
 func (i Installer) chooseAccess(ctx context.Context, in *Installation, hasHolders, hasPINFile bool) error {
 	if err := in.chooseSealing(hasHolders); err != nil {
 		return err
