@@ -27,7 +27,7 @@ func (b *Board) page(name string) writeFunc {
 		if !ok {
 			cached = &cachedPage{since: time.Now(), value: value}
 		}
-		if _, elsewhere := cached.value.(link); elsewhere {
+		if _, isLink := cached.value.(link); isLink {
 			return redirect(w, r, cached.value)
 		}
 		page, err := cached.show(func(value any) (response.File, error) { return b.render(r.Context(), name, value, cached.since) })
@@ -40,12 +40,12 @@ func (b *Board) page(name string) writeFunc {
 
 // render renders the named page for value, together with the data that all pages show. read
 // is the time at which value was loaded.
-func (b *Board) render(ctx context.Context, name string, value any, read time.Time) (response.File, error) {
+func (b *Board) render(ctx context.Context, name string, value any, readAt time.Time) (response.File, error) {
 	exemptions, err := b.reader.Exemptions(ctx)
 	if err != nil {
 		return response.File{}, err
 	}
-	framed := frame{Page: value, InstallPage: b.installPage(), Exempt: len(exemptions), Read: attest.At(read)}
+	framed := frame{Page: value, InstallPage: b.installPage(), Exempt: len(exemptions), Read: attest.At(readAt)}
 	for _, e := range exemptions {
 		if endsSoon(e) {
 			framed.EndSoon++

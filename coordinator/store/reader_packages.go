@@ -31,8 +31,8 @@ func (c *conditions) add(condition string, args ...any) {
 
 // equal adds an equality condition for each pair of column name and value. It skips pairs
 // whose value is empty.
-func (c *conditions) equal(columns ...[2]string) {
-	for _, column := range columns {
+func (c *conditions) equal(pairs ...[2]string) {
+	for _, column := range pairs {
 		if column[1] != "" {
 			c.add(column[0]+" = $%d", column[1])
 		}
