@@ -30,8 +30,8 @@ import (
 //go:embed templates assets
 var content embed.FS
 
-// layout is the template that every page fills in. parts and compared define fragments that
-// several pages share.
+// layout is the template that every page fills in. The files parts and compared define
+// fragments that several pages share.
 const (
 	layout   = "templates/layout.html"
 	parts    = "templates/parts.html"

@@ -38,8 +38,8 @@ func (b *Board) page(name string) writeFunc {
 	}
 }
 
-// render renders the named page for value, together with the data that all pages show. read
-// is the time at which value was loaded.
+// render renders the named page for value, together with the data that all pages show.
+// readAt is the time at which value was loaded.
 func (b *Board) render(ctx context.Context, name string, value any, readAt time.Time) (response.File, error) {
 	exemptions, err := b.reader.Exemptions(ctx)
 	if err != nil {

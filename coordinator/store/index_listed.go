@@ -47,9 +47,9 @@ func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []att
 }
 
 // ChangedFiles serves [bus.Conn.ChangedFiles]: it returns the files affected by decisions,
-// withdrawals and lifts (the admins' cancellations of withdrawals) that were published
-// after the log had the size since. It sets All instead if since is not positive, is above
-// the log's size, or if there are too many files.
+// withdrawals and lifts (the admins' cancellations of withdrawals) in the published log
+// entries with an index of at least since. It sets All instead if since is not positive, is
+// above the log's size, or if there are too many files.
 func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, error) {
 	const what = "looking for files with new decisions or withdrawals"
 	var size int64
@@ -61,8 +61,8 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 	}
 	// added has the new log entries. The first branch finds the artifacts of releases that
 	// these entries decided or withdrew. The second finds the files of withdrawals that
-	// they added or lifted. lost_items are withdrawals of items that were lost when the
-	// database was restored from a backup.
+	// they added or lifted. lost_items has the withdrawals and file names whose log entries
+	// were lost in a restore from a backup.
 	rows, err := w.pool.Query(ctx, `
 		WITH added AS NOT MATERIALIZED (SELECT leaf FROM log_entries WHERE index >= $2 AND index < $3)
 		SELECT a.sha256

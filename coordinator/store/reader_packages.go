@@ -47,9 +47,9 @@ func (c *conditions) where() string {
 	return " WHERE " + strings.Join(c.parts, " AND ")
 }
 
-// publishedRating is an SQL expression for the rating of the published version of package
-// p's source, which says whether that version was reproduced. It is empty if p does not
-// belong to that version.
+// publishedRating is an SQL expression for a row p of the table packages. If p belongs to
+// the published version of its source, it gives that version's rating, which says whether
+// the version was reproduced. Otherwise it gives an empty string.
 const publishedRating = `COALESCE((SELECT v.rated FROM published_versions v
 	WHERE (v.source, v.suite) = (p.source, p.suite) AND (p.release = v.release OR p.release = ANY(v.releases))), '')`
 
@@ -91,8 +91,8 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 	return found, wrap("listing packages", err)
 }
 
-// DifferingFile returns the newest release in which a file with the given SHA-256 was built
-// by a rebuilder or the publisher although it is not the agreed file. It returns
+// DifferingFile returns the newest release in which a rebuilder or the publisher built a
+// file with the given SHA-256 that differs from the agreed file. It returns
 // [coordinator.ErrNotFound] if there is no such file, or if it is not public yet.
 func (r *Reader) DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error) {
 	var f coordinator.FoundFile

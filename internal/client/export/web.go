@@ -30,8 +30,8 @@ type Web struct {
 	Offers []Offer
 	// the directories that projects must commit to Git to build keyring packages
 	Commit []TagKeyring
-	// HasNewLines reports whether an offer's Install or Zypper has a command that the
-	// previous export's page does not have.
+	// HasNewLines reports whether an offer's installation commands ([Offer].Install or
+	// Zypper) include one that the previous export's page does not have.
 	HasNewLines bool
 }
 
@@ -41,7 +41,8 @@ func (w *Web) HasRival(o Offer) bool {
 	return slices.ContainsFunc(w.Offers, func(other Offer) bool { return other.Format == o.Format && other.ID != o.ID })
 }
 
-// HasCheck reports whether the page offers the install-time check for any repository.
+// HasCheck reports whether the page offers, for any repository, to have reprosign-verify
+// check packages before they are installed.
 func (w *Web) HasCheck() bool {
 	return slices.ContainsFunc(w.Offers, func(o Offer) bool { return o.Check != nil })
 }
@@ -54,8 +55,9 @@ func (w *Web) IDSuffix(o Offer) string {
 	return ""
 }
 
-// addWeb adds the installation page with its downloads, and the directories from which Git
-// tags build keyring packages. It returns nil if there are no offers.
+// addWeb adds to the collection the installation page with its downloads, and the
+// directories from which Git tags build keyring packages, which bring new keys to users. It
+// returns nil if p has no repository to offer.
 func (p *packages) addWeb(to *collection, s *site, checksum, dashboard string) *Web {
 	if len(p.offers) == 0 {
 		return nil

@@ -45,7 +45,8 @@ func beginsWith(file io.ReaderAt, magic string) bool {
 }
 
 // readListing detects the format of file and lists its members. If s is not nil, it also
-// collects the samples that s selects. It returns errNoArchive for an unknown format.
+// samples the content of the members that s selects. It returns errNoArchive for an unknown
+// format.
 func readListing(ctx context.Context, file *io.SectionReader, s *sampler) (*listing, error) {
 	l := &listing{members: map[string]member{}, sampler: s}
 	switch {

@@ -45,9 +45,9 @@ func (h *Installation) Page(t *testing.T, path string) string {
 	return response.Body.String()
 }
 
-// StartMonitor returns a monitor that watches the installation from outside, with a reader
-// for the log and the monitor's trust. The monitor reads the dashboard, and a fake of the
-// signer's metrics that reports only the device's signature count.
+// StartMonitor returns a reader for the log, a monitor that watches the installation from
+// outside, and the trust that the monitor uses. The monitor reads the dashboard, and a fake
+// of the signer's metrics that reports only the device's signature count.
 func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monitor, evidence.Trust) {
 	t.Helper()
 	count := func(w http.ResponseWriter, _ *http.Request) {
