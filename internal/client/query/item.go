@@ -95,14 +95,14 @@ func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error
 	}
 	// A build can output anything, even a file that looks like the evidence of another
 	// release.
-	known, err := isKnownFile(ctx, s, t.Digest)
+	isFileKnown, err := isKnownFile(ctx, s, t.Digest)
 	switch {
 	case err != nil:
 		return t, err
-	case known && len(items) > 0:
+	case isFileKnown && len(items) > 0:
 		return t, failure.Advise(failure.Usagef("%s is %s, and is also itself a file that was built or approved", t.Given, d.kind),
 			"name %v for the file itself, or %v for the %s that it is about", t.Digest, items[0].ID, items[0].Kind)
-	case known:
+	case isFileKnown:
 		return t, nil
 	case len(items) == 0:
 		return t, failure.Advise(fmt.Errorf("%s is %s, but the server knows no such release, index or approval", t.Given, d.kind),

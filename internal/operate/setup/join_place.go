@@ -95,8 +95,8 @@ func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
 	if i := slices.IndexFunc(clients, func(f *settingsFile) bool { return f.path == roleSettings }); i >= 0 {
 		clients[i], clients[last] = clients[last], clients[i]
 	}
-	former := clients[last].get("nats.url")
-	if ca, _ := os.ReadFile(clients[last].inputPath("nats.ca")); former == g.invitation.Bus && string(ca) == g.invitation.CA {
+	formerURL := clients[last].get("nats.url")
+	if ca, _ := os.ReadFile(clients[last].inputPath("nats.ca")); formerURL == g.invitation.Bus && string(ca) == g.invitation.CA {
 		return nil, nil
 	}
 	if osfile.NameExists(g.Public(AnswersFile)) {
@@ -108,7 +108,7 @@ func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
 		files = append(files, fileContent{Path: g.caFile(), Data: []byte(g.invitation.CA), Mode: public})
 	}
 	for _, f := range clients {
-		if f.get("nats.url") != former {
+		if f.get("nats.url") != formerURL {
 			continue
 		}
 		f.set("nats.url", g.invitation.Bus)

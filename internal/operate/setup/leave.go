@@ -70,27 +70,27 @@ func (p Place) departure() (Departure, error) {
 	if err != nil {
 		return d, err
 	}
-	shared := []string{p.Public("bus.pem"), p.Public(policyFile)}
+	sharedFiles := []string{p.Public("bus.pem"), p.Public(policyFile)}
 	for _, f := range files {
 		// A further process of the rebuilder has the settings file rebuilder-NUMBER.toml.
-		switch number, further := strings.CutPrefix(strings.TrimSuffix(f.path, ".toml"), p.Public("rebuilder-")); {
+		switch number, isNumbered := strings.CutPrefix(strings.TrimSuffix(f.path, ".toml"), p.Public("rebuilder-")); {
 		case f.path == p.rebuilderFile(), f.get("role") == rebuilderName:
 			d.Paths = append(d.Paths, f.path)
-		case further && f.inputPath("policy") == p.Public(policyFile): // another process with the same keys
+		case isNumbered && f.inputPath("policy") == p.Public(policyFile): // another process with the same keys
 			d.Units = append(d.Units, "reprosign-rebuilder@"+number+".service")
 			d.Paths = append(d.Paths, p.state(rebuilderName, number), f.path)
 		case f.path != p.Public(witnessSettings): // another role; a witness has its own policy
-			shared = nil
+			sharedFiles = nil
 		}
 	}
 	const backups = "reprosign-backup.timer"
-	isLastRole := shared != nil && len(Instances()) == 0 && !osfile.NameExists(p.Public(witnessSettings))
+	isLastRole := sharedFiles != nil && len(Instances()) == 0 && !osfile.NameExists(p.Public(witnessSettings))
 	if isLastRole && osfile.NameExists(filepath.Join(unitPath, "timers.target.wants", backups)) {
 		d.Units = append(d.Units, backups) // it would find nothing to back up
 	}
 	// Delete the request and the policy last, because a repeated call needs them to find
 	// the rest.
-	d.Paths = slices.Concat(d.Paths, []string{p.requestOf(rebuilderName)}, shared)
+	d.Paths = slices.Concat(d.Paths, []string{p.requestOf(rebuilderName)}, sharedFiles)
 	if p.Instance != "" && d.AdminKeys == "" {
 		d.Paths = append(d.Paths, p.Public(""))
 	}
