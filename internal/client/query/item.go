@@ -81,9 +81,9 @@ func itemsWithID(ctx context.Context, s Searcher, id attest.Digest) ([]bus.Item,
 	return slices.DeleteFunc(items, func(item bus.Item) bool { return item.File == id }), err
 }
 
-// identifyDocument resolves t to the item that its document refers to. If the document's
-// file was itself built or approved, t stays unchanged, or is ambiguous if that item is
-// known too.
+// identifyDocument resolves t to the item that its document refers to. The document's file
+// may itself have been built or approved. In that case it returns t unchanged or, if the
+// item is known too, an error because t is ambiguous.
 func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error) {
 	d := t.document
 	items, err := itemsWithID(ctx, s, d.id)

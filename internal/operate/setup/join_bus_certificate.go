@@ -29,7 +29,7 @@ func (h busHost) serverKey() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The two are equal if one file has both the chain and the key.
+	// Append the key to the chain. If the two are equal, one file already has both.
 	if !bytes.Equal(chain, key) {
 		key = slices.Concat(chain, []byte("\n"), key)
 	}
@@ -40,8 +40,8 @@ func (h busHost) serverKey() ([]byte, error) {
 	return key, nil
 }
 
-// checkServerKey verifies the PEM data chainAndKey, as the parties and the other servers of
-// a cluster will.
+// checkServerKey verifies the PEM data chainAndKey, as the parties will. If the bus is a
+// cluster, it also verifies it as a client certificate, as the other servers will.
 func (h busHost) checkServerKey(chainAndKey []byte) error {
 	pair, err := tls.X509KeyPair(chainAndKey, chainAndKey)
 	if err != nil {

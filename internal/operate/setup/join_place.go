@@ -80,9 +80,9 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 }
 
 // followBus returns the files that switch this machine to the invitation's bus. It changes
-// the settings of each role that uses the same bus as the file roleSettings or, if that has
-// no bus yet, as the last of the other settings files. The pinned policy stays, because
-// newer policies arrive over the bus.
+// the settings of each role that still uses the former bus. The former bus is the one in
+// the file roleSettings or, if that has none yet, in the last of the other settings files.
+// The pinned policy stays, because newer policies arrive over the bus.
 func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
@@ -99,6 +99,8 @@ func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
 	if ca, _ := os.ReadFile(clients[last].inputPath("nats.ca")); formerURL == g.invitation.Bus && string(ca) == g.invitation.CA {
 		return nil, nil
 	}
+	// An installation that reprosign init has set up must not take its bus from an
+	// invitation.
 	if osfile.NameExists(g.Public(AnswersFile)) {
 		return nil, failure.Advise(failure.Usagef("the invitation has another address or certificate of the bus than the installation in %s", g.Public("")),
 			"nothing was changed; reprosign invite %s prints a current invitation", g.options.Role)

@@ -72,14 +72,16 @@ func (p Place) departure() (Departure, error) {
 	}
 	sharedFiles := []string{p.Public("bus.pem"), p.Public(policyFile)}
 	for _, f := range files {
-		// A further process of the rebuilder has the settings file rebuilder-NUMBER.toml.
+		// Find the rebuilder's settings files, including those of a command that connects
+		// in its role. A further process of the rebuilder has the file
+		// rebuilder-NUMBER.toml.
 		switch number, isNumbered := strings.CutPrefix(strings.TrimSuffix(f.path, ".toml"), p.Public("rebuilder-")); {
 		case f.path == p.rebuilderFile(), f.get("role") == rebuilderName:
 			d.Paths = append(d.Paths, f.path)
 		case isNumbered && f.inputPath("policy") == p.Public(policyFile): // another process with the same keys
 			d.Units = append(d.Units, "reprosign-rebuilder@"+number+".service")
 			d.Paths = append(d.Paths, p.state(rebuilderName, number), f.path)
-		case f.path != p.Public(witnessSettings): // another role; a witness has its own policy
+		case f.path != p.Public(witnessSettings): // another role needs sharedFiles; a witness has its own policy
 			sharedFiles = nil
 		}
 	}
