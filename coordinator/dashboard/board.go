@@ -63,9 +63,11 @@ type Board struct {
 	// results of the coordinators' health checks
 	findingsCache valueCache[[]health.Finding]
 	readFindings  func(context.Context) ([]health.Finding, error)
-	readDissent   func(context.Context) (lateDissent, error)
-	sending       *semaphore.Weighted // bytes of large responses in flight; see maxSending
-	seconds       *prometheus.HistogramVec
+	// recent releases that were accepted although a rebuilder built different files
+	readDissent func(context.Context) (lateDissent, error)
+	sending     *semaphore.Weighted // bytes of large responses in flight; see maxSending
+	// the time to answer a request
+	seconds *prometheus.HistogramVec
 }
 
 // New returns a board. It fails if c has no Reader.
