@@ -42,7 +42,7 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 		return Added{}, err
 	}
 	x.Suite = s.Name
-	it := policyItem{
+	item := policyItem{
 		what: "approvals in suite " + s.Name, suite: s.Name, noClients: true,
 		key: func(owner string) SigningKey { return approvedKey(s.Name, owner) },
 		apply: func(next *policy.Policy, key additionKey) error {
@@ -53,13 +53,13 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 		},
 	}
 	for _, c := range s.ApprovedCertificates() {
-		it.present = append(it.present, c.Fingerprint)
+		item.present = append(item.present, c.Fingerprint)
 	}
-	added, err := i.add(ctx, a, it)
+	added, err := i.add(ctx, a, item)
 	switch {
 	case err != nil:
-	case it.present != nil:
-		added.Result, err = x.amend(ctx, a, it, added.Certificate)
+	case item.present != nil:
+		added.Result, err = x.amend(ctx, a, item, added.Certificate)
 	case !a.Proposal.DryRun:
 		reviewApprovedKey(added.Certificate.Certificate, i.Warn)
 	}
@@ -86,10 +86,10 @@ func (x Approvals) check(s *policy.Suite) error {
 
 // amend proposes the rules and tag keys of x for a suite that already has its key for
 // approvals. given is that key's certificate, and may be empty.
-func (x Approvals) amend(ctx context.Context, a Addition, it policyItem, given Certificate) (policyedit.Result, error) {
+func (x Approvals) amend(ctx context.Context, a Addition, item policyItem, given Certificate) (policyedit.Result, error) {
 	current := a.Proposal.Current
 	var certificates []*openpgp.Certificate
-	for _, fingerprint := range it.present { // two while the key is replaced
+	for _, fingerprint := range item.present { // two while the key is replaced
 		if c := findCertificate(a, given, fingerprint); c != nil {
 			certificates = append(certificates, c)
 		} else if x.TagKeyFor != nil {
@@ -106,7 +106,7 @@ func (x Approvals) amend(ctx context.Context, a Addition, it policyItem, given C
 	case err != nil:
 		return policyedit.Result{}, err
 	case reflect.DeepEqual(next, current.Policy):
-		return a.Proposal.InForce("these " + it.what), nil
+		return a.Proposal.InForce("these " + item.what), nil
 	}
 	return a.Proposal.Apply(ctx, change)
 }

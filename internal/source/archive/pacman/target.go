@@ -49,10 +49,10 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	}
 	var fits []archive.Fit
 	for _, repo := range a.config.Archives {
-		has := func(p place) bool {
-			return p.index.Archive == repo.Name && slices.ContainsFunc(slices.Collect(maps.Values(listed)), func(e repoindex.Entry) bool { return p.packages[e.Name].SHA256 == e.SHA256 })
+		listsPackage := func(p place) bool {
+			return p.index.Archive == repo.Name && slices.ContainsFunc(slices.Collect(maps.Values(listed)), func(entry repoindex.Entry) bool { return p.packages[entry.Name].SHA256 == entry.SHA256 })
 		}
-		if !found || slices.ContainsFunc(a.places, has) {
+		if !found || slices.ContainsFunc(a.places, listsPackage) {
 			fits = append(fits, archive.FitOf(u, purl.Archive{Archive: repo}))
 		}
 	}
@@ -65,8 +65,8 @@ func (a *Catalog) canonicalName(name string) string {
 	if _, found := a.Find(name, ""); found {
 		return name
 	}
-	for _, s := range a.places {
-		for _, e := range s.packages {
+	for _, p := range a.places {
+		for _, e := range p.packages {
 			for _, spelled := range []string{e.Name, e.Source} {
 				if strings.EqualFold(spelled, name) {
 					return spelled
@@ -92,18 +92,18 @@ func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]r
 		listed = map[string]repoindex.Entry{name: e}
 	}
 	wanted := packaging.Architecture(u.Arch)
-	has := ""
+	listedArch := ""
 	for _, key := range slices.Sorted(maps.Keys(listed)) {
-		has = listed[key].Architecture
+		listedArch = listed[key].Architecture
 		// A package may have changed from or to any.
-		if arch := packaging.Architecture(has); arch == wanted || unlisted && slices.Contains([]string{arch, wanted}, packaging.Independent) {
+		if arch := packaging.Architecture(listedArch); arch == wanted || unlisted && slices.Contains([]string{arch, wanted}, packaging.Independent) {
 			return nil
 		}
 	}
-	if has == "" || u.Arch == "" || u.Arch == purl.ArchSource {
+	if listedArch == "" || u.Arch == "" || u.Arch == purl.ArchSource {
 		return nil
 	}
-	return failure.Usagef("%v: the archives have this package for %s, not for %s", u, has, u.Arch)
+	return failure.Usagef("%v: the archives have this package for %s, not for %s", u, listedArch, u.Arch)
 }
 
 // CheckPackagingURL checks that c.Packaging is a URL template with {base}, which is
