@@ -40,6 +40,7 @@ func (b *Board) allPolicies(r *http.Request) (any, error) {
 // policies from the database, so clients cannot make it grow. It is safe for concurrent
 // use.
 type policyCache struct {
+	// read returns all stored policies, newest first.
 	read func(ctx context.Context) ([]*attest.Envelope, error)
 
 	mu    sync.Mutex

@@ -84,8 +84,8 @@ func (c *collection) addPolicies(policies []*attest.Envelope) (last policy.Polic
 
 // addSignatures adds at most one OpenPGP signature for each file, and all signatures for
 // Secure Boot. pinned is the policy of the user's trust file, or nil, and own is the policy
-// of the decision. It prefers the keys of pinned, because the user got them with the trust
-// file.
+// of the decision. addSignatures prefers the keys of pinned, because the user got them with
+// the trust file.
 func (c *collection) addSignatures(b *evidence.Bundle, pinned, own *policy.Version) error {
 	q, err := attest.ParseRequest(b.Request.Payload)
 	if err != nil {

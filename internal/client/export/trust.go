@@ -162,8 +162,10 @@ type keys struct {
 	history      history
 	certificates certificates
 	found        [][]byte // the raw certificates and revocations that were read; not verified
-	boot         bootCertificates
-	ownRPMKeys   ownRPMKeys
+	// boot holds the X.509 certificates for Secure Boot.
+	boot bootCertificates
+	// ownRPMKeys holds keys with which the admins have signed rpms without reprosign.
+	ownRPMKeys ownRPMKeys
 	// fromFile and fromEvidence record, by fingerprint, where certificates were found. A
 	// certificate from a dashboard counts as found in evidence. The previous export counts
 	// as neither.
@@ -258,8 +260,8 @@ func newKeys(p *policies, o Options) (*keys, error) {
 	return k, err
 }
 
-// installable returns the repositories whose certificates were all found. The lines for any other
-// repository would install a keyring that is missing or incomplete.
+// installable returns the repositories whose certificates were all found. The setup
+// commands for any other repository would install a keyring that is missing or incomplete.
 func (k *keys) installable(all []enrol.Repository, warn func(string, ...any)) (complete []enrol.Repository) {
 	isMissing := func(fingerprint string) bool { return k.certificates[fingerprint] == nil }
 	for _, r := range all {

@@ -21,13 +21,16 @@ import (
 // of rebuilding them, and who approves them.
 type Approvals struct {
 	Suite string // may be empty if the policy has only one
+	// Kinds says what may be approved: files, tags or both.
 	Kinds []attest.ApprovedKind
 	// Approvers lists names in the policy, public keys, or files with a public key. If it
 	// is empty, an existing rule keeps its approvers, and a new rule applies to the admins.
 	Approvers []string
-	Threshold int // 0 means more than half of Approvers, or no change if there are none
-	// TagKeyFor lists the sources for which the key for approvals becomes a tag key, so
-	// that a Git tag that it has signed can be released.
+	// Threshold is the number of approvers who must sign. 0 means more than half of
+	// Approvers, or no change if Approvers is empty.
+	Threshold int
+	// TagKeyFor lists the sources whose Git tags can be released if the suite's key for
+	// approvals has signed them. The policy calls such a key a tag key.
 	TagKeyFor []string
 }
 
@@ -58,6 +61,7 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 	added, err := i.add(ctx, a, item)
 	switch {
 	case err != nil:
+	// The suite already has a key for approvals, whose fingerprints are in item.present.
 	case item.present != nil:
 		added.Result, err = x.amend(ctx, a, item, added.Certificate)
 	case !a.Proposal.DryRun:

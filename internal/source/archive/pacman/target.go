@@ -32,7 +32,7 @@ func CompleteTarget(t *archive.Target, arg string) error {
 }
 
 // Resolve implements [archive.Catalog]. A pacman database does not name its vendor, so the
-// package URL is matched against the policy alone.
+// package URL is compared only with what the policy says about each archive.
 func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	u := t.URL
 	if u.Type == "" {
@@ -47,6 +47,8 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	if err := a.checkArchitecture(u, t.Name, listed); err != nil {
 		return t, err
 	}
+	// Compare the URL with each archive that lists one of the packages, or with all
+	// archives if the package was not found.
 	var fits []archive.Fit
 	for _, repo := range a.config.Archives {
 		listsPackage := func(p place) bool {
@@ -95,7 +97,8 @@ func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]r
 	listedArch := ""
 	for _, key := range slices.Sorted(maps.Keys(listed)) {
 		listedArch = listed[key].Architecture
-		// A package may have changed from or to any.
+		// Between the requested and the current version, the architecture may have changed
+		// from or to "any".
 		if arch := packaging.Architecture(listedArch); arch == wanted || unlisted && slices.Contains([]string{arch, wanted}, packaging.Independent) {
 			return nil
 		}
