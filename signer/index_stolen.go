@@ -91,12 +91,12 @@ func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, request
 	}
 	ctx, cancel := context.WithTimeout(ctx, readVotesTimeout)
 	defer cancel()
-	entries := slices.Sorted(maps.Keys(unread))
-	for len(entries) > 0 {
-		asked := entries[:min(len(entries), bus.MaxVotesOf)]
+	logIndexes := slices.Sorted(maps.Keys(unread))
+	for len(logIndexes) > 0 {
+		asked := logIndexes[:min(len(logIndexes), bus.MaxVotesOf)]
 		answers, err := s.files.VotesOf(ctx, asked)
 		if err != nil {
-			return refuseWithoutVotes(len(entries), err)
+			return refuseWithoutVotes(len(logIndexes), err)
 		}
 		if len(answers) == 0 || len(answers) > len(asked) {
 			return refusal(bus.KindDenied, "the coordinator sent the votes of %d releases, and was asked about %d", len(answers), len(asked))
@@ -110,7 +110,7 @@ func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, request
 			}
 			s.agreements.add(r.Decision.Statement, agreement)
 		}
-		entries = entries[len(answers):]
+		logIndexes = logIndexes[len(answers):]
 	}
 	return nil
 }

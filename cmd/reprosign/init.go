@@ -177,13 +177,13 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 // show is called.
 func (a *app) postponeAdvice(i *setup.Installer) (show func()) {
 	releaseHints := a.HoldHints()
-	advise := i.KeyImported
+	printKeyAdvice := i.KeyImported
 	var imported []*signingkey.Existing
 	i.KeyImported = func(k *signingkey.Existing) { imported = append(imported, k) }
 	return func() {
 		releaseHints()
 		for _, k := range imported {
-			advise(k)
+			printKeyAdvice(k)
 		}
 	}
 }
