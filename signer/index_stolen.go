@@ -50,6 +50,7 @@ func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repo
 	s.agreements.mu.Lock()
 	defer s.agreements.mu.Unlock()
 	history := stop.History{Follower: v.Follower}
+	// An index may also list packages that were decided in other suites.
 	suites := append([]string{c.suite.Name}, c.rules.Also...)
 	stolen = theft.Packages{}
 	unread = map[int64]translog.Release{}

@@ -10,7 +10,8 @@ import (
 )
 
 // Errors about file names. Within a suite, the first decision that contains a file name
-// permanently binds the name to its content and its source.
+// binds the name to its content and its source. The binding is permanent once the release
+// is signed.
 var (
 	ErrNameContent = errors.New("has other content in this suite already")
 	ErrNameSource  = errors.New("belongs to another source in this suite")
@@ -28,8 +29,8 @@ type Release struct {
 	Source      string
 	Tag, Commit string   // empty unless it is a release from Git
 	Decision    *Decided // nil if there is none
-	// Withdrawn is true if a withdrawal stops this release. The withdrawal may also be of
-	// another attempt at the same request.
+	// Withdrawn is true if a withdrawal stops this release, even one that names another
+	// attempt at the same request.
 	Withdrawn bool
 	// Reopened is true if the log has a later attempt at the same request, which means that
 	// this release expired. If it has a decision nevertheless, the witnesses saw the

@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	// mostChanges bounds each list of packages that have begun or ceased to reproduce.
+	// mostChanges is the maximum length of each list in [packageChanges].
 	mostChanges = 500
 	// changesFresh is how long these lists are cached.
 	changesFresh = time.Minute
 )
 
-// packageChanges holds the two lists that admins read before they renew an exemption, their
-// permission for an index to list packages without the rebuilders' agreement. reproduced
-// has the exempt packages whose newest version is signed and reproduced. regressed has the
-// packages whose newest builds differ although another version was reproduced.
+// packageChanges holds the two lists that admins read before they renew an exemption, which
+// permits an index to list packages without the rebuilders' agreement. reproduced has the
+// exempt packages whose newest version is signed and reproduced. regressed has the packages
+// whose newest builds differ although another version was reproduced.
 type packageChanges struct{ reproduced, regressed coordinator.ChangedPackages }
 
 // changes returns both lists, which are empty if the board's reader cannot provide them.

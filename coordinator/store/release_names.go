@@ -44,7 +44,7 @@ func (r *reservation) add(release attest.Digest, suite, source string, recipe at
 // name is taken, or the file is withdrawn.
 type problem struct {
 	name      string
-	permanent bool // the problem is permanent; otherwise an undecided release holds the name
+	permanent bool // if false, an undecided release holds the name and may yet free it
 	why       string
 	advice    string // appended to why if the problem is permanent
 

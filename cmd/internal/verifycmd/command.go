@@ -74,15 +74,15 @@ func (p Program) verify(ctx context.Context, f *flags, args []string) error {
 		bundle := cmp.Or(f.evidence, verify.TagEvidence(f.tag))
 		read := func() ([]byte, error) { return gitsource.ReadTag(ctx, ".", f.tag) }
 		result := verify.Tag(f.tag, read, bundle, trust, f.options.Expected, f.options.Approvals)
-		// There is one result, so several is false.
+		// The argument false says that there are not several results.
 		return p.printVerified([]verify.Result{result}, bundle, false, f.output)
 	}
 	return p.verifyFiles(ctx, f, args, trust)
 }
 
 func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust evidence.Trust) error {
-	// The last argument is the evidence file. For a single argument, flags.check has found
-	// it.
+	// The last argument is the evidence file. If the user named only one file, flags.check
+	// has already located its evidence.
 	if len(args) == 1 {
 		args = append(args, f.foundEvidence)
 	}

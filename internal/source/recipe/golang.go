@@ -20,12 +20,16 @@ type GoModule struct {
 	Path, Version string
 	Packages      []string // the import paths of the programs
 
-	// Zip is the path of the module's zip file, as proxies serve it. Instead, Download may be the
-	// path of a file with the output of go mod download -json.
+	// Zip is the path of the module's zip file, as proxies serve it. Alternatively,
+	// Download is the path of a file with the output of go mod download -json, which names
+	// the zip file.
 	Zip, Download string
 	URLs          []string // of the zip file
 
-	GOOS, GOARCH, Tags, Names string // optional recipe parameters; Tags are build tags
+	// GOOS, GOARCH, Tags and Names are optional recipe parameters. Tags are build tags.
+	// Names is "versioned" to put the version and the platform into the programs' file
+	// names.
+	GOOS, GOARCH, Tags, Names string
 }
 
 // Golang makes the recipe for programs of a Go module.
