@@ -35,40 +35,40 @@ var besideTrust = []string{"primary-keys", "approved/primary-keys", certificates
 
 // rescueRevocations saves the revocations from this machine's files in workDir, because
 // unpacking the backup may overwrite those files.
-func (o RestoreOptions) rescueRevocations(in setup.Existing) error {
+func (o RestoreOptions) rescueRevocations(existing setup.Existing) error {
 	var s revoked.Search
 	// Only warn, because an interrupted call may have left a partial file.
-	if err := o.searchMachine(&s, in); err != nil {
+	if err := o.searchMachine(&s, existing); err != nil {
 		o.Warn("%v", err)
 	}
-	return revoked.Carry(workFile(in.Place, ""), s.Revocations(s.Keys()))
+	return revoked.Carry(workFile(existing.Place, ""), s.Revocations(s.Keys()))
 }
 
 // carryRevocations collects the revocations of the machine's own certificates, and of the
 // certificates with the fingerprints in named. It stores them for the machine's
 // coordinator, which logs them before it requests a signature, and for its signer, which
 // enforces them whatever is logged.
-func (o RestoreOptions) carryRevocations(in setup.Existing, named []string) ([]Revocation, error) {
+func (o RestoreOptions) carryRevocations(existing setup.Existing, named []string) ([]Revocation, error) {
 	var s revoked.Search
-	if err := o.searchMachine(&s, in); err != nil {
+	if err := o.searchMachine(&s, existing); err != nil {
 		return nil, err
 	}
 	// Collect the relevant keys before searching other directories, which also have
 	// unrelated keys, such as a distribution's keyring.
-	own := slices.Concat(s.Keys(), named)
+	relevant := slices.Concat(s.Keys(), named)
 	o.searchPublished(&s)
-	found := s.Revocations(own)
-	if in.RunsCoordinator() {
-		if err := revoked.Carry(in.Public(""), found); err != nil {
+	found := s.Revocations(relevant)
+	if existing.RunsCoordinator() {
+		if err := revoked.Carry(existing.Public(""), found); err != nil {
 			return nil, err
 		}
 	}
-	if osfile.Exists(in.Data.Signer) {
-		if err := revoked.Carry(in.Data.Signer, found); err != nil {
+	if osfile.Exists(existing.Data.Signer) {
+		if err := revoked.Carry(existing.Data.Signer, found); err != nil {
 			return nil, err
 		}
 	}
-	if err := o.revokeCertificateFiles(in, found); err != nil {
+	if err := o.revokeCertificateFiles(existing, found); err != nil {
 		return nil, err
 	}
 	var carried []Revocation
@@ -80,8 +80,8 @@ func (o RestoreOptions) carryRevocations(in setup.Existing, named []string) ([]R
 
 // revokeCertificateFiles adds the revocations in found to the files in the installation's
 // [certificatesDir], because the admins give these files to users.
-func (o RestoreOptions) revokeCertificateFiles(in setup.Existing, found []revoked.Revocation) error {
-	for _, file := range armoredIn(in.Public(certificatesDir)) {
+func (o RestoreOptions) revokeCertificateFiles(existing setup.Existing, found []revoked.Revocation) error {
+	for _, file := range armoredIn(existing.Public(certificatesDir)) {
 		err := revoked.AddToFile(file, found)
 		if errors.Is(err, revoked.ErrNotOneCertificate) {
 			o.Warn("%v; it may lack a revocation, so give users the files of reprosign trust export instead", err)
@@ -94,21 +94,21 @@ func (o RestoreOptions) revokeCertificateFiles(in setup.Existing, found []revoke
 
 // searchMachine adds to s the installation's certificates, the certificates and revocations
 // that its signer knows, and those that earlier calls have carried over.
-func (o RestoreOptions) searchMachine(s *revoked.Search, in setup.Existing) error {
-	o.searchFiles(s, armoredIn(in.Public(certificatesDir)))
-	keys := in.SigningKeys()
-	state := signingkey.State(in.Data.Signer)
+func (o RestoreOptions) searchMachine(s *revoked.Search, existing setup.Existing) error {
+	o.searchFiles(s, armoredIn(existing.Public(certificatesDir)))
+	keys := existing.SigningKeys()
+	state := signingkey.State(existing.Data.Signer)
 	for _, c := range signingkey.Certificates(keys, state) {
 		s.AddCertificate(c.Binary(), c.File)
 	}
-	s.AddSignatures(signingkey.Revocations(keys, state), in.Data.Signer)
-	logCopy := filepath.Join(in.Data.Signer, ledgerName)
+	s.AddSignatures(signingkey.Revocations(keys, state), existing.Data.Signer)
+	logCopy := filepath.Join(existing.Data.Signer, ledgerName)
 	logged, err := lostnames.RevocationsInLog(logCopy)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		o.Warn("some revocations in the signer's copy of the log may not be carried over: %v", err)
 	}
 	s.AddSignatures(logged, logCopy)
-	return errors.Join(s.AddCarried(in.Public("")), s.AddCarried(in.Data.Signer), s.AddCarried(workFile(in.Place, "")))
+	return errors.Join(s.AddCarried(existing.Public("")), s.AddCarried(existing.Data.Signer), s.AddCarried(workFile(existing.Place, "")))
 }
 
 // searchPublished adds the certificates in --evidence, and those beside the files of --trust. A
