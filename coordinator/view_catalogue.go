@@ -16,7 +16,7 @@ import (
 const catalogueBatch = 200
 
 // Disclosed is a release whose embargo is over, so that the digests of its builds are
-// public. It holds everything that was built.
+// public. It holds the names and digests of all files that were built.
 type Disclosed struct {
 	Release      attest.Digest
 	Source       string
@@ -25,8 +25,10 @@ type Disclosed struct {
 	Decided      attest.Digest // digest of the agreed set of files, or zero if there is none
 	// Claimed lists the files that the publisher has built itself.
 	Claimed attest.Artifacts
-	Blind   bool                               // Claimed is secret, because another attempt may follow
-	Built   map[attest.Digest]attest.Artifacts // by set digest
+	// Blind means that the publisher has not declared Claimed public. It then stays secret,
+	// because another attempt may follow.
+	Blind bool
+	Built map[attest.Digest]attest.Artifacts // by set digest
 }
 
 // Result is the outcome of a release's builds for one of its files.
@@ -39,7 +41,8 @@ const (
 	ResultUnknown Result = "unknown" // too few builds to tell
 )
 
-// The results that a [Standing] has in place of [ResultUnknown].
+// The results that the dashboard's summary of a package, a [Standing], has in place of
+// [ResultUnknown].
 const (
 	ResultFailed  Result = "failed"  // the release ended, and no build differed
 	ResultWaiting Result = "waiting" // the release is open, or another attempt follows
@@ -58,7 +61,7 @@ type Package struct {
 
 // DifferingFile is a file that somebody built or published, and that is not the agreed one.
 type DifferingFile struct {
-	Set    attest.Digest // zero if it was published and nobody built it
+	Set    attest.Digest // digest of the set of files that contains it; zero if it was published and nobody built it
 	Name   string
 	SHA256 attest.Digest
 }
@@ -70,7 +73,7 @@ type CatalogueStore interface {
 	// releases that it processed.
 	Catalogue(ctx context.Context, limit int, describe func(Disclosed) ([]Package, []DifferingFile)) (n int, err error)
 	// TidyLists folds the pending changes into the counts of releases, and deletes each
-	// [Update] that is older than keep, except the newest.
+	// [Update] (an event of a release) that is older than keep, except the newest.
 	TidyLists(ctx context.Context, keep time.Duration) error
 }
 

@@ -12,9 +12,9 @@ import (
 )
 
 // readinessCheck returns a function that fails if the database is unreachable, the newest
-// policy does not name key, or the log has halted. Its errors are safe to publish. It does
-// not check the witnesses, because any coordinator that reaches them publishes the entries
-// that all coordinators have stored.
+// policy does not name key, or the log has halted because it is forked. Its errors are safe
+// to publish. It does not check the log's witnesses, because any coordinator that reaches
+// them publishes the entries that all coordinators have stored.
 func readinessCheck(w *store.Writer, seq *sequencer.Sequencer, trust *policy.Chain, key attest.VerifierKey) func(context.Context) error {
 	return func(context.Context) error {
 		switch keyFindings := health.OfOwnKey("coordinator", key, trust.Newest().CoordinatorKey); {

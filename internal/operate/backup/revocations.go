@@ -33,8 +33,8 @@ const certificatesDir = "certificates"
 // installation stores its certificates.
 var besideTrust = []string{"primary-keys", "approved/primary-keys", certificatesDir}
 
-// rescueRevocations saves the revocations from this machine's files in workDir, because
-// unpacking the backup may overwrite those files.
+// rescueRevocations copies the revocations from this machine's files into the restore's
+// working directory, because unpacking the backup may overwrite those files.
 func (o RestoreOptions) rescueRevocations(existing setup.Existing) error {
 	var s revoked.Search
 	// Only warn, because an interrupted call may have left a partial file.
@@ -111,12 +111,12 @@ func (o RestoreOptions) searchMachine(s *revoked.Search, existing setup.Existing
 	return errors.Join(s.AddCarried(existing.Public("")), s.AddCarried(existing.Data.Signer), s.AddCarried(workFile(existing.Place, "")))
 }
 
-// searchPublished adds the certificates in --evidence, and those beside the files of --trust. A
-// trust file itself has only fingerprints.
+// searchPublished adds to s the certificates in the files and directories of --evidence,
+// and those beside the files of --trust. A trust file itself has only fingerprints.
 func (o RestoreOptions) searchPublished(s *revoked.Search) {
 	for _, file := range o.filesInEvidence(revoked.IsKeyFile) {
 		switch {
-		case isEvidence(file): // Evidence that --evidence names directly; it has no revocation.
+		case isEvidence(file): // an evidence bundle contains no revocation
 		case isPrivate(file) && !slices.Contains(o.Evidence, file):
 			o.warnOfPrepared(file)
 		default:
@@ -147,7 +147,7 @@ func isPrivate(file string) bool {
 	return err == nil && info.Mode()&readableByOthers == 0
 }
 
-// warnOfPrepared warns if a private file has a revocation.
+// warnOfPrepared warns that file, a private file, is ignored, if it has a revocation.
 func (o RestoreOptions) warnOfPrepared(file string) {
 	var s revoked.Search
 	o.searchFiles(&s, []string{file})

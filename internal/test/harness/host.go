@@ -47,8 +47,8 @@ done
 `
 
 // bootSystem is a script that boots the root file system $0 in the cgroup $1. $2 is the
-// guide's directory, and $3 the host's name. It hides the keys of Debian's archives, which
-// the host cannot reach, so that builds use the installed packages.
+// directory of the [Guide], and $3 the host's name. The host cannot reach Debian's
+// archives, so the script hides their keys, which makes builds use the installed packages.
 const bootSystem = `echo $$ >"$1/cgroup.procs"
 mount -t cgroup2 none /sys/fs/cgroup || test -e /sys/fs/cgroup/cgroup.procs
 mount -t tmpfs none /run
