@@ -106,14 +106,14 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	if err != nil {
 		return nil, err
 	}
-	k, d, err := log.verifySignRequest(req, attest.At(s.now()))
+	policyCase, d, err := log.verifySignRequest(req, attest.At(s.now()))
 	if err != nil {
 		return nil, err
 	}
 
 	w := &releaseWarrant{decision: d, digest: req.Decision.Digest()}
 	w.Decision = stop.Decision{
-		Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: k.Opening.Coordinator,
+		Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: policyCase.Opening.Coordinator,
 	}
 	w.late = log.Decision.Late
 	w.advice = errors.New(againAdvice)
@@ -122,7 +122,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	w.promisedOther = errBeingSigned
 	w.checkMaySign = (*policy.Suite).MaySign
 	w.checkNotStopped = func(v ledger.View) error {
-		return w.checkReleaseNotStopped(s.viewLog(v, req.Opening, req.Artifacts), k)
+		return w.checkReleaseNotStopped(s.viewLog(v, req.Opening, req.Artifacts), policyCase)
 	}
 	if log.Policy.LinkKey.Fingerprint() == log.newest.LinkKey.Fingerprint() {
 		w.linkKey = log.Policy.LinkKey
@@ -150,8 +150,8 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 // checkReleaseNotStopped returns a refusal if the release's quorum needs a stolen key, if
 // the log has stopped the release, as by a withdrawal, or if the name of one of its files
 // is taken. current is a fresh view of the log.
-func (w *releaseWarrant) checkReleaseNotStopped(current *logView, k *policy.Case) error {
-	if err := w.Quorum(current.newest, *k, w.decision); err != nil {
+func (w *releaseWarrant) checkReleaseNotStopped(current *logView, policyCase *policy.Case) error {
+	if err := w.Quorum(current.newest, *policyCase, w.decision); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
 	}
 	if current.stopErr != nil {
@@ -162,8 +162,8 @@ func (w *releaseWarrant) checkReleaseNotStopped(current *logView, k *policy.Case
 
 // verifySignRequest verifies the opening, decision, votes, artifacts and hash states in
 // req, under the release's own policy. It returns the case and the parsed decision.
-func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *policy.Case, d attest.Decision, err error) {
-	k, suite, err := v.openCase(req.Request, req.Opening, req.Claim, at)
+func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (policyCase *policy.Case, d attest.Decision, err error) {
+	policyCase, suite, err := v.openCase(req.Request, req.Opening, req.Claim, at)
 	if err != nil {
 		return nil, d, err
 	}
@@ -174,11 +174,11 @@ func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *pol
 	if err := d.Decides(req.Artifacts); err != nil {
 		return nil, d, err
 	}
-	k.Lists = map[attest.Digest]attest.Artifacts{d.Set: req.Artifacts}
-	if err := v.checkFollowsFromVotes(d, req, k); err != nil {
+	policyCase.Lists = map[attest.Digest]attest.Artifacts{d.Set: req.Artifacts}
+	if err := v.checkFollowsFromVotes(d, req, policyCase); err != nil {
 		return nil, d, err
 	}
-	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
+	if err := suite.CheckRelease(policyCase.Request.Source, req.Artifacts); err != nil {
 		return nil, d, err
 	}
 	// The signer never sees the files. It computes signatures from their unfinished hash
@@ -186,7 +186,7 @@ func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *pol
 	if err := attest.CheckStates(req.Artifacts, req.States); err != nil {
 		return nil, d, err
 	}
-	return k, d, nil
+	return policyCase, d, nil
 }
 
 // findDecision parses the request's decision, if the log has exactly this decision at the entry that
@@ -213,21 +213,21 @@ func (v *logView) findDecision(req bus.SignRequest) (attest.Decision, error) {
 //
 // A signer has sealed this decision, but a stolen statement key must not be enough for a
 // signature.
-func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, k *policy.Case) error {
-	if err := openVotes(k, req.Votes); err != nil {
+func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, policyCase *policy.Case) error {
+	if err := openVotes(policyCase, req.Votes); err != nil {
 		return fmt.Errorf("decision does not follow from the votes: %w", err)
 	}
-	if verdict, err := policy.Follows(*k, d); err != nil {
+	if verdict, err := policy.Follows(*policyCase, d); err != nil {
 		return refusal(kindOf(verdict), "decision does not follow from the votes: %w", err)
 	}
 	if v.Policy.Witnesses.IsZero() {
 		return nil
 	}
-	seen, err := v.witnessedTimes(req, k.Opening.Coordinator, d.Signer)
+	seen, err := v.witnessedTimes(req, policyCase.Opening.Coordinator, d.Signer)
 	if err != nil {
 		return err
 	}
-	if err := policy.Confirm(*k, d, seen); err != nil {
+	if err := policy.Confirm(*policyCase, d, seen); err != nil {
 		return refusal(bus.KindDenied, "%w", err)
 	}
 	return nil

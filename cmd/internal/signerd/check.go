@@ -70,8 +70,8 @@ func checkLinkKey(s settings.Signer, version *policy.Version) error {
 	if s.LinkKey == "" {
 		return fmt.Errorf("policy %d names a link key; set link_key to its file", version.Serial)
 	}
-	held, err := config.LoadKey(s.LinkKey, s.Name)
-	if err == nil && held.Fingerprint() != version.LinkKey.Fingerprint() {
+	linkKey, err := config.LoadKey(s.LinkKey, s.Name)
+	if err == nil && linkKey.Fingerprint() != version.LinkKey.Fingerprint() {
 		return fmt.Errorf("it is not the link_key of policy %d; ask the admins to add it", version.Serial)
 	}
 	return err
@@ -85,9 +85,9 @@ func checkCertificate(ctx context.Context, device key.Device, configured setting
 	if err != nil {
 		return "", err
 	}
-	within, cancel := context.WithTimeout(ctx, program.CheckTime)
+	checkCtx, cancel := context.WithTimeout(ctx, program.CheckTime)
 	defer cancel()
-	k, err := device.Open(within, configured.Key)
+	k, err := device.Open(checkCtx, configured.Key)
 	if err != nil {
 		return "", err
 	}
