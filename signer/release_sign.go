@@ -22,9 +22,9 @@ const againAdvice = "the release must be built and decided again"
 
 // Sign signs the requested artifacts of a release whose decision is in the log. A signature
 // depends only on the artifact, the certificate, the decision that it names, and its form:
-// that of an rpm header can be short, for old versions of rpm. The signer stores the
-// decision and the form on disk before it signs (package promise), so a repeated request
-// that succeeds returns the same signatures.
+// the signature of an rpm header can have a short form, which old versions of rpm can read.
+// The signer stores the decision and the form on disk before it signs (package promise), so
+// a repeated request that succeeds returns the same signatures.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	// For compatibility with callers of earlier versions of this package, Sign also accepts
 	// requests for indexes and approvals.
@@ -60,8 +60,10 @@ type releaseWarrant struct {
 	decision    attest.Decision
 	digest      attest.Digest // of the decision
 	certificate signatory
-	linkKey     attest.VerifierKey // zero unless the policy of the decision and the newest one name it
-	artifacts   []attest.Artifact  // one for each order
+	// linkKey identifies the key that signs in-toto links; see [Signer.signLinks]. It is
+	// zero unless the decision's policy and the newest policy name the same key.
+	linkKey   attest.VerifierKey
+	artifacts []attest.Artifact // one for each order
 }
 
 // namedDecision is the decision that the signature over one artifact names, and whether the
@@ -160,8 +162,9 @@ func (w *releaseWarrant) checkReleaseNotStopped(current *logView, policyCase *po
 	return current.nameErr
 }
 
-// verifySignRequest verifies the opening, decision, votes, artifacts and hash states in
-// req, under the release's own policy. It returns the case and the parsed decision.
+// verifySignRequest verifies the opening (the statement that starts the release), decision,
+// votes, artifacts and hash states in req, under the release's own policy. It returns the
+// input for evaluating that policy, and the parsed decision.
 func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (policyCase *policy.Case, d attest.Decision, err error) {
 	policyCase, suite, err := v.openCase(req.Request, req.Opening, req.Claim, at)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// startPacman gives the unpacked files to root and creates pacman's directories. It runs
-// before installPacmanPackages in the first stage, which starts from an empty directory.
+// startPacman makes the user root the owner of the unpacked files, and creates pacman's
+// directories. Packages are installed in stages (see [installer]). This script runs before
+// installPacmanPackages in the first stage, which starts from an empty directory.
 const startPacman = `set -e
 find / -xdev \( -path /run -o -path /dev -o -path /proc -o -path /sys \) -prune -o -exec chown -h 0:0 {} +
 mkdir -p /var/lib/pacman /var/cache/pacman/pkg
@@ -42,8 +43,8 @@ fi
 rm -rf /var/log/pacman.log /var/cache/pacman/pkg/*
 `
 
-// pacmanInstaller installs pacman packages. In steps, the group that [stepPattern] requires
-// for error messages is empty, so no line counts as an error.
+// pacmanInstaller installs pacman packages. [stepPattern] requires a regexp group that
+// matches error messages. Here that group is empty, so no line counts as an error.
 var pacmanInstaller = installer{
 	relations:      pacmanRelations,
 	bases:          pacmanBases,
@@ -55,9 +56,9 @@ var pacmanInstaller = installer{
 }
 
 // pacmanBases returns the packages of one base, a cached intermediate root directory that
-// lists share: the packages that devtools installs for every build, and the programs that
-// an installation runs. pacman marks no packages as essential, so a list without base-devel
-// has no base.
+// several package lists share. They are the packages that devtools installs for every
+// build, and the programs that an installation runs. pacman marks no packages as essential,
+// so a list without base-devel has no base.
 func pacmanBases(l buildenv.List, _ []string) ([][]string, error) {
 	if !slices.ContainsFunc(l.Packages, func(p buildenv.Package) bool { return p.Name == "base-devel" }) {
 		return nil, nil

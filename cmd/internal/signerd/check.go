@@ -65,7 +65,8 @@ func Check(ctx context.Context, c *program.Checkup, s settings.Signer) {
 	c.Bus(ctx, bus.RoleSigner, s.Name, s.NATS)
 }
 
-// checkLinkKey checks that the settings and the policy name the same link key.
+// checkLinkKey checks that the settings and the policy name the same link key, with which
+// the signer signs in-toto links for clients of rebuilderd.
 func checkLinkKey(s settings.Signer, version *policy.Version) error {
 	if s.LinkKey == "" {
 		return fmt.Errorf("policy %d names a link key; set link_key to its file", version.Serial)

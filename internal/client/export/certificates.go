@@ -231,8 +231,8 @@ func (k *keys) readOverwritten(dir string) {
 	}
 }
 
-// readCarried imports the revoked certificates that a restore has carried over into the
-// installation.
+// readCarried imports the revoked certificates that a restore from backup has saved in the
+// installation's directory.
 func (k *keys) readCarried(installation string) error {
 	carried, err := revoked.ReadCarried(installation)
 	for _, r := range carried {

@@ -145,7 +145,8 @@ func (s System) filesOf(p Package, diverted map[string]diversion) ([]string, err
 	return files, err
 }
 
-// pacmanFiles returns the section %FILES%, which an empty line ends.
+// pacmanFiles returns the paths in the section %FILES% of lines, made absolute. An empty
+// line ends the section.
 func pacmanFiles(lines []string) (files []string) {
 	start := slices.Index(lines, "%FILES%")
 	for i := start + 1; start >= 0 && i < len(lines) && lines[i] != ""; i++ {

@@ -19,7 +19,7 @@ type Request struct {
 	Name    string // of a binary package, a source package or a Git project
 	Version string // of the bad release; empty means the last release
 	File    *File  // if not nil, the wanted file; Name is then its package
-	Index   int    // the position of the history that File is for
+	Index   int    // position of File's index among the histories passed to [Choose]
 }
 
 // The reasons for which [Choose] refuses a request. It wraps them in a [Refusal].
@@ -40,7 +40,7 @@ var (
 
 // Refusal is the error that [Choose] returns for a request that it cannot meet.
 type Refusal struct {
-	Request // its Index is the position of the history that has caused the refusal
+	Request // its Index is the position of the [History] that has caused the refusal
 
 	Reason error
 	Other  File // the file of the history or of another request that the reason is about, if any
@@ -109,8 +109,9 @@ func (r *record) findVersion(q Request) *Span {
 	return nil
 }
 
-// findUpstreamVersion is like [record.findVersion] for a version without its epoch and its numeric revision.
-// So 2.0~rc1 also finds the rpm 2.0~rc1-1. It returns nil if the files of several releases match.
+// findUpstreamVersion is like [record.findVersion], but ignores the epoch and a numeric
+// revision of the listed versions. So 2.0~rc1 finds the rpm 2.0~rc1-1. It returns nil if
+// the files of several releases match.
 func (r *record) findUpstreamVersion(q Request) *Span {
 	found := filter(r.spansNamed(q.Name), func(s Span) bool {
 		_, upstream, revision := packaging.SplitVersion(s.Version)
@@ -122,11 +123,13 @@ func (r *record) findUpstreamVersion(q Request) *Span {
 	return &found[0]
 }
 
-// beginsRelease reports whether s marks the publication of a new release: no file of its
-// release in among entered earlier, and s became an offer when it entered. An offer is the
-// file that machines choose in a [Slot], which is one package on one architecture. If a
-// file of the release lowered an offer at that time, the index was a rollback and not a
-// release.
+// beginsRelease reports whether s marks the publication of a new release. That requires:
+//
+//   - No file of its release in among entered the index earlier.
+//   - s became an offer when it entered. An offer is the file that machines choose in a
+//     [Slot], which is one package on one architecture.
+//   - No file of the release lowered an offer at that time, which would indicate a
+//     rollback.
 func (r *record) beginsRelease(s Span, among []Span) bool {
 	for _, other := range among {
 		if !r.isSameRelease(s.File, other.File) {
