@@ -61,16 +61,16 @@ func AdmitReader(ctx context.Context, dsn, login string) error {
 }
 
 // openOwner opens a pool that keeps the full privileges of dsn's login.
-func openOwner(ctx context.Context, dsn string, p timeouts) (*pgxpool.Pool, error) {
+func openOwner(ctx context.Context, dsn string, limits timeouts) (*pgxpool.Pool, error) {
 	return open(ctx, dsn, settings{
-		searchPath: schema, name: "reprosign-migrate", connections: migrateConnections, timeouts: p,
+		searchPath: schema, name: "reprosign-migrate", connections: migrateConnections, timeouts: limits,
 	})
 }
 
 // withMigrations connects as the owner, creates the schema if necessary, and calls run with
 // a goose provider for the migrations.
-func withMigrations(ctx context.Context, dsn string, p timeouts, run func(*goose.Provider) error) (err error) {
-	pool, err := openOwner(ctx, dsn, p)
+func withMigrations(ctx context.Context, dsn string, limits timeouts, run func(*goose.Provider) error) (err error) {
+	pool, err := openOwner(ctx, dsn, limits)
 	if err != nil {
 		return err
 	}
@@ -81,8 +81,8 @@ func withMigrations(ctx context.Context, dsn string, p timeouts, run func(*goose
 	}
 	db := stdlib.OpenDBFromPool(pool)
 	defer func() {
-		if closing := db.Close(); err == nil {
-			err = closing
+		if closeErr := db.Close(); err == nil {
+			err = closeErr
 		}
 	}()
 	// If two replicas create the schema concurrently, the second gets a harmless unique

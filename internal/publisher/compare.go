@@ -229,14 +229,14 @@ func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, s
 
 // compareWithDownload compares the file at path with the data read from the reader from. It
 // stores the data in a temporary file, because a zip file is read from its end.
-func compareWithDownload(ctx context.Context, path string, from io.Reader) (_ *archivediff.Difference, err error) {
+func compareWithDownload(ctx context.Context, path string, download io.Reader) (_ *archivediff.Difference, err error) {
 	dir, err := os.MkdirTemp("", "reprosign-compare-")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	reference := filepath.Join(dir, "reference")
-	if err := durable.Copy(reference, from, 0o600); err != nil {
+	if err := durable.Copy(reference, download, 0o600); err != nil {
 		return nil, fmt.Errorf("downloading the rebuilders' file: %w", err)
 	}
 	return archivediff.CompareFiles(ctx, path, reference)
@@ -249,7 +249,7 @@ func (c *Client) awaitUpload(ctx context.Context, release attest.Digest, a attes
 	const startTimeout = 5 * time.Second
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
 	var uploaded int64
-	advanced := time.Now()
+	lastProgress := time.Now()
 	for {
 		d, err := c.Conn.RequestArtifacts(ctx, c.Name, bus.DeliveryRequest{Release: release, Names: []string{a.Name}})
 		if err != nil || slices.Contains(d.Stored, a.Name) {
@@ -257,10 +257,10 @@ func (c *Client) awaitUpload(ctx context.Context, release attest.Digest, a attes
 		}
 		if d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= a.Size {
 			uploaded = d.Uploaded
-			advanced = time.Now()
+			lastProgress = time.Now()
 		}
-		silence := time.Since(advanced)
-		if silence > bus.PieceTimeout || silence > startTimeout && len(d.Asked) > 0 {
+		stalled := time.Since(lastProgress)
+		if stalled > bus.PieceTimeout || stalled > startTimeout && len(d.Asked) > 0 {
 			return errors.New("no rebuilder uploads it; try again when a rebuilder that built it is running")
 		}
 		c.Progress.Transfer("a rebuilder uploads the signed file", uploaded, a.Size)

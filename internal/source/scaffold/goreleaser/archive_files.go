@@ -141,16 +141,16 @@ func (t *translator) matches(pattern string) bool {
 // mayExist reports whether a file that matches name can exist at build time, because it is
 // in the tree, or a workflow step or hook may create it. If not, it records an omission.
 func (t *translator) mayExist(name string) bool {
-	fixed := path.Clean(name)
-	for isPattern(fixed) || strings.ContainsFunc(fixed, isPlaceholder) {
-		fixed = path.Dir(fixed)
+	literal := path.Clean(name)
+	for isPattern(literal) || strings.ContainsFunc(literal, isPlaceholder) {
+		literal = path.Dir(literal)
 	}
-	found := t.exists(fixed)
-	if found && isPattern(name) && fixed == path.Dir(name) && !strings.ContainsFunc(name, isPlaceholder) && !strings.Contains(name, "{") {
+	found := t.exists(literal)
+	if found && isPattern(name) && literal == path.Dir(name) && !strings.ContainsFunc(name, isPlaceholder) && !strings.Contains(name, "{") {
 		found = t.matches(name)
 	}
 	switch {
-	case found, fixed != "." && t.requirePreparationOf(fixed):
+	case found, literal != "." && t.requirePreparationOf(literal):
 		return true
 	case t.hasHooks:
 		t.notef("%.100q is not in the tree; if no hook makes it, make it in the command", t.toShellVariables(name))
