@@ -64,8 +64,8 @@ func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []str
 }
 
 // CompareWholeClaim is like [Client.CompareClaim], but paths must be all files of the
-// claim. That reveals which rebuilt files of a conflict are unclaimed, so it also compares
-// files whose names differ.
+// claim. It can then tell that a rebuilt file is missing from the claim, so in a conflict
+// it also pairs files whose names differ.
 func (c *Client) CompareWholeClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
 	return c.compareClaim(ctx, d, paths, true)
 }
@@ -111,8 +111,8 @@ func (c *Client) compareClaim(ctx context.Context, d *query.Release, paths []str
 }
 
 // differingName returns built, the name of a rebuilders' file, if it differs from the name
-// of the local file at path, and "" otherwise. The local name also matches in the form that
-// [verify.ArchiveName] gives it.
+// of the local file at path, and "" otherwise. The names also match if the local file
+// merely has the name under which apt saves the package; see [verify.ArchiveName].
 func differingName(path, built string) string {
 	if name := filepath.Base(path); built == name || built == verify.ArchiveName(name) {
 		return ""
@@ -227,8 +227,8 @@ func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, s
 	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+signed.Name, a.Size, from))
 }
 
-// compareWithDownload compares the file at path with the data read from the reader from. It
-// stores the data in a temporary file, because a zip file is read from its end.
+// compareWithDownload compares the file at path with the data read from download. It stores
+// the data in a temporary file, because a zip file is read from its end.
 func compareWithDownload(ctx context.Context, path string, download io.Reader) (_ *archivediff.Difference, err error) {
 	dir, err := os.MkdirTemp("", "reprosign-compare-")
 	if err != nil {
@@ -255,11 +255,14 @@ func (c *Client) awaitUpload(ctx context.Context, release attest.Digest, a attes
 		if err != nil || slices.Contains(d.Stored, a.Name) {
 			return err
 		}
+		// Count only a whole piece as progress.
 		if d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= a.Size {
 			uploaded = d.Uploaded
 			lastProgress = time.Now()
 		}
 		stalled := time.Since(lastProgress)
+		// d.Asked lists the rebuilders that may have the file. It is empty during an
+		// upload.
 		if stalled > bus.PieceTimeout || stalled > startTimeout && len(d.Asked) > 0 {
 			return errors.New("no rebuilder uploads it; try again when a rebuilder that built it is running")
 		}

@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// add writes the evidence of the index x and of its packages, and records x in the
-// [inventory], which caches the findings of earlier runs. It then warns about files that
-// clients will refuse, and deletes expired evidence.
+// add writes the evidence of the signed index x and of its packages to the repository's
+// directory, and records x in the [inventory], which caches the findings of earlier runs.
+// It then warns about files that clients will refuse, and deletes expired evidence.
 func (u *update) add(ctx context.Context, x Index) error {
 	if err := u.repair(ctx); err != nil {
 		return err
@@ -54,8 +54,8 @@ func (u *update) add(ctx context.Context, x Index) error {
 	}
 	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
 	delete(u.lost, x.Name)
-	// The update of the trust file was held back for a lost index, which may have been this
-	// one.
+	// The trust file was not updated because a restore from backup had lost an index. That
+	// may have been this index, so try again.
 	if u.holdsTrust {
 		if err := u.advanceTrust(ctx); err != nil {
 			return err
@@ -63,7 +63,9 @@ func (u *update) add(ctx context.Context, x Index) error {
 	}
 	for _, index := range u.checkedIndexes() {
 		u.warnOfRefusedIndex(index)
-		if index == x.Name { // The evidence of the other indexes' packages may be outdated.
+		// Check only the packages of x, because the evidence of the other indexes' packages
+		// may be outdated.
+		if index == x.Name {
 			u.warnOfRefusedPackages(index, x.Entries)
 		}
 	}

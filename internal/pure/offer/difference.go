@@ -14,8 +14,8 @@ type Difference struct {
 	before, after *record
 }
 
-// Between compares the entries of two indexes. It leaves out the packages for which both
-// list the same files in the same components.
+// Between compares the entries of two repository indexes. It leaves out the packages for
+// which both list the same files in the same components.
 func Between(format *indexformat.Format, before, after []repoindex.Entry) Difference {
 	changed := changedPackages(before, after)
 	recordOf := func(entries []repoindex.Entry) *record {
@@ -93,7 +93,8 @@ func (r *record) fileIn(slot Slot) *File {
 	return nil
 }
 
-// hasEverListed reports whether f occurs anywhere in the history, even if it has left since.
+// hasEverListed reports whether any index in the history lists f. In a [Difference], each
+// record holds only one index.
 func (r *record) hasEverListed(f File) bool {
 	_, isListed := r.firstListed[f.SHA256]
 	return isListed

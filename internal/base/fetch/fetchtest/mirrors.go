@@ -31,7 +31,8 @@ type mirrors struct {
 
 	mu       sync.Mutex
 	requests int // to the faulty host for the file under test
-	first    time.Time
+	// first is the time of the first such request.
+	first time.Time
 }
 
 // start serves the mirrors, and returns a client that reaches only them. The client also
@@ -56,7 +57,7 @@ func (f onlyFile) Open(string) (http.File, error) {
 
 // ServeHTTP implements [http.Handler].
 func (m *mirrors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	name, err := url.QueryUnescape(strings.TrimPrefix(r.RequestURI, "/")) // a plus is a space
+	name, err := url.QueryUnescape(strings.TrimPrefix(r.RequestURI, "/")) // decodes + as a space
 	if err == nil && r.Host == faultyHost && name == m.name {
 		m.faulty(m.count(request{Request: r, ResponseWriter: w, content: m.content, local: m.local}))
 		return

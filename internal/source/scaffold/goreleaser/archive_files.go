@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// archiveFiles translates the setting files of a goreleaser archive, which lists what is
+// archiveFiles translates the "files" setting of a goreleaser archive, which lists what is
 // packed besides the programs. inPlace are shell patterns for the files that can be packed
 // as they are, and moves are the commands that copy the other files into a staging
 // directory. staged returns a member's path in that directory.
@@ -54,7 +54,7 @@ const placeFunction = `place() ( # copies files into $1, with their paths below 
   find "$@" ! -type d | cut -b "$(printf %s. "$top" | wc -c)-" | (cd "$top" && xargs -d '\n' cp -P --parents -t "$to" --)
 )`
 
-// copyFiles returns the commands that copy f, an entry of the setting files, into the
+// copyFiles returns the commands that copy f, an entry of the "files" setting, into the
 // destination to, with the paths that goreleaser would use. from is the entry's source, and
 // pattern is its form for the shell.
 func (t *translator) copyFiles(f *node, from, pattern, to string) block {
@@ -77,7 +77,7 @@ func (t *translator) copyFiles(f *node, from, pattern, to string) block {
 	return b
 }
 
-// fileMode returns "755" if the mode in the setting info is executable by its owner, and
+// fileMode returns "755" if the mode in the "info" setting is executable by its owner, and
 // otherwise "644". It returns "" if the mode is absent, zero or invalid.
 func (t *translator) fileMode(info *node) string {
 	t.warnUnknownSettings(info, "archives.files.info", "mode mtime") // All files get the commit's time.
@@ -100,6 +100,7 @@ func (t *translator) fileMode(info *node) string {
 func isPattern(name string) bool { return strings.ContainsAny(name, "*?[{") }
 
 var (
+	// patternText matches the parts of a glob between its wildcard characters.
 	patternText = regexp.MustCompile(`[^*?\[\]]+`)
 	// noFiles matches patterns such as none*, with which projects turn off the default files.
 	noFiles = regexp.MustCompile(`\A[\w-]+\*\z`)
@@ -108,7 +109,8 @@ var (
 // shellPattern converts goreleaser's glob from into a shell word. It returns "" if the
 // files are left out.
 func (t *translator) shellPattern(from string) string {
-	// A directory that matches is copied with all below it.
+	// Replace a trailing ** by a plain wildcard. That is enough, because a directory that
+	// matches is copied with everything below it.
 	pattern := path.Clean(from)
 	if dir, ok := strings.CutSuffix(pattern, "**/*"); ok {
 		pattern = dir + "*/*"
@@ -129,7 +131,8 @@ func (t *translator) shellPattern(from string) string {
 	return ""
 }
 
-// matches reports whether the tree has a file for a pattern whose directory is fixed.
+// matches reports whether the source tree has a file that matches pattern. Only the last
+// element of pattern may have wildcards. It returns false once [MaxWork] is exceeded.
 func (t *translator) matches(pattern string) bool {
 	entries, _ := fs.ReadDir(t.tree, path.Dir(pattern)) // there may be no such directory
 	return t.spend(len(entries)) && slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
@@ -141,11 +144,13 @@ func (t *translator) matches(pattern string) bool {
 // mayExist reports whether a file that matches name can exist at build time, because it is
 // in the tree, or a workflow step or hook may create it. If not, it records an omission.
 func (t *translator) mayExist(name string) bool {
+	// literal is the longest leading part of the path without wildcards or placeholders.
 	literal := path.Clean(name)
 	for isPattern(literal) || strings.ContainsFunc(literal, isPlaceholder) {
 		literal = path.Dir(literal)
 	}
 	found := t.exists(literal)
+	// If the only wildcards are simple ones in the last element, look for an actual match.
 	if found && isPattern(name) && literal == path.Dir(name) && !strings.ContainsFunc(name, isPlaceholder) && !strings.Contains(name, "{") {
 		found = t.matches(name)
 	}
