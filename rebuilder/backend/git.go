@@ -175,7 +175,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 			otherSources = append(otherSources, s)
 		}
 	}
-	tree, inputs, err := g.openTree(ctx, job, site, packs)
+	tree, packInputs, err := g.openTree(ctx, job, site, packs)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	if err != nil {
 		return nil, err
 	}
-	listed, err := g.fetchList(ctx, job, site, p, lists)
+	listInputs, err := g.fetchList(ctx, job, site, p, lists)
 	if err != nil {
 		return nil, err
 	}
@@ -192,16 +192,16 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
-	named, err := g.cfg.Fetcher.Sources(ctx, otherSources, dir)
+	otherInputs, err := g.cfg.Fetcher.Sources(ctx, otherSources, dir)
 	if err != nil {
 		return nil, err
 	}
-	locked, err := g.cfg.fetchLocked(ctx, job, site, &p.Locks, cmp.Or(p.Go, p.GoModules))
+	lockedInputs, err := g.cfg.fetchLocked(ctx, job, site, &p.Locks, cmp.Or(p.Go, p.GoModules))
 	if err != nil {
 		return nil, err
 	}
 	site.checkout = &checkout{p, tree.Time, tree.Submodules, tree.LFS}
-	return slices.Concat(inputs, listed, named, locked).sorted(), checkOut(ctx, tree, site)
+	return slices.Concat(packInputs, listInputs, otherInputs, lockedInputs).sorted(), checkOut(ctx, tree, site)
 }
 
 // openTree downloads the packs and returns the commit's tree. It verifies that the tag

@@ -32,11 +32,11 @@ type ApprovedFile struct {
 func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []ApprovedFile, _ error) {
 	next := "?" + url.Values{"kind": {string(attest.ApprovedFile)}, "suite": {suite}, "limit": {approvedPageSize}}.Encode()
 	for range maxApprovedPages {
-		var part struct {
+		var page struct {
 			Approvals []ApprovedFile `json:"approvals"`
 			Next      string         `json:"next"`
 		}
-		err := d.get(ctx, "api/v1/approvals"+next, maxPage, &part)
+		err := d.get(ctx, "api/v1/approvals"+next, maxPage, &page)
 		// A dashboard that lacks this route predates approvals.
 		if errors.Is(err, monitor.ErrMissing) && all == nil {
 			return nil, nil
@@ -44,14 +44,14 @@ func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []Appro
 		if err != nil {
 			return nil, err
 		}
-		for _, f := range part.Approvals {
+		for _, f := range page.Approvals {
 			clean(&f.Name, &f.Sentence)
 			all = append(all, f)
 		}
-		if part.Next == "" {
+		if page.Next == "" {
 			return all, nil
 		}
-		filter, err := url.Parse(part.Next)
+		filter, err := url.Parse(page.Next)
 		if err != nil {
 			return nil, fmt.Errorf("unexpected response from %s: %w", d, err)
 		}

@@ -24,17 +24,17 @@ type member struct {
 	id string // such as Suite.Threshold
 }
 
-func membersOf(group reflect.Type) iter.Seq[member] {
+func membersOf(structType reflect.Type) iter.Seq[member] {
 	return func(yield func(member) bool) {
-		for f := range group.Fields() {
-			if f.IsExported() && !yield(member{f, group.Name() + "." + f.Name}) {
+		for f := range structType.Fields() {
+			if f.IsExported() && !yield(member{f, structType.Name() + "." + f.Name}) {
 				return
 			}
 		}
 	}
 }
 
-func (m member) of(group reflect.Value) reflect.Value { return group.FieldByIndex(m.Index) }
+func (m member) of(structValue reflect.Value) reflect.Value { return structValue.FieldByIndex(m.Index) }
 
 // capital matches where a camelCase name gets an underscore in YAML.
 var capital = regexp.MustCompile(`\B[A-Z]`)
