@@ -33,7 +33,8 @@ type hsmFlags struct {
 	quiet               bool // do not print the steps performed on a NetHSM
 }
 
-// defineFirstKeyFlags defines the flags with which init and join prepare a device and its first keys.
+// defineFirstKeyFlags defines the flags with which init and join prepare a device and its
+// first keys. old receives the flags that name an existing key.
 func (f *hsmFlags) defineFirstKeyFlags(cmd *cobra.Command, a *setup.Answers, old *setup.KeyImport) {
 	flags := cmd.Flags()
 	flags.StringVar(&a.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
@@ -59,7 +60,8 @@ func (a *app) readHolders(f *hsmFlags) error {
 	return err
 }
 
-// defineDeviceFlags defines the flags for the NetHSM's own administrator.
+// defineDeviceFlags defines the flags for the NetHSM's admin, unlock and backup
+// passphrases.
 func (f *hsmFlags) defineDeviceFlags(cmd *cobra.Command) {
 	f.defineAdminFlag(cmd)
 	f.defineUnlockFlag(cmd)

@@ -35,7 +35,8 @@ var gitParameters = map[string]parameter{
 }
 
 // checkoutDir is the directory for the tagged tree, below the build's scratch directory.
-// inputsDir is for the further files that the tree names, below the fetched inputs.
+// inputsDir is for the additional input files that the tree names, below the fetched
+// inputs.
 const (
 	checkoutDir = "source"
 	inputsDir   = "inputs"
@@ -99,8 +100,9 @@ func (git) Check(job Job) error {
 			return refuseSource(err)
 		}
 	}
-	// If the policy requires a maintainer's signature on the tag, the publisher must not be
-	// able to release anything but what the maintainer meant.
+	// If the policy requires a maintainer's signature on the tag (it has tag keys for the
+	// source), the publisher must not be able to release anything but what the maintainer
+	// meant.
 	if len(job.TagKeys) > 0 {
 		if err := project.CheckSignedRelease(choicesOf(job), job.Archives); err != nil {
 			return &Failure{Outcome: attest.BuildFailed, Err: err}
@@ -143,8 +145,8 @@ func checkGitSources(sources []attest.Source, commit string) error {
 	return nil
 }
 
-// checkMachine returns a [Fault] unless this host's architecture, which its images share,
-// suits a release for architecture.
+// checkMachine returns a [Fault] unless this host can build a release for architecture. A
+// build in a container image also has the host's architecture.
 func checkMachine(architecture string) error {
 	wanted, machine := packaging.Architecture(architecture), packaging.Architecture(runtime.GOARCH)
 	if wanted == packaging.Independent || wanted == machine || cmp.Or(goArchitectures[wanted], otherArchitectures[wanted]) == runtime.GOARCH {
@@ -231,8 +233,9 @@ func (g git) openTree(ctx context.Context, job Job, site *Site, packs []attest.S
 }
 
 // admitTree checks that the project's subdirectory exists in tree. If the policy has tag
-// keys for the source, it also verifies the tag's signature and applies
-// [project.RestrictSignedTree].
+// keys for the source, it also verifies the tag's signature, and uses
+// [project.RestrictSignedTree] to check the release against the tree and to hide what that
+// signature does not cover.
 func admitTree(ctx context.Context, job Job, tree *gitsource.Tree) error {
 	chosen := choicesOf(job)
 	if err := tree.CheckProject(chosen.Subdirectory); err != nil || len(job.TagKeys) == 0 {

@@ -21,7 +21,7 @@ const (
 type ApprovedFile struct {
 	ID   attest.Digest `json:"id"` // of the approval
 	Name string        `json:"name"`
-	// such as "signed" or "withdrawn"
+	// State is, for example, "signed" or "withdrawn".
 	State    string `json:"state"`
 	Sentence string `json:"sentence"` // such as "approved by 2 of 3, not rebuilt"
 	Insecure bool   `json:"insecure"`

@@ -27,7 +27,7 @@ type Document int
 const (
 	PolicyDocument    Document = iota // a policy, including the one that a restore from a backup needs
 	ExemptionDocument                 // lets an index list files, or packages by name, that were not rebuilt
-	// LiftDocument ends withdrawals.
+	// LiftDocument lifts withdrawals, so that the withdrawn files may be signed again.
 	LiftDocument
 	ApprovalDocument // permits signing a file or a tag that nobody rebuilds
 	// RollbackDocument lets an index return to older versions.
@@ -79,7 +79,7 @@ func hasDamagedContent(file string) bool {
 
 // CountersignExemption is like [Client.Exempt] for an admin who adds a signature to the
 // exemption in file. copies are the paths of the admin's own copies of some of the exempted
-// files, from which it shows their package names and versions. keys are the files with the
+// files; they are read to show package names and versions. keys are the files with the
 // admins' private keys.
 func (c Client) CountersignExemption(ctx context.Context, file string, copies, keys []string) (a *Approval, listable []string, err error) {
 	a, names, err := readExemption(file, copies)

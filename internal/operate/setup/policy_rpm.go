@@ -12,11 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
 
-// WarnOfRPMKeys returns a change that only warns, and does not modify the policy. Of the
-// keys that the next policy adds to current, it warns of those that sign rpm headers but
-// that older versions of rpm cannot use, and of those that dnf uses and that expire. A
-// policy contains only fingerprints, so the certificates come from the signer whose
-// settings are in signerFile.
+// WarnOfRPMKeys returns a change that only warns, and does not modify the policy. It
+// examines the keys that the next policy adds to current. It warns if older versions of rpm
+// cannot use a key that signs rpm headers, and if a key that dnf uses will expire. A policy
+// contains only fingerprints, so the certificates come from the signer whose settings are
+// in signerFile.
 func WarnOfRPMKeys(current *policy.Policy, signerFile string, warn func(string, ...any)) policyedit.Change {
 	return func(next *policy.Policy) error {
 		known := keyhealth.RPMKeys(current)

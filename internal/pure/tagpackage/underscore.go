@@ -11,8 +11,9 @@ func (p Package) HasUnderscore() bool {
 	return p.Kind == "deb" && (strings.Contains(p.Name, "_") || strings.Contains(p.Source, "_"))
 }
 
-// NameBeforeVersion returns the part of file before the first part that looks like a
-// version. It returns "" unless an underscore separates the two.
+// NameBeforeVersion returns the text before the first part of file that looks like a
+// version, such as "my_tool" for my_tool_1.0_amd64.deb. It returns "" unless an underscore
+// separates the two.
 func NameBeforeVersion(file string) string {
 	at := versionPart.FindStringIndex(file)
 	if at == nil || file[at[0]] != '_' {

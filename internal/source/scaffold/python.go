@@ -23,8 +23,8 @@ func draftPython(t *tree) (*draft, error) {
 	return &draft{kind: pythonKind, more: []string{"python: true    # an sdist and a wheel", "tarball: false  # a Python index would refuse it"}}, nil
 }
 
-// buildsWheelWith reports whether the built-in rule for Python applies, and the project's
-// Python build mentions one of tools. The wheel's build then runs the other build system.
+// buildsWheelWith reports whether the built-in rule for Python applies, and pyproject.toml
+// or setup.py mentions one of tools. Building the wheel is then assumed to run that tool.
 func buildsWheelWith(t *tree, tools ...string) bool {
 	return t.rules.Python && slices.ContainsFunc(tools, func(tool string) bool { return strings.Contains(t.code("pyproject.toml", "setup.py"), tool) })
 }
@@ -75,8 +75,8 @@ var (
 	urlDependency = regexp.MustCompile(`@\s*[\w+]+://`)
 )
 
-// refusedByPythonIndex returns the reasons that the tree shows why PyPI would reject the
-// files of the built-in rules.
+// refusedByPythonIndex returns the reasons why PyPI would reject the files that the
+// built-in rules build, as far as the source tree shows them.
 func refusedByPythonIndex(t *tree) []Finding {
 	if !t.rules.Python {
 		return nil

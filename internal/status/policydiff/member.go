@@ -45,7 +45,8 @@ func (m member) name() string {
 	return strings.ToLower(capital.ReplaceAllString(cmp.Or(name, m.Name), "_$0"))
 }
 
-// item returns the word for one item of the member's list.
+// item returns the word for one element of a member that is a list, such as "index" for
+// Indexes.
 func (m member) item() string {
 	switch m.Name {
 	case "Approvals":
