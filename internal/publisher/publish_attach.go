@@ -357,7 +357,7 @@ func writeSigned(file string, signature headerSignature, dir string) (string, er
 // explainUnsigned returns the error, with advice, for an unsigned package for which no
 // signature was found. Clients would refuse to install such a package.
 func (a *attacher) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
-	const refusal = "dnf and zypper install only signed packages, and %s; nothing was published"
+	const refusalFormat = "dnf and zypper install only signed packages, and %s; nothing was published"
 	isWithdrawn, err := a.isWithdrawn(ctx, built)
 	if err != nil {
 		return AdviseRetry(err)
@@ -376,12 +376,12 @@ func (a *attacher) explainUnsigned(ctx context.Context, file string, built attes
 		if err != nil {
 			return err
 		}
-		return failure.Advise(refusedf(refusal, "its release has no signature over its header"), "%s", a.adviseHeaderSignature(report))
+		return failure.Advise(refusedf(refusalFormat, "its release has no signature over its header"), "%s", a.adviseHeaderSignature(report))
 	}
 	if err := query.WarnIfContradicted(ctx, a.Conn, built, file, a.Progress.Warnf); err != nil {
 		return AdviseRetry(err)
 	}
-	err = refusedf(refusal, "no signed release of suite "+words.Or(suites)+" has this file")
+	err = refusedf(refusalFormat, "no signed release of suite "+words.Or(suites)+" has this file")
 	err = failure.Advise(err, "to offer a package that nobody has rebuilt, sign it with a key of your own (docs/guides/rpm.md#bring-along-your-packages)")
 	return failure.Advise(err, "submit its source with --wait --out DIR, and publish the packages in DIR")
 }

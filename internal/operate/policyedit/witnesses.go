@@ -32,8 +32,8 @@ func checkWitnessKnowsLog(p *policy.Policy, r policydiff.JoinRequest) error {
 }
 
 // addOutsideWitness adds a witness that runs other software, and so has made no request.
-func addOutsideWitness(p *policy.Policy, text string) error {
-	parsed, err := ParseWitnesses([]string{text}, 0)
+func addOutsideWitness(p *policy.Policy, flagValue string) error {
+	parsed, err := ParseWitnesses([]string{flagValue}, 0)
 	if err != nil {
 		return err
 	}
