@@ -60,8 +60,8 @@ func ofEndingFiles(p *policy.Policy, ending []Exemption) health.Finding {
 		f.Level = health.Note
 		return f
 	}
-	// An index with the rule "report" tolerates packages that were not rebuilt, but even it
-	// refuses a version that a rollback has brought back.
+	// An index with the rule "report" tolerates packages that were not rebuilt. But without
+	// an exemption, even it refuses a version that a rollback has brought back.
 	advice += "; without keep_exempted, a version that a rollback has brought back is refused until `reprosign rollback` renews its exemption"
 	return ofEndingExemptions(p, "file", len(ending), ending[0].Until, advice)
 }

@@ -12,7 +12,7 @@ const (
 	// historySteps is the number of intervals into which the chart of the reproducibility
 	// rate divides its time span.
 	historySteps = 120
-	// lastStep is the width that the chart leaves for the rate since its last change.
+	// lastStep is the width, in SVG units, that the chart reserves for the newest rate.
 	lastStep = 40
 )
 
@@ -74,7 +74,8 @@ func describeRebuilders(o *overview, now attest.Time) string {
 			continue
 		}
 		all++
-		// The oldest versions send no heartbeats, so only an answer shows that they run.
+		// The oldest versions of the rebuilder send no heartbeats, so only a recent answer
+		// shows that they run.
 		answeredRecently := !r.sendsHeartbeats() && now < r.LastAnswer.Add(silentAfter)
 		if answeredRecently || o.work[r.Name].Online(now) {
 			online++

@@ -52,7 +52,8 @@ func publishingAdvice(p *policy.Policy, suite string, format policy.IndexFormat)
 // matches format and n.
 func (c *Client) missingIndexAdvice(format policy.IndexFormat, n IndexName) string {
 	all := targetsOf(&c.Policy.Policy, format)
-	// Another index would refuse the packages of a suite that it does not count.
+	// If no index of this format accepts the packages of the suite, suggesting one of them
+	// would not help.
 	_, err := c.Policy.Suite(n.Suite)
 	if err == nil && format != "" && !slices.ContainsFunc(all, func(t IndexTarget) bool { return t.countsSuite(n.Suite) }) {
 		return publishingAdvice(&c.Policy.Policy, n.Suite, format)

@@ -118,7 +118,7 @@ func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 	if err := a.checkDependencies(scanned); err != nil {
 		return "", err
 	}
-	// Path.Certificate is set only for a signature of reprosign's form.
+	// Path.Certificate is set only if the signature has the form that reprosign makes.
 	isSignedByOther := scanned.IsSigned && scanned.Path.Certificate == ""
 	if isSignedByOther {
 		a.signedByOthers = append(a.signedByOthers, given)
@@ -163,6 +163,7 @@ func scanRPM(file string) (*rpmfile.Scanned, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Only the error matters, so any file name will do.
 	_, err = scanned.LinesAs("any.rpm")
 	return scanned, err
 }
@@ -190,9 +191,11 @@ func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, b
 
 // findStored returns the file that the repository already stores for the package at
 // repoPath, signed by the same key as chosen. It returns "" if there is none, or if the
-// package is listed. A release that was lost in a restore from backup gets different
-// signatures when it is submitted again, but the bytes at a repository path must never
-// change. The signer verifies the stored file's signature.
+// package is listed.
+//
+// The stored file must be reused because the bytes at a repository path must never change,
+// and a release that was lost in a restore from backup gets different signatures when it is
+// submitted again. The signer verifies the stored file's signature.
 func (a *attacher) findStored(ctx context.Context, repoPath rpmname.Path, chosen headerSignature) (string, error) {
 	repoPath.Certificate = chosen.Certificate
 	repoPath.FileName = chosen.fileName
@@ -390,6 +393,8 @@ func (a *attacher) explainUnsigned(ctx context.Context, file string, built attes
 func (a *attacher) isWithdrawn(ctx context.Context, built attest.Digest) (bool, error) {
 	reply, err := a.Conn.Status(ctx, bus.StatusRequest{Artifact: built})
 	switch {
+	// The coordinator reports a conflict for a withdrawn file that is in no decided
+	// release.
 	case bus.KindOf(err) == bus.KindConflict:
 		return true, nil
 	case bus.KindOf(err) == bus.KindNotFound:

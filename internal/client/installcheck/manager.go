@@ -34,7 +34,7 @@ type Manager interface {
 	// Hooks returns the files that make the package manager run command before it unpacks
 	// anything and, if it has such a hook, after it updates its indexes. command is an
 	// absolute path, followed by flags. The hooks add "hook NAME" or "refresh" to it, and
-	// do nothing if the program is gone.
+	// do nothing if the program no longer exists.
 	Hooks(ctx context.Context, command []string) ([]Hook, error)
 	// CheckHooks returns an error if the package manager's configuration keeps it from running the hooks of a
 	// command, although their files are in place.
@@ -115,8 +115,8 @@ type Index struct {
 	Lists     []List
 	Extras    []string // all other stored files of the source, such as translations
 
-	// Checked is true if Dir holds the machine's own copy, which [Store.Read] has accepted
-	// as a whole.
+	// Checked is true if Dir holds reprosign-verify's private copy of the index, whose
+	// lists were checked in full when it was stored.
 	Checked bool
 }
 
@@ -178,6 +178,6 @@ type Listing struct {
 	Index *Index
 }
 
-// NoInput returns the input of a program that reads nothing. Go would otherwise open /dev/null, which a chroot
-// may lack.
+// NoInput returns an empty standard input for a child process. With a nil input, os/exec
+// would open /dev/null, which a chroot may lack.
 func NoInput() io.Reader { return strings.NewReader("") }

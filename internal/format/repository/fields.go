@@ -81,14 +81,15 @@ func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
 // publisherFields extracts the fields that the publisher has set from all, the fields of a
 // Release file.
 func publisherFields(all deb822.Paragraph) deb822.Paragraph {
-	// The Release file has "main" or "main EXTRA". The publisher's setting is only EXTRA.
+	// The Release file lists the components "main" or "main EXTRA", where EXTRA is the
+	// component that the publisher has set.
 	component := deb822.Field{Name: ComponentsField}
 	if name := strings.TrimPrefix(all.Get(ComponentsField), MainComponent+" "); name != MainComponent && isComponent(name) {
 		component.Value = name
 	}
 	fields := withField(all, component)
-	// Equal names are the default, and so are not a setting. If they differ, both are
-	// recorded, even an empty one.
+	// By default Suite and Codename are equal, so equal values are not a setting. If they
+	// differ, both are recorded, even an empty one.
 	if all.Get(SuiteField) == all.Get(CodenameField) {
 		return slices.DeleteFunc(fields, isNameField)
 	}

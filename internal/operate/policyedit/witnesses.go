@@ -31,7 +31,8 @@ func checkWitnessKnowsLog(p *policy.Policy, r policydiff.JoinRequest) error {
 		"The operator repeats the join command with that file and with --url %s, restarts the witness, and sends you its request.txt again, which that command rewrites", words.Shell(r.URL))
 }
 
-// addOutsideWitness adds a witness that runs other software, and so has made no request.
+// addOutsideWitness adds a witness that runs other software, and so has made no join
+// request. flagValue is a value of --witness: KEY,OPERATOR or KEY,OPERATOR,URL.
 func addOutsideWitness(p *policy.Policy, flagValue string) error {
 	parsed, err := ParseWitnesses([]string{flagValue}, 0)
 	if err != nil {
