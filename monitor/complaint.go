@@ -85,13 +85,13 @@ func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 		return "", fmt.Errorf("%w: it has %d parts and refers to no decision in the log", policy.ErrUnjustified, len(c.Bodies))
 	}
 	bodies := make([]*attest.Envelope, parts)
-	named := attest.Record{Bodies: c.Bodies, Envelopes: c.Envelopes}
+	record := attest.Record{Bodies: c.Bodies, Envelopes: c.Envelopes}
 	for i, digest := range c.Bodies {
 		var err error
 		if bodies[i], err = a.log.Body(ctx, digest); err != nil {
 			return "", err
 		}
-		if !named.Brings(i, bodies[i]) {
+		if !record.Brings(i, bodies[i]) {
 			return "", fmt.Errorf("%w: another envelope is served as body %v", ErrMissing, digest)
 		}
 	}

@@ -27,7 +27,7 @@ func (d *demo) sendAlteredVotes(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	model, err := attest.ParseRebuild(stolen.votes["alpha"].Envelope.Payload)
+	alphaVote, err := attest.ParseRebuild(stolen.votes["alpha"].Envelope.Payload)
 	if err != nil {
 		return "", err
 	}
@@ -38,7 +38,7 @@ func (d *demo) sendAlteredVotes(ctx context.Context) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		altered.Set = model.Set
+		altered.Set = alphaVote.Set
 		forged := *genuine
 		if forged.Payload, err = altered.Encode(); err != nil {
 			return "", err
@@ -174,7 +174,7 @@ func (d *demo) genuineProof() (bus.LogProof, error) {
 // replayVote sends alpha's vote, byte for byte, with the credentials of another rebuilder.
 // It returns the reason in the coordinator's signed rejection.
 func (d *demo) replayVote(ctx context.Context) (string, error) {
-	loot, err := d.steal(d.signed)
+	stolen, err := d.steal(d.signed)
 	if err != nil {
 		return "", err
 	}
@@ -183,17 +183,17 @@ func (d *demo) replayVote(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer conn.Close()
-	stolen, err := bus.EncodeVote(loot.votes["alpha"])
+	encoded, err := bus.EncodeVote(stolen.votes["alpha"])
 	if err != nil {
 		return "", err
 	}
-	if err := conn.PublishVote(ctx, misconfigured, stolen); err != nil {
+	if err := conn.PublishVote(ctx, misconfigured, encoded); err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, errors.New("no rejection was received"))
 	defer cancel()
 	for {
-		reply, err := conn.AskReceipts(ctx, misconfigured, bus.ReceiptsRequest{Statements: []attest.Digest{stolen.Statement()}})
+		reply, err := conn.AskReceipts(ctx, misconfigured, bus.ReceiptsRequest{Statements: []attest.Digest{encoded.Statement()}})
 		if err != nil {
 			return "", err
 		}
