@@ -19,9 +19,9 @@ import (
 )
 
 // sendAlteredVotes is one of the demo's attacks, each of which returns the reason for which
-// it was refused. It copies the digest of the files that the rebuilder alpha built into the
-// votes of beta and gamma, without signing them again, and sends all three votes to the
-// signer.
+// it was refused. It takes the votes on stampedName, the release on which the rebuilders
+// disagree. It copies the digest of the files that the rebuilder alpha built into the votes
+// of beta and gamma, without signing them again, and sends all three votes to the signer.
 func (d *demo) sendAlteredVotes(ctx context.Context) (string, error) {
 	stolen, err := d.steal(d.findRelease(stampedName))
 	if err != nil {

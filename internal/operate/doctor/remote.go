@@ -20,8 +20,8 @@ type connector = func(context.Context) (*bus.Conn, error)
 
 // queryRemote returns findings about the bus and a coordinator. It connects as a local
 // rebuilder, signer or monitor if it finds the seed file (the private key for the bus) of
-// one. Otherwise it uses connectAsUser, which connects with the user's settings, and
-// returns nil if that is nil.
+// one. Otherwise it uses connectAsUser, which connects with the user's settings. If
+// connectAsUser is nil, there are then no findings.
 func (in installation) queryRemote(ctx context.Context, connectAsUser connector) []health.Finding {
 	for _, kind := range []string{rebuilder, signer, monitor} {
 		p, here := in.find(kind)

@@ -140,8 +140,7 @@ func (a *Answers) copyFromSuite(p *policy.Policy) error {
 	a.Name = p.Log.Origin
 	a.setOperator(policyedit.OperatorIn(p, a.Name))
 	a.Suite = s.Name
-	// For a signer, the answer Git matters only because it selects a key that can sign rpm
-	// headers.
+	// A signer needs the answer Git because it selects a key that can sign rpm headers.
 	a.Git = s.RPMHeaders
 	for _, x := range s.Indexes {
 		if len(s.IndexCertificates(x.Name)) > 0 {

@@ -79,6 +79,7 @@ func (s *Set) readNPM(t *text) error {
 	case version < 1 || version > 4:
 		return Place{t.name, 1}.refuse("lockfileVersion is not 1, 2, 3 or 4; run npm install --package-lock-only --lockfile-version 3")
 	case version == 4: // Version 4 adds patches, which are files of the tree and need no download.
+		// checkRules3 fails if the release uses version 2 of reprosign's build rules.
 		if err := s.checkRules3(Place{t.name, 1}, "lockfileVersion 4"); err != nil {
 			return err
 		}

@@ -130,7 +130,7 @@ func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 		return page, badRequest("The direction must be Ascending or Descending.")
 	}
 	sort := q.Get("sort")
-	// With equal values, the records are sorted by ID alone.
+	// By default all records have the same value, so they are sorted by ID alone.
 	value := func(*T) string { return "" }
 	if sort != "" && sort != "id" {
 		var ok bool
