@@ -45,7 +45,7 @@ type queueStore interface {
 	//
 	// The caller must open the request. If it has not done so after the duration fresh,
 	// [Store.Unopened] returns the request.
-	Dequeue(ctx context.Context, fresh time.Duration, choose func(backlog.State) (backlog.Head, bool)) (*Submission, error)
+	Dequeue(ctx context.Context, gracePeriod time.Duration, choose func(backlog.State) (backlog.Head, bool)) (*Submission, error)
 	// UrgentFor returns up to [bus.MaxWorking] urgent releases that rebuilder has neither
 	// answered nor begun to build, in the order in which they became urgent.
 	UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error)

@@ -215,12 +215,12 @@ func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatab
 // database's own files database, the refusal is harmless, and it returns the database's
 // status. Otherwise it returns refusal or another error.
 func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index, refusal error) (*bus.IndexStatus, error) {
-	next, err := q.filesRequest(ctx, files)
+	filesRequest, err := q.filesRequest(ctx, files)
 	if err != nil {
 		return nil, err
 	}
 	var status *bus.IndexStatus
-	for _, r := range []*indexRequest{next, q} {
+	for _, r := range []*indexRequest{filesRequest, q} {
 		if status, err = r.status(ctx); err != nil {
 			return nil, err
 		}
@@ -229,7 +229,7 @@ func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index,
 		}
 	}
 	// This is refused unless the files database is the last signed file.
-	if _, err := next.decide(ctx, false); err != nil {
+	if _, err := filesRequest.decide(ctx, false); err != nil {
 		return nil, err
 	}
 	return status, nil
@@ -249,21 +249,21 @@ func (q *indexRequest) filesRequest(ctx context.Context, files *Index) (*indexRe
 // written. Call it after q's database is signed. If the files database is unreadable or
 // refused, it warns and removes the old signatures.
 func (q *indexRequest) signFilesDatabase(ctx context.Context, files *filesDatabase) ([]string, error) {
-	refused := files.unreadable
+	refusal := files.unreadable
 	if files.index != nil {
 		next, err := q.filesRequest(ctx, files.index)
 		if err != nil {
 			return nil, err
 		}
 		// An earlier signature is sufficient, because the packages are the same.
-		_, refused = next.resume(ctx)
-		if refused == nil {
+		_, refusal = next.resume(ctx)
+		if refusal == nil {
 			return next.writeSignatures(ctx, filesKind)
 		}
-		if !errors.Is(refused, ErrRefused) {
-			return nil, refused
+		if !errors.Is(refusal, ErrRefused) {
+			return nil, refusal
 		}
 	}
-	q.Progress.Warnf("the database is signed, but %s is not, so pacman -Fy will fail: %v", files.path, refused)
+	q.Progress.Warnf("the database is signed, but %s is not, so pacman -Fy will fail: %v", files.path, refusal)
 	return nil, files.removeSignatures()
 }

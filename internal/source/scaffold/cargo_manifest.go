@@ -81,8 +81,8 @@ func (c *crate) requires() []string {
 	add := func(dependencies map[string]any, onlyWithVersion bool) {
 		for name, value := range dependencies {
 			table, isTable := value.(map[string]any)
-			if renamed, _ := table["package"].(string); !onlyWithVersion || !isTable || table["version"] != nil {
-				names = append(names, cmp.Or(renamed, name))
+			if realName, _ := table["package"].(string); !onlyWithVersion || !isTable || table["version"] != nil {
+				names = append(names, cmp.Or(realName, name))
 			}
 		}
 	}
@@ -115,21 +115,21 @@ func (c *crate) programs(t *tree) []string {
 
 // programsExcept returns the programs that the manifest declares or cargo finds by itself, apart from the packed programs.
 func (c *crate) programsExcept(t *tree, packed []string) []string {
-	names := map[string]string{} // by the paths of their main files
-	names[path.Join(c.dir, "src/main.rs")] = c.Package.Name
+	discovered := map[string]string{} // by the paths of their main files
+	discovered[path.Join(c.dir, "src/main.rs")] = c.Package.Name
 	for _, file := range t.list(path.Join(c.dir, "src/bin"), "*") {
 		name, isFile := strings.CutSuffix(path.Base(file), ".rs")
 		if !isFile {
 			file += "/main.rs"
 		}
-		names[file] = name
+		discovered[file] = name
 	}
 	var all []string
 	for _, bin := range c.Bin {
-		delete(names, path.Join(c.dir, bin.Path))
+		delete(discovered, path.Join(c.dir, bin.Path))
 		all = append(all, bin.Name)
 	}
-	for file, name := range names {
+	for file, name := range discovered {
 		if t.has(file) {
 			all = append(all, name)
 		}
