@@ -43,7 +43,7 @@ type queueStore interface {
 	// withdrawn or paused meanwhile. Calls from all replicas are serialized, and each sees
 	// the earlier removals as load, so that no room is used twice.
 	//
-	// The caller must open the request. If it has not done so after the duration fresh,
+	// The caller must open the request. If it has not done so within gracePeriod,
 	// [Store.Unopened] returns the request.
 	Dequeue(ctx context.Context, gracePeriod time.Duration, choose func(backlog.State) (backlog.Head, bool)) (*Submission, error)
 	// UrgentFor returns up to [bus.MaxWorking] urgent releases that rebuilder has neither

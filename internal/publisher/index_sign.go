@@ -153,6 +153,8 @@ func (c *Client) requestFor(ctx context.Context, writer *evidencedir.Writer, x *
 		return nil, nil, err
 	}
 	q.evidenceWriter = writer
+	// The evidence of the published index shows whether a restore from backup has lost that
+	// index.
 	c.warnIfLost(ctx, x.format.EvidencePath(x.path))
 	next, err := q.renewIfNeeded(ctx)
 	if err == nil && next != q {
@@ -190,6 +192,7 @@ func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatab
 	if err := q.checkReadable(ctx); err != nil {
 		return q.resultOfRefusal(ctx, err), err
 	}
+	// Repair the file modes of the packages' evidence while waiting for the signer.
 	var repairing sync.WaitGroup
 	repairing.Go(q.repairEvidenceAhead)
 	status, err := decide(files)
@@ -210,15 +213,16 @@ func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatab
 	return result, err
 }
 
-// checkOnlyFilesFollowed handles the error refusal, with which the coordinators reject a
-// signed database that is no longer the last signed file. If the last signed file is the
-// database's own files database, the refusal is harmless, and it returns the database's
-// status. Otherwise it returns refusal or another error.
+// checkOnlyFilesFollowed handles refusal, the error with which the coordinators reject a
+// signed pacman database because another file was signed after it. That is harmless if the
+// last signed file is the database's own files database, files. It then returns the
+// database's status. Otherwise it returns refusal or another error.
 func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index, refusal error) (*bus.IndexStatus, error) {
 	filesRequest, err := q.filesRequest(ctx, files)
 	if err != nil {
 		return nil, err
 	}
+	// Both must be signed already. q comes last, so that status is q's afterward.
 	var status *bus.IndexStatus
 	for _, r := range []*indexRequest{filesRequest, q} {
 		if status, err = r.status(ctx); err != nil {

@@ -15,8 +15,8 @@ import (
 
 // debianRootScript builds a Debian source package in a build environment, as Debian's
 // builders do. A build environment is a root directory with the packages that the recipe
-// lists. dpkg-buildpackage itself reports any dependencies that it lacks. The option
-// --sanitize-env exists only since Debian 11.
+// lists. dpkg-buildpackage itself reports any dependencies that the environment lacks. The
+// option --sanitize-env exists only since Debian 11.
 //
 // The arguments are the .dsc, the output and evidence directories, the directory to unpack
 // into, a changelog entry to prepend, and options for dpkg-buildpackage. The unpack

@@ -102,9 +102,12 @@ func goModulesEnvironment(site *Site) map[string]string {
 	}
 }
 
-// goPrograms builds each of $programs, given as NAME:DIRECTORY, for each of $platforms, given as GOOS/GOARCH.
+// goPrograms builds each of $programs, given as NAME:DIRECTORY, for each of $platforms,
+// given as GOOS/GOARCH.
 //
-// Without git, go would silently leave the commit out of a program. The default of GOARM depends on the machine that builds.
+// It first checks that git is installed, because go would otherwise silently leave the
+// commit out of a program. It sets GOARM, because the default depends on the machine that
+// builds.
 const goPrograms = `set -e
 git --version
 go version

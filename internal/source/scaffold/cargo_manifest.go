@@ -81,6 +81,8 @@ func (c *crate) requires() []string {
 	add := func(dependencies map[string]any, onlyWithVersion bool) {
 		for name, value := range dependencies {
 			table, isTable := value.(map[string]any)
+			// The key package gives the real name of a renamed dependency. A value that is
+			// not a table is a version.
 			if realName, _ := table["package"].(string); !onlyWithVersion || !isTable || table["version"] != nil {
 				names = append(names, cmp.Or(realName, name))
 			}
@@ -113,9 +115,10 @@ func (c *crate) programs(t *tree) []string {
 	return names
 }
 
-// programsExcept returns the programs that the manifest declares or cargo finds by itself, apart from the packed programs.
+// programsExcept returns the sorted names of the programs that the manifest declares or
+// that cargo finds by itself, without those in packed.
 func (c *crate) programsExcept(t *tree, packed []string) []string {
-	discovered := map[string]string{} // by the paths of their main files
+	discovered := map[string]string{} // the programs that cargo may find by itself, by the paths of their main files
 	discovered[path.Join(c.dir, "src/main.rs")] = c.Package.Name
 	for _, file := range t.list(path.Join(c.dir, "src/bin"), "*") {
 		name, isFile := strings.CutSuffix(path.Base(file), ".rs")
@@ -152,7 +155,7 @@ func readCrates(t *tree) ([]*crate, error) {
 		return nil, fmt.Errorf("Cargo.toml: %w", err)
 	}
 	patterns := top.Workspace.Members
-	if strings.Contains(text, "[workspace") { // its dependencies in the tree are members too
+	if strings.Contains(text, "[workspace") { // A workspace's path dependencies are members too.
 		for _, m := range cratePath.FindAllStringSubmatch(text, -1) {
 			patterns = append(patterns, m[1])
 		}
