@@ -123,8 +123,8 @@ type buildTracker struct {
 // cutoffTime returns when a build for j is canceled. It allows for the remaining attempts,
 // in which the build may continue.
 func (a *Agent) cutoffTime(j *job) time.Time {
-	further := max(j.suite.Retries+1-j.opening.Attempt, 0)
-	return buildDeadline(j.opening).Add(time.Duration(further) * j.suite.Deadline.Duration())
+	attemptsLeft := max(j.suite.Retries+1-j.opening.Attempt, 0)
+	return buildDeadline(j.opening).Add(time.Duration(attemptsLeft) * j.suite.Deadline.Duration())
 }
 
 // poll requests the status of the current attempt, moves on to the next attempt if it has
@@ -169,23 +169,23 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 	if !begun.Before(a.cutoffTime(j)) {
 		return backend.Report{}, false, errNoTime
 	}
-	build, cancel := context.WithCancelCause(ctx)
+	buildCtx, cancel := context.WithCancelCause(ctx)
 	c := &buildTracker{Agent: a, built: j, current: j}
 	c.cutoffTimer = time.AfterFunc(time.Until(a.cutoffTime(j)), func() { cancel(deadlineCause(j.opening, time.Since(begun))) })
 	var watch sync.WaitGroup
 	watch.Go(func() {
-		for retry.Sleep(build, retry.Jitter(a.statusPause)) == nil {
-			if err := c.poll(build); err != nil {
+		for retry.Sleep(buildCtx, retry.Jitter(a.statusPause)) == nil {
+			if err := c.poll(buildCtx); err != nil {
 				a.Log.InfoContext(ctx, "cutting the build off", slog.Any("release", j.id), slog.Any("reason", err))
 				cancel(errEnded)
 			}
 		}
 	})
-	report := a.build(build, j)
+	report := a.build(buildCtx, j)
 	cancel(nil)
 	watch.Wait()
 	c.cutoffTimer.Stop()
-	if cause := context.Cause(build); report.Outcome != attest.Built && isBlameless(cause) {
+	if cause := context.Cause(buildCtx); report.Outcome != attest.Built && isBlameless(cause) {
 		return report, false, cause
 	}
 	outlived = c.builtHasEnded || a.ended(context.WithoutCancel(ctx), j.id)

@@ -106,9 +106,9 @@ const withoutRestoreAdvice = "publish from a current copy of the repository, suc
 
 // adviseUnrestorable adds advice to err, the reason why the last signed index cannot be
 // restored. withoutIndex is the advice to use if the directory has no index of its own.
-func (b *base) adviseUnrestorable(err error, withoutIndex string) error {
+func (b *base) adviseUnrestorable(err error, adviceIfNoIndex string) error {
 	if !osfile.Exists(b.path) {
-		return failure.Advise(err, "%s", withoutIndex)
+		return failure.Advise(err, "%s", adviceIfNoIndex)
 	}
 	if b.isWrongPlace {
 		return adviseRightPlace(err, b.request.Remote)
