@@ -23,9 +23,11 @@ const (
 	statusTimeout = 3 * time.Second
 )
 
-// The reasons why a task ends without a statement. A release is one attempt at a
-// publisher's request. If it expires, the coordinator may open the next attempt, which can
-// use the build of an earlier one.
+// The reasons why a task ends without a statement (a vote or a report of a failure). A
+// release is one attempt at a publisher's request. If it expires, the coordinator may open
+// the next attempt, which can use the build of an earlier one. errNoTime means that the
+// build could not start before the cutoff, or had run for less than half of the attempt's
+// time.
 var (
 	errEnded    = errors.New("the release was withdrawn or has expired")
 	errNoTime   = errors.New("the release's deadline came before the build had had its time")
@@ -59,9 +61,9 @@ func (a *Agent) status(ctx context.Context, release attest.Digest) *bus.ReleaseS
 	return reply.Release
 }
 
-// hasEnded reports whether a release was withdrawn or has expired. These states are final,
-// and no statement counts in them. It returns false if s is nil, so that a failed status
-// request does not cost a vote.
+// hasEnded reports whether a release was withdrawn or has expired. The release never leaves
+// these states, and no statement counts in them. It returns false if s is nil, so that a
+// failed status request does not cost a vote.
 func hasEnded(s *bus.ReleaseStatus) bool {
 	return s != nil && (s.State == "withdrawn" || s.State == "expired")
 }
@@ -160,10 +162,10 @@ func (c *buildTracker) poll(ctx context.Context) error {
 	return nil
 }
 
-// buildUnlessEnded builds j, and cancels the build when it learns that no attempt at j's
-// request can use it, or at the cutoff time. The error is errEnded or errNoTime if no
-// statement should be made about the build. Otherwise outlived reports whether j's release
-// is known to have ended during the build.
+// buildUnlessEnded builds j. It cancels the build at the cutoff time, or when it learns
+// that no attempt at j's request can use the build. The error is errEnded or errNoTime if
+// no statement should be made about the build. Otherwise outlived reports whether j's
+// release is known to have ended during the build.
 func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report, outlived bool, _ error) {
 	begun := time.Now()
 	if !begun.Before(a.cutoffTime(j)) {
@@ -229,7 +231,7 @@ func (a *Agent) dropReport(ctx context.Context, release attest.Digest) bool {
 	}
 	request := task.Request.Digest()
 	if !a.reserveRequest(request, release) {
-		return true // the next round drops the report, unless its task has done so
+		return true // the request is busy; the next round drops the report if it is still there
 	}
 	defer a.freeRequest(request)
 	return a.drop(ctx, release, errEnded) == nil

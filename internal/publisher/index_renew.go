@@ -45,7 +45,8 @@ func (c *Client) whyOutdated(bundle *evidence.IndexBundle, n IndexName, format *
 		if err != nil {
 			return "its evidence is damaged"
 		}
-		// If the certificate has been extended since, the new evidence will show that.
+		// The certificate may have been extended since. The evidence of the renewed index
+		// will then show that.
 		if end, ends := certificate.Expires(); ends && !time.Now().Before(end) {
 			return fmt.Sprintf("certificate %s in its evidence has expired", certificate.Fingerprint())
 		}
@@ -81,9 +82,9 @@ func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 	}
 }
 
-// warnIfLost warns if a restore from backup has lost the published index whose evidence is
-// at path. The verdict on the next index then names the packages whose decisions were lost
-// too.
+// warnIfLost warns if the installation was restored from a backup, and its log no longer
+// has the published index whose evidence is at path. The signer's verdict on the next index
+// then names the packages whose decisions were lost too.
 func (c *Client) warnIfLost(ctx context.Context, path string) {
 	if name, isLost := c.isLost(ctx, path); isLost {
 		c.Progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+

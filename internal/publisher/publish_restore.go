@@ -53,7 +53,8 @@ func (p Publication) separateCopies() Publication {
 }
 
 // findRestorePoint takes the place of [base.check] in a restore. It calls
-// fetchRestorePoint, and refuses to adopt an index that [reviewRestores] has not reviewed.
+// fetchRestorePoint, and fails if it has downloaded a different index than the one that
+// [reviewRestores] examined.
 func (b *base) findRestorePoint(ctx context.Context) error {
 	if err := b.fetchRestorePoint(ctx); err != nil {
 		return err
@@ -87,8 +88,8 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		// Any failure leads to the download. It matters only for the advice whether the
-		// directory holds another repository.
+		// Any failure leads to the download. isWrongPlace, which means that the directory
+		// holds another repository, only affects the advice.
 		b.isWrongPlace = errors.Is(err, ErrWrongPlace)
 	}
 	if err := b.downloadLast(ctx, last); err != nil {
@@ -105,7 +106,7 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 const withoutRestoreAdvice = "publish from a current copy of the repository, such as the web server's copy, or publish all your packages into an empty directory"
 
 // adviseUnrestorable adds advice to err, the reason why the last signed index cannot be
-// restored. withoutIndex is the advice to use if the directory has no index of its own.
+// restored. It uses adviceIfNoIndex if the directory has no index of its own.
 func (b *base) adviseUnrestorable(err error, adviceIfNoIndex string) error {
 	if !osfile.Exists(b.path) {
 		return failure.Advise(err, "%s", adviceIfNoIndex)
@@ -147,7 +148,7 @@ func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
 // resetToLast resets the content of r's next index to that of the last signed index,
 // without the withdrawn packages.
 func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error {
-	r.Renew() // A new index also replaces signatures that are damaged.
+	r.Renew() // force a new index, which also replaces damaged signatures
 	if b.last != nil {
 		err := r.Adopt(b.last.content, b.listOpener(ctx, b.last))
 		if errors.Is(err, repository.ErrOtherTool) {

@@ -32,8 +32,8 @@ type Plan struct {
 	// Try identifies this way to build, so that [Catalog.Next] can plan another if this one
 	// does not reproduce the files. It is zero if the build has no alternatives.
 	Try Try
-	// Why tells the user which packages are installed and why, as in "the newest packages,
-	// because …". It may be empty.
+	// Why tells the user which packages the build environment has and why, as in "the
+	// newest packages, because …". It may be empty.
 	Why string
 
 	Client  fetch.Client // downloads the published files
@@ -140,9 +140,10 @@ type Build struct {
 // a guessed one.
 type Way string
 
-// The ways. RecordedWithoutTests is followed by Recorded. If the recorded environment is
-// unknown, the order is Usual, WithoutUpdates and WithTests. The state files of the import
-// command store these strings.
+// The ways. If a build does not reproduce the files, the next way is tried: Recorded
+// follows RecordedWithoutTests, and if the recorded environment is unknown, the order is
+// Usual, WithoutUpdates and WithTests. The state files of the import command store these
+// strings.
 const (
 	// RecordedWithoutTests installs what the .buildinfo lists. It skips the tests, which can take
 	// many times as long as the build.
