@@ -64,12 +64,12 @@ func Main(cmd *cobra.Command) int {
 	for _, advice := range failure.Advice(err) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "hint:", escapeControl(advice))
 	}
-	var wrong *UsageError
+	var usage *UsageError
 	var exit *ExitError
 	switch {
 	case ctx.Err() != nil:
 		return failure.Interrupted
-	case !hasBegun || errors.As(err, &wrong):
+	case !hasBegun || errors.As(err, &usage):
 		return failure.Usage
 	case errors.As(err, &exit):
 		return exit.Status
@@ -116,8 +116,8 @@ func NoArguments(cmd *cobra.Command, args []string) error {
 	if cmd.SuggestionsMinimumDistance == 0 {
 		cmd.SuggestionsMinimumDistance = 2 // cobra's own default, which it sets later
 	}
-	if like := cmd.SuggestionsFor(args[0]); len(like) > 0 {
-		return fmt.Errorf("%w; did you mean %s?", err, strings.Join(like, " or "))
+	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+		return fmt.Errorf("%w; did you mean %s?", err, strings.Join(suggestions, " or "))
 	}
 	return err
 }
@@ -136,7 +136,7 @@ func Require(cmd *cobra.Command, flags ...string) {
 // flags; see package config. With --print-config the command only prints the settings.
 func Command[S any](environ []string, name, short string, defaults S, run func(ctx context.Context, settings S) error) *cobra.Command {
 	var file string
-	var show bool
+	var printConfig bool
 	cmd := &cobra.Command{
 		Use:           name,
 		Short:         short,
@@ -145,7 +145,7 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 		SilenceErrors: true,
 	}
 	cmd.Flags().StringVar(&file, "config", "", "configuration file (TOML)")
-	cmd.Flags().BoolVar(&show, "print-config", false, "print the configuration in use, without secrets, and exit")
+	cmd.Flags().BoolVar(&printConfig, "print-config", false, "print the configuration in use, without secrets, and exit")
 	if err := config.Flags(cmd.Flags(), defaults); err != nil {
 		panic(err) // S is not a struct, which the first start reveals
 	}
@@ -155,7 +155,7 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 		if err != nil {
 			return &UsageError{err}
 		}
-		if show {
+		if printConfig {
 			text, err := config.Effective(settings)
 			if err != nil {
 				return err
