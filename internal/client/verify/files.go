@@ -29,8 +29,8 @@ type Options struct {
 
 // Files verifies the evidence at the path bundle, and then checks each file against it. It
 // returns one result per file, or a single result if the evidence does not verify.
-func Files(files []string, bundle string, trust evidence.Trust, o Options) []Result {
-	e, err := Open(bundle, trust)
+func Files(files []string, bundlePath string, trust evidence.Trust, o Options) []Result {
+	e, err := Open(bundlePath, trust)
 	if err != nil {
 		return []Result{unverified(adviseOnEvidence(err, "file"))}
 	}

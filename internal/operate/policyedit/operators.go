@@ -138,12 +138,12 @@ func majority(n int) int { return n/2 + 1 }
 // without it. A nonzero threshold is used as given. Otherwise the threshold becomes a
 // majority if it exceeds the number of admins, or if p is insecure and has at least three
 // admins.
-func tighten(p *policy.Policy, threshold int) {
+func tighten(p *policy.Policy, adminThreshold int) {
 	const enough = 3 // the fewest admins whose majority survives a lost key
 	if n := len(p.Admins.Keys); p.Admins.Threshold > n || p.Insecure && n >= enough {
 		p.Admins.Threshold = min(n, majority(n))
 	}
-	p.Admins.Threshold = cmp.Or(threshold, p.Admins.Threshold)
+	p.Admins.Threshold = cmp.Or(adminThreshold, p.Admins.Threshold)
 	secure := *p
 	secure.Insecure = false
 	if p.Insecure && secure.Check() == nil {

@@ -113,12 +113,12 @@ func WithoutRetired(findings []Finding, p *policy.Policy) []Finding {
 // automatically, so the warning begins no earlier than the last quarter of the lifetime.
 // Expiry is a [Problem] rather than [Stopped], because open connections outlast it, and
 // other servers have other certificates.
-func OfTLSCertificate(of Role, what string, c *x509.Certificate, now time.Time) Finding {
+func OfTLSCertificate(role Role, what string, c *x509.Certificate, now time.Time) Finding {
 	e := Expiry{
 		Topic: DatabaseCertificate, What: what, Ends: attest.At(c.NotAfter), Notice: min(Notice, c.NotAfter.Sub(c.NotBefore)/4), After: Problem,
 		Advice: "nobody can connect once it has expired; replace it, and reload PostgreSQL",
 	}
-	if of == RoleBus {
+	if role == RoleBus {
 		e.Topic = BusCertificate
 		e.Advice = "nobody can connect once it has expired; replace it (docs/operate/troubleshooting.md), on a single machine with `reprosign address ADDRESS`"
 	}
