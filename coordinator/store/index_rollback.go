@@ -11,10 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// PermitRollback stores the admins' permission r for an index to offer an earlier version
-// of a package again, and its log entry. d is the approval's digest, and under is the
-// policy that verified it. It returns [coordinator.ErrTooLate] if under is not the newest
-// policy, and otherwise [coordinator.ErrExists] if the approval is already stored.
+// PermitRollback stores r, the admins' permission for an index to offer an earlier version
+// of a package again, together with its log entry. d is the digest of the approval that
+// contains r, and under is the policy that verified it. It returns [coordinator.ErrTooLate]
+// if under is not the newest policy, and otherwise [coordinator.ErrExists] if the approval
+// is already stored.
 func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.Rollback, under *policy.Version, entry coordinator.Entry) error {
 	return w.tx(ctx, "permitting a rollback by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := lockNewestPolicy(ctx, tx, under.Serial); err != nil {

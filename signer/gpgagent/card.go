@@ -80,8 +80,9 @@ func (s *session) findCard(grip, serial string) error {
 	if inserted == serial {
 		return nil
 	}
-	// Since version 2.3, GnuPG uses any card that has the key. Unless the agent denies that
-	// the card has it, err is nil or a failure of the connection.
+	// Since version 2.3, GnuPG uses any card that has the key, so ask whether this card has
+	// it. Code 0 means that the agent reported no error: err is then nil, or a failure of
+	// the connection.
 	if _, err := s.command("SCD KEYINFO "+grip, nil); agentErrorIn(err).code == 0 {
 		return err
 	}

@@ -58,9 +58,11 @@ type Config struct {
 	// worker. It must be at least [MinRequestTimeout]. Zero means one minute.
 	RequestTimeout time.Duration
 
-	// Attempt, if not nil, is called before every request for a signature, including repeated requests. If it returns
-	// an error, the client does not send the request. The device may count an attempt that gets no answer, so a caller
-	// that compares the device's count with the log (docs/design/invariants.md, 11) records each attempt here.
+	// Attempt, if not nil, is called with the key's id before every request for a
+	// signature, including repeated requests. If it returns an error, the client does not
+	// send the request. The device may count an attempt that gets no answer, so a caller
+	// that compares the device's count with the log (invariant 11 in
+	// docs/design/invariants.md) records each attempt here.
 	Attempt func(id string) error
 
 	// Logger logs retries and refused credentials. If it is nil, nothing is logged.
@@ -70,8 +72,8 @@ type Config struct {
 // userPattern is the device's rule for user names.
 var userPattern = regexp.MustCompile(`^([a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}~)?[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
-// check returns the parsed URL of a valid configuration. Errors are key.ErrMisconfigured; they never repeat the URL,
-// which may hold a password by mistake.
+// check returns the parsed URL of a valid configuration. Errors wrap key.ErrMisconfigured.
+// They never repeat the URL, which may hold a password by mistake.
 func (c Config) check() (*url.URL, error) {
 	base, err := url.Parse(c.URL)
 	if err != nil || !hasOnlyHost(base) {

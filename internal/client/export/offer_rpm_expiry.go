@@ -17,8 +17,8 @@ const (
 	retiredKeyExtension = 25 // years from now to which the warning advises extending the key
 )
 
-// isUsedByDNF reports whether the newest policy has the key sign an rpm index, or packages
-// that such an index may list.
+// isUsedByDNF reports whether, under the newest policy, the key signs an rpm index or
+// packages that such an index may list.
 func (k *keys) isUsedByDNF(fingerprint string) bool {
 	_, found := keyhealth.FindDNFKey(&k.policy.Policy, fingerprint)
 	return found

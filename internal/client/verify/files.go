@@ -27,7 +27,7 @@ type Options struct {
 	Expected  Expected
 }
 
-// Files verifies the evidence at the path bundle, and then checks each file against it. It
+// Files verifies the evidence at bundlePath, and then checks each file against it. It
 // returns one result per file, or a single result if the evidence does not verify.
 func Files(files []string, bundlePath string, trust evidence.Trust, o Options) []Result {
 	e, err := Open(bundlePath, trust)

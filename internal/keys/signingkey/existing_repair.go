@@ -21,7 +21,8 @@ type RepairError struct {
 	Commands []string
 }
 
-// IsCommand reports whether a line of the error is one of its commands.
+// IsCommand reports whether line, a line of the error's text without its indentation, is
+// one of the commands.
 func (e *RepairError) IsCommand(line string) bool { return slices.Contains(e.Commands, line) }
 
 // Error implements error. Each command is an indented line.
@@ -34,15 +35,16 @@ func (e *RepairError) Error() string {
 // Unwrap returns why the key was refused.
 func (e *RepairError) Unwrap() error { return e.refusal }
 
-// withRepair adds advice to refusal, the error with which certificate was rejected, if it
-// has any to give. If gpg can repair the certificate, the result is a [*RepairError].
-// wanted is the fingerprint of the key that is to sign. If it is empty, the last key that
-// could sign is repaired.
+// withRepair adds advice to refusal, the error with which certificate was rejected, if
+// there is any advice to give. If gpg can repair the certificate, the result is a
+// [*RepairError]. wanted is the fingerprint of the key that is to sign. If it is empty, the
+// commands repair the last supported, unrevoked signing key.
 func withRepair(refusal error, certificate []byte, wanted string) error {
 	keys := openpgp.ListKeys(certificate)
 	if keys == nil {
 		return refusal
 	}
+	// keys[0] is the primary key.
 	if keys[0].Revoked || !keys[0].Supported {
 		return fmt.Errorf("%w\nThe primary key cannot be repaired. Run the command without this key, so that it creates one, and give users the new certificate", refusal)
 	}

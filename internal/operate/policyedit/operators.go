@@ -24,10 +24,12 @@ type Operators struct {
 	AddApprovers, ReplaceApprovers                  []string // public keys, or files that contain them
 	RemoveApprovers                                 []string // names
 	// Threshold is the number of operators that must agree, in every suite. If it is 0, a
-	// suite that required a simple majority still does, and so does a suite that is left
-	// with too few operators. WitnessQuorum works the same way for the witnesses.
+	// suite keeps its threshold, with two exceptions: a suite that required a simple
+	// majority, or that is left with fewer operators than its threshold, gets a simple
+	// majority of its new operators. WitnessQuorum works the same way for the witnesses.
 	Threshold, WitnessQuorum int
-	// AdminThreshold is the number of admins who must sign a policy, unless it is 0.
+	// AdminThreshold is the number of admins who must sign a policy. If it is 0, [tighten]
+	// chooses it.
 	AdminThreshold int
 	// LogOperator is the name of the log's operator. If it is empty and the first witness
 	// makes a name necessary, the name is derived from the log's origin.
@@ -135,7 +137,7 @@ func (o Operators) Apply(p *policy.Policy) error {
 func majority(n int) int { return n/2 + 1 }
 
 // tighten adjusts the admins' threshold, and then clears the insecure flag if p is valid
-// without it. A nonzero threshold is used as given. Otherwise the threshold becomes a
+// without it. A nonzero adminThreshold is used as given. Otherwise the threshold becomes a
 // majority if it exceeds the number of admins, or if p is insecure and has at least three
 // admins.
 func tighten(p *policy.Policy, adminThreshold int) {

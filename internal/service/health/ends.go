@@ -109,7 +109,7 @@ func WithoutRetired(findings []Finding, p *policy.Policy) []Finding {
 }
 
 // OfTLSCertificate returns a finding about the expiry of c, a TLS certificate of the bus
-// (if of is [RoleBus]) or of the database. Short-lived certificates are renewed
+// (if role is [RoleBus]) or of the database. Short-lived certificates are renewed
 // automatically, so the warning begins no earlier than the last quarter of the lifetime.
 // Expiry is a [Problem] rather than [Stopped], because open connections outlast it, and
 // other servers have other certificates.
