@@ -200,16 +200,16 @@ type deviceRecord struct {
 // total of signatures that they requested but never received, and logged is the log's
 // count. patience is how long the log may take to catch up.
 func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, now attest.Time, patience time.Duration) (Alarm, bool) {
-	attempts := unseen - d.Retries
-	if attempts < 0 { // the signer restarted, and its counter with it
-		attempts = unseen
+	newlyUnseen := unseen - d.Retries
+	if newlyUnseen < 0 { // the signer restarted, and its counter with it
+		newlyUnseen = unseen
 	}
 	before, least := d.Count, d.Least
 	d.Count = count
 	d.Retries = unseen
 	d.Looked = now
-	if attempts > 0 {
-		d.Explained += attempts
+	if newlyUnseen > 0 {
+		d.Explained += newlyUnseen
 		d.Needed = max(d.Needed, d.Explained) // the device may not have counted them yet
 	}
 	if count < before {

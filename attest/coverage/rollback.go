@@ -101,13 +101,13 @@ func (e *evaluation) findExposed(p *listedFile, r rank, chosen []*listedFile) *l
 	if !e.exemptionOfFile(p).active {
 		return nil
 	}
-	floor := e.newestOf(r.displaces).identity.version()
+	highestDisplaced := e.newestOf(r.displaces).identity.version()
 	for _, other := range chosen {
 		if !shareClients(other.identity.architecture(), p.identity.architecture()) || e.exemptionOfFile(other).active {
 			continue
 		}
 		version := other.identity.version()
-		if e.format.CompareVersions(version, p.identity.version()) >= 0 && e.format.CompareVersions(version, floor) < 0 {
+		if e.format.CompareVersions(version, p.identity.version()) >= 0 && e.format.CompareVersions(version, highestDisplaced) < 0 {
 			return other
 		}
 	}

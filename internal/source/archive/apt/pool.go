@@ -74,8 +74,8 @@ func poolOf(architecture string, packages map[string]*binary, others []*binary) 
 		if err != nil {
 			return nil, fmt.Errorf("package %s: %w", b, err)
 		}
-		for _, one := range provides {
-			p.providers[one[0].name] = append(p.providers[one[0].name], provider{b, one[0].version})
+		for _, provided := range provides {
+			p.providers[provided[0].name] = append(p.providers[provided[0].name], provider{b, provided[0].version})
 		}
 	}
 	return p, nil
@@ -214,8 +214,8 @@ func (p *pool) relationsOf(b *binary) (*relations, error) {
 		return nil, fmt.Errorf("package %s: %w", b, err)
 	}
 	known = &relations{needs: needs, conflicts: conflicts}
-	for _, one := range provides {
-		known.provides = append(known.provides, one[0].name)
+	for _, provided := range provides {
+		known.provides = append(known.provides, provided[0].name)
 	}
 	p.relations[b] = known
 	return known, nil
