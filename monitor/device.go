@@ -71,7 +71,7 @@ func (w *watch) reportUncounted(certificate string) {
 }
 
 // trackRestore records that a restore is in progress, and raises an alarm after
-// maxRestoreTime. It keeps the first start time that it saw, and no later than its own
+// maxRestoreTime. It keeps the first start time that it saw, capped at the monitor's own
 // clock, so that a signer cannot extend the wait by restarting the restore.
 func (w *watch) trackRestore(ctx context.Context, begun attest.Time) {
 	if w.state.Restoring.IsZero() {
@@ -120,7 +120,7 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 			slog.Int64("before", record.Count), slog.Int64("device", count))
 	}
 	if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {
-		w.recordAlarm(a, false) // an event, but not raiseOnce: the same numbers may recur
+		w.recordAlarm(a, false) // not raiseOnce, because the same numbers may recur
 	}
 	w.state.Device[certificate] = record
 	return nil

@@ -47,7 +47,8 @@ func (e *evaluation) isForbiddenReturn(p, earlier *listedFile, r rank, x exempti
 	if e.mustLeave(x) {
 		return true
 	}
-	// The file may return as the last version that clients got, or as an upgrade.
+	// The file may return if it was also removed without a replacement, or if it is higher
+	// than the version that clients were last offered.
 	return !e.wasRemoved(p) && r.noUpgrade
 }
 
@@ -117,10 +118,10 @@ func (e *evaluation) findExposed(p *listedFile, r rank, chosen []*listedFile) *l
 // recordDisplaced adds some of displaced, the files that give way to a lower version, to
 // the result's Removed list, so that later indexes can still find them in the log.
 //
-// [evaluation.recordDepartures] records a replaced file as barred, which is enough for most
-// files. It is not enough if no decision confirms the file's entry, because the log knows
-// the package of a barred file only from a decision. Nor is it enough for a file that was
-// barred before, because the log records only the first time.
+// [evaluation.recordDepartures] records a replaced file as barred from returning, which is
+// enough for most files. It is not enough if no decision confirms the file's entry, because
+// the log knows the package of a barred file only from a decision. Nor is it enough for a
+// file that was barred before, because the log records only the first time.
 func (e *evaluation) recordDisplaced(displaced []*listedFile) {
 	if e.q.Index.Rule == attest.IndexReport {
 		return // This rule ignores unknown versions, so it needs no records.

@@ -126,6 +126,7 @@ func (p *pool) install(names []string) error {
 // releases are used only where a dependency requires them.
 func (p *pool) forSource(source *binary) ([]*binary, error) {
 	s, err := p.base.with(source)
+	// Do not keep the dummy's relations in the cache.
 	delete(p.relations, source)
 	if err != nil {
 		// If a held-back version would help, retry in a pool that has it.
@@ -172,7 +173,7 @@ func (p *pool) satisfying(r relation) []*binary {
 			archive.TrueFirst(a.essential, b.essential),
 			archive.TrueFirst(a.protected, b.protected),
 			cmp.Compare(slices.Index(priorities, a.priority), slices.Index(priorities, b.priority)),
-			cmp.Compare(b.place, a.place), // apt's own tie-breaker
+			cmp.Compare(b.place, a.place), // later in its list first, which is apt's own tie-breaker
 			cmp.Compare(a.name, b.name),
 		)
 	})

@@ -23,8 +23,8 @@ var indexFormats = map[string]policy.IndexFormat{"deb": policy.IndexApt, "archli
 // empty if nfpm chooses the name.
 func (s scope) expectPackage(format, arch, file string) {
 	index, isListable := indexFormats[format]
-	// The preview compares each package with all others, so the charge against [MaxWork]
-	// grows with their number.
+	// The preview compares each package with all others, so the work that is counted toward
+	// [MaxWork] grows with their number.
 	if !isListable || !s.t.spend(maxText+len(s.t.expected)) {
 		return
 	}
@@ -55,8 +55,8 @@ func (t *translator) previewPublication(s scope) {
 	}
 }
 
-// relationSetting is a setting of nfpms that lists related packages, with the name of the
-// relation in a deb's control file and in an rpm.
+// relationSetting is a setting in GoReleaser's section nfpms that lists related packages,
+// with the name of the relation in a deb's control file and in an rpm.
 type relationSetting struct{ name, debField, rpmKind string }
 
 var relationSettings = []relationSetting{
@@ -92,8 +92,8 @@ func (s scope) warnOfUnreadableFields(n *node, format string) {
 	}
 }
 
-// check passes value, as this setting of a deb or an rpm, to package readable. faults make
-// reprosign publish reject the package, and doubts only cause a warning.
+// check validates value as this setting of a deb or an rpm. faults make reprosign publish
+// reject the package, and doubts only cause a warning.
 func (r relationSetting) check(format, value string) (faults, doubts []readable.Fault) {
 	if format == "deb" {
 		return readable.InControl(r.debField + ": " + value + "\n"), nil
@@ -112,7 +112,8 @@ var (
 	rpmComparisons = map[string]string{"": "", "<": "LT", "<=": "LE", "=": "EQ", ">=": "GE", ">": "GT"}
 )
 
-// rpmRelation divides value as nfpm does for an rpm. It returns false if nfpm itself refuses the operator.
+// rpmRelation splits value into name, operator and version, as nfpm does for an rpm. It
+// returns false if nfpm itself refuses the operator.
 func rpmRelation(value string) (_ rpmindex.Relation, ok bool) {
 	if strings.HasPrefix(value, "(") && strings.HasSuffix(value, ")") {
 		return rpmindex.Relation{Name: value}, true
