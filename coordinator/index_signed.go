@@ -34,8 +34,8 @@ func currentIndexes(ctx context.Context, store signedIndexStore, trust *policy.C
 		return nil, err
 	}
 	var current []currentIndex
-	for _, sealed := range decisions {
-		d, err := attest.ParseIndexDecision(sealed.Payload)
+	for _, envelope := range decisions {
+		d, err := attest.ParseIndexDecision(envelope.Payload)
 		if err != nil {
 			return nil, err
 		}
@@ -48,7 +48,7 @@ func currentIndexes(ctx context.Context, store signedIndexStore, trust *policy.C
 		if decidedUnder, known := trust.ByDigest(d.Policy); known {
 			rules = cmp.Or(indexRules(&decidedUnder.Policy, d), rules)
 		}
-		current = append(current, currentIndex{d, sealed.Digest(), rules})
+		current = append(current, currentIndex{d, envelope.Digest(), rules})
 	}
 	return current, nil
 }

@@ -50,8 +50,8 @@ func (k rpmKind) respell(r relation, architecture string) string {
 	// cases: the correction equals the original text, or it has a version and the tool
 	// seems to store whole texts as names. All tools store a rich dependency unchanged, so
 	// put the correction in parentheses in these cases.
-	mayLeaveVersions := text == r.name && (blanks.occursIn(text) || strings.HasPrefix(text, "("))
-	needsParentheses := spelling == text || mayLeaveVersions && blanks.occursIn(spelling)
+	mayStoreAsName := text == r.name && (blanks.occursIn(text) || strings.HasPrefix(text, "("))
+	needsParentheses := spelling == text || mayStoreAsName && blanks.occursIn(spelling)
 	if needsParentheses && !strings.HasPrefix(spelling, "(") {
 		spelling = "(" + spelling + ")"
 	}

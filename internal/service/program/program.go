@@ -137,8 +137,8 @@ func (p *Program) Measure(parts ...Measured) {
 func (p *Program) Run(ctx context.Context, work func(ctx context.Context, ready func()) error) error {
 	p.Log.InfoContext(ctx, "program started", slog.String("version", about.Version()), slog.Int("pid", os.Getpid()))
 	o := observe.Options{Listen: p.listen, Registry: p.registry, Live: []observe.Check{{Name: "work", Run: p.checkLive}}, Ready: p.ready, Findings: p.findings, Logger: p.Log}
-	return observe.Run(ctx, o, func(within context.Context, ready func()) error {
-		err := work(within, ready)
+	return observe.Run(ctx, o, func(workCtx context.Context, ready func()) error {
+		err := work(workCtx, ready)
 		if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 			return nil
 		}
