@@ -64,8 +64,8 @@ func missingPrograms(log io.Reader) ([]string, error) {
 	addedRelativePath := false // whether the previous line added a program with a relative path
 	lines := &lineWriter{line: func(line string) {
 		// A relative path is one of the project's own programs. If make dist stops for lack
-		// of it, the build command that --init generates builds the program and tries
-		// again, so nothing is missing.
+		// of it, the build command that reprosign build --init generates builds the program
+		// and tries again, so nothing is missing.
 		if addedRelativePath && makeStopped.MatchString(line) {
 			programs = programs[:len(programs)-1]
 		}
@@ -105,6 +105,8 @@ func (j *job) inspectLog(path string) ([]scaffold.Finding, error) {
 }
 
 func (j *job) adviceOnMissingProgram() string {
+	// list names the place where the source declares its build dependencies. j.plan is nil
+	// for a Debian source package.
 	list := "packages in " + project.FileName
 	if j.plan == nil {
 		list = "Build-Depends in debian/control"

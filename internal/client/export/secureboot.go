@@ -109,9 +109,10 @@ func (k *keys) downloadX509(ctx context.Context, o Options, fingerprint string) 
 	return k.importX509("the dashboard's answer", data)
 }
 
-// addSecureBoot adds each certificate that was found under its fingerprint, and the last
-// certificate that each suite lists also under the suite's name. New machines should enroll
-// that last certificate, because it remains when a key is replaced.
+// addSecureBoot adds the files of each certificate that was found, named after its
+// fingerprint. It adds the last certificate that each suite lists a second time, named
+// after the suite. New machines should enroll that last certificate, because it remains
+// when a key is replaced.
 func (k *keys) addSecureBoot(to *collection) {
 	add := func(name, fingerprint string) {
 		if c := k.boot[fingerprint]; c != nil {
@@ -143,7 +144,8 @@ const (
 	ownerGUID = "\x52\x6f\x0d\x7b\xc1\x93\x8a\x4e\xb6\xd4\x2f\x5a\x81\xc9\xe3\x07"
 )
 
-// signatureList returns an EFI_SIGNATURE_LIST with one certificate, for the variables db and dbx.
+// signatureList returns an EFI_SIGNATURE_LIST with one certificate, for the UEFI variables
+// db (allowed) and dbx (forbidden).
 func signatureList(der []byte) []byte {
 	const header = len(certX509GUID) + 3*4
 	entry := append([]byte(ownerGUID), der...)

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// NextDate returns the date for the next index, in whole seconds. It is now, unless that is
-// less than a second after the last index's date or its past modification time; then it is
-// one second after the later of the two.
+// NextDate returns the date for the next index, in whole seconds. It is the latest of three
+// times: now, one second after the last index's date, and one second after the last index's
+// modification time, unless that lies in the future.
 //
 // The files of an index get its date as their modification time. HTTP compares times in
 // whole seconds, so a server would report "not modified" if two indexes had the same
@@ -44,9 +44,10 @@ func (r *Repository) FollowDateOf(content []byte) {
 	}
 }
 
-// touch sets the modification times below the directory next to the date of the new index.
-// It uses at least one second after the modification time of the published index, so that
-// clients see the change even if a wrong clock has put that time into the future.
+// touch sets the modification time of the files in next, the directory of the new index, to
+// that index's date. The time is at least one second after the modification time of the
+// published index, so that clients see the change even if a wrong clock has put that time
+// into the future.
 func (r *Repository) touch(next string) error {
 	at := r.change.Date
 	last, err := os.Stat(r.Current())

@@ -26,7 +26,7 @@ func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []att
 	known.Learn(u.notices, u.chain)
 	withdrawn := map[attest.Digest]repoevidence.Withdrawn{}
 	for _, file := range files {
-		// With "", the withdrawal of any publisher counts.
+		// The empty publisher name means that the withdrawal of any publisher counts.
 		withdrawal, found := known.Withdrawal(file, "")
 		if found {
 			withdrawn[file] = withdrawal

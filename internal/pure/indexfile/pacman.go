@@ -27,9 +27,10 @@ const (
 	tarMagic = 257
 )
 
-// renewDatabase appends a block of zeros to the tar archive. It recompresses a compressed
-// database with gzip, whatever the original method was, because pacman and repo-add detect
-// the method from the content.
+// renewDatabase returns a database with the same packages in different bytes, for
+// [Index.Renewed], by appending a block of zeros to the tar archive. It recompresses a
+// compressed database with gzip, whatever the original method was, because pacman and
+// repo-add detect the method from the content.
 func renewDatabase(x *Index) ([]byte, error) {
 	// UnpackDatabase has no size limit, so Read must first check the limits.
 	ignore := func(repoindex.Entry) error { return nil }

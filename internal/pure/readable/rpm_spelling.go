@@ -36,9 +36,9 @@ var (
 	looseConnective    = regexp.MustCompile(`\A(?i) ?(\|\|?|&&) ?|\A (and|or|if|unless|else|with|without) `)
 )
 
-// respell suggests a correction for r, a dependency that is written in the wrong syntax.
-// For example, Debian's "a (>> 1.0)" becomes "a > 1.0". It returns a dependency that has
-// the probable meaning of r and passes [rpmKind.check], or "" if it finds none.
+// respell suggests a correction for r, an rpm dependency that is written in the wrong
+// syntax. For example, Debian's "a (>> 1.0)" becomes "a > 1.0". It returns a dependency
+// that has the probable meaning of r and passes [rpmKind.check], or "" if it finds none.
 // architecture is the package's architecture.
 func (k rpmKind) respell(r relation, architecture string) string {
 	text := r.rpmText()
@@ -71,8 +71,9 @@ func splitSpelling(spelling string) relation {
 	return relation{name, operator, version}
 }
 
-// translate rewrites a list of dependencies with alternatives as one dependency. It returns "" if text is
-// no such list, or if the kind has no way to join its items.
+// translate rewrites text, a list of dependencies with alternatives, as one rpm dependency.
+// It returns "" if text is no such list, or if it has several items and k has no operator
+// to join them.
 func (k rpmKind) translate(text, architecture string) string {
 	text = squeezeBlanks(text)
 	if strings.HasPrefix(text, "(") {

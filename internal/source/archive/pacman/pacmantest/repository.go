@@ -69,7 +69,7 @@ type File struct {
 	tar.Header
 
 	Content string
-	From    string // path of a file that has the content
+	From    string // path of a file that has the content; the caller must then set Size
 }
 
 // Text returns a regular file with the given content.
