@@ -11,7 +11,7 @@ import (
 )
 
 func (a *app) retryCommand() *cobra.Command {
-	var w submitFlags
+	var flags submitFlags
 	cmd := &cobra.Command{
 		Use:   "retry RELEASE",
 		Short: "Retry a release that was not signed",
@@ -27,7 +27,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			if err != nil {
 				return fmt.Errorf("release id: %w", err)
 			}
-			c, err := a.publisherFor(&w)
+			c, err := a.publisherFor(&flags)
 			if err != nil {
 				return err
 			}
@@ -45,10 +45,10 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			if err != nil {
 				return err
 			}
-			return a.followSubmitted(ctx, c, publisher.Batch{Releases: []publisher.Submitted{s}}, w)
+			return a.followSubmitted(ctx, c, publisher.Batch{Releases: []publisher.Submitted{s}}, flags)
 		}),
 	}
-	w.define(cmd)
+	flags.define(cmd)
 	a.sourceCheckFlag(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd

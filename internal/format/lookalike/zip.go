@@ -34,8 +34,8 @@ func endsLikeZip(r io.ReaderAt, size int64) bool {
 // wherever it is.
 func (s *search) checkZip(l layer) error {
 	uncompressedEntry := ""
-	err := l(func(small *bufio.Reader) error {
-		r := bufio.NewReaderSize(small, maxZipEntry)
+	err := l(func(content *bufio.Reader) error {
+		r := bufio.NewReaderSize(content, maxZipEntry)
 		for {
 			h, err := nextZipHeader(r)
 			if err != nil {
@@ -93,14 +93,14 @@ func nextZipHeader(r *bufio.Reader) ([]byte, error) {
 // zipNames returns the names that a parser might use for the local header h: its name, any
 // Unicode path in its extra fields, and these with slashes for backslashes.
 func zipNames(h []byte) []string {
-	const unicodePath, beforeName = 0x7075, 5
+	const unicodePath, nameOffset = 0x7075, 5
 	end := zipHeader + int(binary.LittleEndian.Uint16(h[26:]))
 	names := []string{cString(h[zipHeader:end])}
 	// Each extra field has a 2-byte id, a 2-byte length, and data.
 	for extra := h[end:]; len(extra) >= 4; {
 		data := extra[4:min(len(extra), 4+int(binary.LittleEndian.Uint16(extra[2:])))]
-		if binary.LittleEndian.Uint16(extra) == unicodePath && len(data) > beforeName {
-			names = append(names, cString(data[beforeName:]))
+		if binary.LittleEndian.Uint16(extra) == unicodePath && len(data) > nameOffset {
+			names = append(names, cString(data[nameOffset:]))
 		}
 		extra = extra[4+len(data):]
 	}
