@@ -15,8 +15,9 @@ import (
 // [Suspect] are reported.
 const dissentWindow = 7 * 24 * time.Hour
 
-// LateDissent is a logged or signed release for which rebuilders voted for other files without
-// stopping it: either after its votes were closed, or earlier and within the suite's max_dissent.
+// LateDissent is a logged or signed release for which some rebuilders voted for other
+// files, without stopping it. They voted either after the votes were closed, or earlier and
+// within the suite's max_dissent.
 type LateDissent struct {
 	Release      attest.Digest
 	Source       string
@@ -27,8 +28,8 @@ type LateDissent struct {
 
 // LateDissentReader reads the dissent on decided releases.
 type LateDissentReader interface {
-	// LateDissent returns up to limit releases whose dissent is no older than within,
-	// newest dissent first. count includes the releases beyond limit.
+	// LateDissent returns up to limit releases whose dissent is no older than the duration
+	// within, newest dissent first. count includes the releases beyond limit.
 	LateDissent(ctx context.Context, within time.Duration, limit int) (newest []LateDissent, count int, err error)
 }
 

@@ -58,7 +58,7 @@ type ComplaintStore interface {
 // reason.
 //
 // The complaint may accuse this coordinator. A coordinator that drops it is detected,
-// because the agent checks that the complaint appears in the log.
+// because the rebuilder checks that the complaint appears in the log.
 func (c *Coordinator) Complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {
 	stored, err := c.complain(ctx, rebuilder, q)
 	if err != nil {

@@ -62,6 +62,7 @@ directory.`,
   reprosign build hello_1.2.dsc --compare hello_1.2_amd64.deb
   reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy-2.json --out dist`,
 		Args: func(cmd *cobra.Command, args []string) error {
+			// After --compare dist/*, the shell passes all but the first file as arguments.
 			if len(o.Compare) > 0 {
 				args, _ = splitCompared(args)
 			}

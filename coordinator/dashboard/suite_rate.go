@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// results lists the results that the newest version of a package can have.
+// results lists the results that the newest version of a package can have. "Equal" means
+// that enough operators built the same files.
 var results = []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultFailed, coordinator.ResultWaiting}
 
 // ratings lists the categories in which the reproducibility rate counts the newest version
@@ -43,7 +44,7 @@ type SuiteShare struct {
 	Insecure bool   `json:"insecure"` // the policy of some of these results is marked as insecure
 
 	Signed int `json:"signed"` // the packages in Equal that are signed
-	Ended  int `json:"ended"`  // all that are not waiting
+	Ended  int `json:"ended"`  // the packages that are not waiting
 	Open   int `json:"open"`   // the same as Waiting
 
 	// These three divide the packages in Equal and Differs by whether two builds agree.
@@ -85,7 +86,7 @@ type ResultCount struct {
 // Look returns how the result is shown.
 func (c ResultCount) Look() any { return lookOfResult(c.Result) }
 
-// Results returns the counts by rating.
+// Results returns the number of packages for each of [ratings], in that order.
 func (s SuiteShare) Results() []ResultCount {
 	var all []ResultCount
 	for i, n := range []int{s.Reproduced, s.NotReproduced, s.Failed, s.Waiting, s.BuiltOnce} {

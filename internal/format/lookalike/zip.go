@@ -12,7 +12,9 @@ import (
 )
 
 const (
-	zipMagic  = "PK\x03\x04"
+	zipMagic = "PK\x03\x04"
+	// zipHeader is the size of the fixed part of a local file header, which begins with
+	// zipMagic.
 	zipHeader = 30
 	// maxZipEntry limits the header and compressed data of a member that could be a
 	// database entry, in bytes.
@@ -23,15 +25,15 @@ const (
 // record. libarchive, with which pacman reads databases, finds an archive by that record,
 // so anything may precede the archive, such as a program.
 func endsLikeZip(r io.ReaderAt, size int64) bool {
-	const tail = 1<<16 + 22 // with the longest comment
+	const tail = 1<<16 + 22 // the end record with the longest comment
 	found, _ := contains(io.NewSectionReader(r, max(0, size-tail), tail), "PK\x05\x06")
 	return found
 }
 
 // checkZip rejects a zip archive that pacman could use as a repository database, because
-// the signature of such a file would also sign an index. libarchive takes names from the
-// local file headers, not from the central directory, so every local header is checked,
-// wherever it is.
+// the signature of such a file would also sign an index. l is a file's content, possibly
+// decompressed. libarchive takes names from the local file headers, not from the central
+// directory, so every local header is checked, wherever it is.
 func (s *search) checkZip(l layer) error {
 	uncompressedEntry := ""
 	err := l(func(content *bufio.Reader) error {
@@ -86,13 +88,15 @@ func nextZipHeader(r *bufio.Reader) ([]byte, error) {
 		if err == nil || ignoreEOF(err) != nil {
 			return h, err
 		}
-		_, _ = r.Discard(len(zipMagic)) // no header, but a shorter one may follow
+		_, _ = r.Discard(len(zipMagic)) // the header is cut off, but a shorter one may follow
 	}
 }
 
 // zipNames returns the names that a parser might use for the local header h: its name, any
 // Unicode path in its extra fields, and these with slashes for backslashes.
 func zipNames(h []byte) []string {
+	// 0x7075 is the id of the Unicode path field, in which a version and a CRC precede the
+	// name.
 	const unicodePath, nameOffset = 0x7075, 5
 	end := zipHeader + int(binary.LittleEndian.Uint16(h[26:]))
 	names := []string{cString(h[zipHeader:end])}

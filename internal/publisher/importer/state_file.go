@@ -109,7 +109,8 @@ func (sf *stateFile) write(line string) error {
 }
 
 // addFaulty records that sources could not be requested. It leaves an empty file empty, so
-// that the next run is still the first for [Options.Changed].
+// that the next run still counts as the first one, which [Options.Changed] treats
+// specially.
 func (sf *stateFile) addFaulty(sources []source) error {
 	if len(sf.seen) == 0 {
 		return nil
@@ -168,8 +169,8 @@ func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 }
 
 // addPart records the build b while other builds of s may still follow. It records nothing
-// if the archives' indexes list no build of s, because [stateFile.has] would then mistake
-// one build for all.
+// if s.builds() is empty, as when the archives do not list its packages, because
+// [stateFile.has] would then mistake one build for all.
 func (sf *stateFile) addPart(s source, b archive.Packages) error {
 	if len(s.builds()) == 0 {
 		return nil
