@@ -55,8 +55,8 @@ func (a *auditor) learn(fact translog.Fact) error {
 	if err := a.follower.Learn(fact); err != nil {
 		return err
 	}
-	if on, made := signaturesOf(&fact); made.Count > 0 {
-		a.learnStolen(on)
+	if decided, made := signaturesOf(&fact); made.Count > 0 {
+		a.learnStolen(decided)
 		a.signed[made.Certificate] += int64(made.Count)
 	}
 	a.learnExemption(&fact)
@@ -91,41 +91,41 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 		return a.examineApproved(index, fact)
 	}
 	cause := fmt.Sprintf("entry %d", index)
-	about := func(kind Kind, release attest.Digest, format string, args ...any) []Alarm {
+	alarmOnEntry := func(kind Kind, release attest.Digest, format string, args ...any) []Alarm {
 		return []Alarm{alarm(kind, cause, format, args...).withEntry(index, release)}
 	}
 	if fact.Problem == "" {
-		return slices.Concat(a.examineIndex(index, fact), a.examineSpellings(index, fact.Decision), a.announce(fact, about))
+		return slices.Concat(a.examineIndex(index, fact), a.examineSpellings(index, fact.Decision), a.announce(fact, alarmOnEntry))
 	}
 	switch {
 	case a.lostRace(fact):
 		// Two signers decided about one index concurrently, which is no fault.
 		return nil
 	case fact.Decision != nil && a.reusesName(fact.Decision):
-		return about(NameTwice, fact.Decision.Release, "log entry %d: decision about %s: %s", index, a.describeRelease(fact.Decision.Release), fact.Problem)
+		return alarmOnEntry(NameTwice, fact.Decision.Release, "log entry %d: decision about %s: %s", index, a.describeRelease(fact.Decision.Release), fact.Problem)
 	case fact.Decision != nil:
-		return about(LoneDecision, fact.Decision.Release, "log entry %d: %s", index, fact.Problem)
+		return alarmOnEntry(LoneDecision, fact.Decision.Release, "log entry %d: %s", index, fact.Problem)
 	case fact.Record != nil && fact.Record.Contradicts:
-		return about(TwoPolicies, attest.Digest{}, "log entry %d: %s", index, fact.Problem)
+		return alarmOnEntry(TwoPolicies, attest.Digest{}, "log entry %d: %s", index, fact.Problem)
 	}
-	return about(ForeignEntry, attest.Digest{}, "log entry %d: %s: %s", index, fact.Kind, fact.Problem)
+	return alarmOnEntry(ForeignEntry, attest.Digest{}, "log entry %d: %s: %s", index, fact.Kind, fact.Problem)
 }
 
 // announce returns the alarms for a valid entry that still deserves attention: a late
 // decision, an equivocation or a new policy. about creates an alarm for that entry.
-func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, string, ...any) []Alarm) []Alarm {
+func (a *auditor) announce(fact *translog.Fact, alarmOnEntry func(Kind, attest.Digest, string, ...any) []Alarm) []Alarm {
 	switch fact.Kind {
 	case translog.KindDecision, translog.KindIndexDecision:
 		if fact.Late == "" {
 			return nil
 		}
 		if d := fact.Decision; d != nil {
-			return about(LateDecision, d.Release, "the decision about %s was logged after %s", a.describeRelease(d.Release), fact.Late)
+			return alarmOnEntry(LateDecision, d.Release, "the decision about %s was logged after %s", a.describeRelease(d.Release), fact.Late)
 		}
-		return about(LateDecision, attest.Digest{}, "the decision about an index at log entry %d was logged after %s", a.follower.Size(), fact.Late)
+		return alarmOnEntry(LateDecision, attest.Digest{}, "the decision about an index at log entry %d was logged after %s", a.follower.Size(), fact.Late)
 	case translog.KindEquivocation:
 		r := fact.Record
-		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s%s", r.By, a.describeRelease(r.Release), a.twinsHint(r))
+		return alarmOnEntry(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s%s", r.By, a.describeRelease(r.Release), a.twinsHint(r))
 	case translog.KindPolicy:
 		p, err := policy.Parse(fact.Record.Policy.Payload)
 		if err != nil || a.follower.Size() == 0 {
@@ -133,13 +133,13 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 		}
 		var alarms []Alarm
 		if p.Serial > a.follower.Chain().Newest().Serial { // no announcement if this policy or a later one is pinned
-			alarms = about(NewPolicy, attest.Digest{}, "policy %d, %s, is in force", p.Serial, fact.Record.Policy.Digest())
+			alarms = alarmOnEntry(NewPolicy, attest.Digest{}, "policy %d, %s, is in force", p.Serial, fact.Record.Policy.Digest())
 		}
 		if ways := loosenedIndexRules(a.follower.Policies(), &p); len(ways) > 0 {
-			alarms = append(alarms, about(LooserIndex, attest.Digest{}, "policy %d permits more: %s", p.Serial, strings.Join(ways, "; "))...)
+			alarms = append(alarms, alarmOnEntry(LooserIndex, attest.Digest{}, "policy %d permits more: %s", p.Serial, strings.Join(ways, "; "))...)
 		}
 		if reused := repurposed(a.follower.Policies(), &p); len(reused) > 0 {
-			alarms = append(alarms, about(Repurposed, attest.Digest{}, "policy %d moves certificates between approved and reproduced files: %s",
+			alarms = append(alarms, alarmOnEntry(Repurposed, attest.Digest{}, "policy %d moves certificates between approved and reproduced files: %s",
 				p.Serial, strings.Join(reused, ", "))...)
 		}
 		return alarms

@@ -23,7 +23,7 @@ import (
 
 func (a *app) logSwitchCommand() *cobra.Command {
 	var before, next, output string
-	var c logkey.Change
+	var change logkey.Change
 	cmd := &cobra.Command{
 		Use:   "switch URL --policy FILE --next FILE --dir DIR",
 		Short: "Submit the policy of log rotate or log end, and record the change",
@@ -48,7 +48,7 @@ enough of them have cosigned.`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			var err error
-			if c.Policies, err = logkey.ReadPolicies(before, next); err != nil {
+			if change.Policies, err = logkey.ReadPolicies(before, next); err != nil {
 				return err
 			}
 			log, err := monitor.Open(args[0])
@@ -56,34 +56,34 @@ enough of them have cosigned.`,
 				return failure.New(failure.Usage, err)
 			}
 			defer a.display.Activity("")
-			c.Connect, c.Report = a.connect, func(kind logkey.Kind, what string) { a.printSwitchProgress(kind, what, output) }
-			err = logkey.Switch(ctx, log, c)
+			change.Connect, change.Report = a.connect, func(kind logkey.Kind, what string) { a.printSwitchProgress(kind, what, output) }
+			err = logkey.Switch(ctx, log, change)
 			if errors.Is(err, logkey.ErrSameKey) {
 				return failure.Advise(err, "use reprosign submit --policy %s", next)
 			}
 			if err != nil {
 				return err
 			}
-			if c.DryRun {
+			if change.DryRun {
 				return a.withResult(output, func() (any, error) {
-					return a.reportDryRun(c.Policies.Oldest(), c.Policies.Newest()), nil
+					return a.reportDryRun(change.Policies.Oldest(), change.Policies.Newest()), nil
 				})
 			}
-			a.hintAfterSwitch(c, next)
-			if newest := c.Policies.Newest(); output == "json" {
-				return a.PrintJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), c.Dir})
+			a.hintAfterSwitch(change, next)
+			if newest := change.Policies.Newest(); output == "json" {
+				return a.PrintJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), change.Dir})
 			}
 			return nil
 		}),
 	}
 	cmd.Flags().StringVar(&before, "policy", "", "the signed policy that is in force")
 	cmd.Flags().StringVar(&next, "next", "", "the signed policy that changes the log")
-	cmd.Flags().StringVar(&c.Dir, "dir", "", "directory for the record; created if it does not exist")
-	cmd.Flags().StringArrayVar(&c.LastSeen, "last", nil, "file with the last checkpoint of the old key, or address of a witness, if the database was lost; may be given several times")
-	cmd.Flags().BoolVar(&c.Wait, "wait", false, "wait until all decided releases are signed")
-	cmd.Flags().BoolVar(&c.AtOnce, "at-once", false, "do not check for decided releases without signatures, which are then lost")
-	dryRunFlag(cmd, &c.DryRun)
-	durationFlag(cmd, &c.Timeout, "timeout", time.Hour, "how long to wait in total; 0 checks once")
+	cmd.Flags().StringVar(&change.Dir, "dir", "", "directory for the record; created if it does not exist")
+	cmd.Flags().StringArrayVar(&change.LastSeen, "last", nil, "file with the last checkpoint of the old key, or address of a witness, if the database was lost; may be given several times")
+	cmd.Flags().BoolVar(&change.Wait, "wait", false, "wait until all decided releases are signed")
+	cmd.Flags().BoolVar(&change.AtOnce, "at-once", false, "do not check for decided releases without signatures, which are then lost")
+	dryRunFlag(cmd, &change.DryRun)
+	durationFlag(cmd, &change.Timeout, "timeout", time.Hour, "how long to wait in total; 0 checks once")
 	cmd.MarkFlagsMutuallyExclusive("wait", "at-once")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, busSettings...)

@@ -58,8 +58,8 @@ func checkRateLimit(resp *http.Response) error {
 // shareLimit stores w's pause for the other replicas if result is a [rateLimitError].
 func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 	limit, limited := errors.AsType[*rateLimitError](result)
-	store, shared := s.store.(optional.PaceStore)
-	if !limited || !shared {
+	store, canShare := s.store.(optional.PaceStore)
+	if !limited || !canShare {
 		return
 	}
 	if err := store.PauseWitness(ctx, w.key.String(), time.Until(limit.until)); err != nil {
@@ -70,20 +70,20 @@ func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 // applySharedPauses loads the rate limits that the replicas have stored, and applies them
 // to the given witnesses. It returns how many of these witnesses have no stored limit.
 func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int, error) {
-	store, shared := s.store.(optional.PaceStore)
-	if !shared {
+	store, canShare := s.store.(optional.PaceStore)
+	if !canShare {
 		return len(all), nil
 	}
 	pauses, err := store.WitnessPauses(ctx)
-	n := 0
+	unpaused := 0
 	for _, w := range all {
 		if left, paused := pauses[w.key.String()]; paused {
 			w.pauseUntil(time.Now().Add(left))
 		} else {
-			n++
+			unpaused++
 		}
 	}
-	return n, err
+	return unpaused, err
 }
 
 // recentFailure returns the error of the last round if the policy has a checkpoint interval
@@ -103,8 +103,8 @@ func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 	if err := s.recentFailure(r); err != nil || r.interval == 0 {
 		return err
 	}
-	store, shared := s.store.(optional.PaceStore)
-	if !shared {
+	store, canShare := s.store.(optional.PaceStore)
+	if !canShare {
 		return errors.New("the policy has a checkpoint_interval, which this store cannot keep")
 	}
 	wait, err := store.BeginWitnessRound(ctx, r.interval)

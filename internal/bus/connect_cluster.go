@@ -35,18 +35,18 @@ func (c *Conn) leaveIsolated() {
 		gracePeriod = electionTime
 	}
 	switches := 0
-	for since := time.Now(); c.pause(pingPause); {
+	for graceStart := time.Now(); c.pause(pingPause); {
 		switch {
 		// Without a connection or another server in a cluster, there is nothing to switch.
 		case !c.Connected() || c.nc.ConnectedClusterName() == "" || len(c.nc.Servers()) == 1:
-			since = time.Now()
+			graceStart = time.Now()
 		case !isolated():
-			since = time.Now()
+			graceStart = time.Now()
 			switches = 0
-		case time.Since(since) > retry.Backoff(gracePeriod, maxSwitchInterval, switches) && c.Connected():
+		case time.Since(graceStart) > retry.Backoff(gracePeriod, maxSwitchInterval, switches) && c.Connected():
 			c.log.Warn("nats server reaches no majority or no coordinator, trying the next", slog.String("url", c.nc.ConnectedUrl()))
 			_ = c.nc.ForceReconnect() // fails only if the connection is closed
-			since = time.Now()
+			graceStart = time.Now()
 			switches++
 		}
 	}

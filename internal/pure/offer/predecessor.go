@@ -51,11 +51,11 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 // findBest returns the highest file that slot would list, given the publications undone so
 // far, or nil. It ignores the files that had left when the slot was last discontinued.
 func (c *choice) findBest(slot Slot) *Span {
-	ended := c.findLastDiscontinuation(slot)
+	discontinuedAt := c.findLastDiscontinuation(slot)
 	newestFirst := c.spansIn(slot)
 	slices.SortFunc(newestFirst, func(a, b Span) int { return c.compareSpans(b, a) })
 	for _, s := range newestFirst {
-		if s.End() > ended && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot) {
+		if s.End() > discontinuedAt && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot) {
 			return &s
 		}
 	}
