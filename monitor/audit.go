@@ -18,11 +18,14 @@ import (
 // means and whether it is valid. The follower also keeps the state that results from the
 // facts so far, such as the policy in force and the decided file names.
 type auditor struct {
-	log         *Log
-	trust       evidence.Trust
-	follower    *translog.Follower
-	signed      map[string]int64            // number of logged signatures, by certificate
-	signedUnder map[subject]*policy.Version // by decision, a later policy with stolen keys that was in force when signatures were logged
+	log      *Log
+	trust    evidence.Trust
+	follower *translog.Follower
+	signed   map[string]int64 // number of logged signatures, by certificate
+	// signedUnder holds, by decision, the policy that was in force when its signatures were
+	// logged. It has an entry only if that policy declares keys stolen and is newer than
+	// the decision's own.
+	signedUnder map[subject]*policy.Version
 
 	exemptions []exemption
 	complaints []complaint // queued until takeComplaints is called
@@ -81,8 +84,8 @@ func (a *auditor) haltAlarm(err error) (Alarm, bool) {
 	return Alarm{}, false
 }
 
-// examine returns the alarms and announcements for the entry at index. It must be called
-// before learn applies fact.
+// examine returns the alarms for the entry at index, including those that only announce a
+// valid entry. It must be called before learn applies fact.
 func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 	if _, made := signaturesOf(fact); made.Count > 0 {
 		return a.examineSignatures(index, fact)
@@ -112,7 +115,8 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 }
 
 // announce returns the alarms for a valid entry that still deserves attention: a late
-// decision, an equivocation or a new policy. about creates an alarm for that entry.
+// decision, an equivocation (two different votes of one operator) or a new policy.
+// alarmOnEntry creates an alarm for that entry.
 func (a *auditor) announce(fact *translog.Fact, alarmOnEntry func(Kind, attest.Digest, string, ...any) []Alarm) []Alarm {
 	switch fact.Kind {
 	case translog.KindDecision, translog.KindIndexDecision:

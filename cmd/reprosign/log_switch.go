@@ -165,8 +165,8 @@ over the lost withdrawals and file names that it can find.`,
 // key. It is [logkey.Rotate] or [logkey.End].
 type nextLogPolicy func(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error)
 
-// nextLogPolicyCommand completes cmd, which has only its help texts, to a command that
-// writes the policy that change returns.
+// nextLogPolicyCommand turns cmd, which has only its help texts, into a command that writes
+// the policy that change returns.
 func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cobra.Command {
 	var file, verifierKey, out, output string
 	var force bool

@@ -86,8 +86,8 @@ func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int,
 	return unpaused, err
 }
 
-// recentFailure returns the error of the last round if the policy has a checkpoint interval
-// and it is too early to retry. Otherwise it returns nil.
+// recentFailure returns the error of the last round of requests to the witnesses, if r has
+// a checkpoint interval and it is too early to retry. Otherwise it returns nil.
 func (s *Sequencer) recentFailure(r rule) error {
 	if r.interval > 0 && time.Since(s.lastRoundEnd) < r.interval+headStart {
 		return s.failure
@@ -115,7 +115,7 @@ func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 		return cmp.Or[error](s.failure, &earlyError{r.interval, wait})
 	}
 	// Another replica may have run the last round. Assume that the witnesses cosigned its
-	// checkpoint, which saves a request to learn their size.
+	// checkpoint, which saves asking each witness which tree size it last cosigned.
 	last, _, err := s.store.Checkpoint(ctx)
 	if err != nil && !errors.Is(err, coordinator.ErrNotFound) {
 		return err

@@ -8,10 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// applyApprovals updates the installed packages in byName from approved files, which people
-// have approved for signing without a rebuild. Only signed and withdrawn files count. A
-// file matches a package by the name, version and architecture in its file name, and
-// replaces the package's status unless that has higher precedence.
+// applyApprovals updates the installed packages in byName from files, which people have
+// approved for signing without a rebuild. Only signed and withdrawn files count. A file
+// matches a package by the name, version and architecture in its file name, and replaces
+// the package's status unless that comes later in [precedence].
 //
 // files is sorted newest first. It is applied in reverse, so that newer approvals overwrite
 // older ones.

@@ -115,7 +115,8 @@ func (s *Search) AddSignatures(signatures openpgp.Revocations, source string) {
 // Keys returns the fingerprints of all keys that were added, sorted.
 func (s *Search) Keys() []string { return slices.Sorted(maps.Keys(s.certificates)) }
 
-// Revocations returns the revocations of the certificates that sign with these keys.
+// Revocations returns the verified revocations of the certificates whose signing keys have
+// the given fingerprints.
 func (s *Search) Revocations(fingerprints []string) (all []Revocation) {
 	for _, fingerprint := range slices.Compact(slices.Sorted(slices.Values(fingerprints))) {
 		if c := s.certificate(fingerprint); c != nil {
