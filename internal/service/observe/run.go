@@ -50,23 +50,23 @@ type Options struct {
 // HTTP server, for which it takes at most ten seconds.
 func Run(ctx context.Context, o Options, work func(ctx context.Context, ready func()) error) error {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	h := &checks{live: o.Live, ready: o.Ready, findings: o.Findings}
-	stopHTTP, err := serve(ctx, o, h)
+	probes := &checks{live: o.Live, ready: o.Ready, findings: o.Findings}
+	stopHTTP, err := serve(ctx, o, probes)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var background sync.WaitGroup
-	background.Go(func() { pingWatchdog(ctx, o, h) })
+	background.Go(func() { pingWatchdog(ctx, o, probes) })
 	background.Go(func() {
 		<-ctx.Done()
-		h.setPhase(stopping)
+		probes.setPhase(stopping)
 		notify(o.Logger, daemon.SdNotifyStopping)
 	})
 	err = work(ctx, func() {
 		// Only once, and not if it is stopping already.
-		if h.phase.CompareAndSwap(int32(starting), int32(running)) {
+		if probes.phase.CompareAndSwap(int32(starting), int32(running)) {
 			notify(o.Logger, daemon.SdNotifyReady)
 		}
 	})
@@ -77,7 +77,7 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 
 // serve starts the HTTP server for metrics and health checks, and returns a function that
 // stops it. The server keeps running after ctx ends, until stop is called.
-func serve(ctx context.Context, o Options, h *checks) (stop func() error, err error) {
+func serve(ctx context.Context, o Options, probes *checks) (stop func() error, err error) {
 	if o.Listen == "" {
 		return func() error { return nil }, nil
 	}
@@ -87,7 +87,7 @@ func serve(ctx context.Context, o Options, h *checks) (stop func() error, err er
 		return nil, fmt.Errorf("serving metrics and health: %w", err)
 	}
 	server := &http.Server{
-		Handler:           h.handler(o.Registry),
+		Handler:           probes.handler(o.Registry),
 		ReadHeaderTimeout: headerTimeout,
 		WriteTimeout:      responseTimeout,
 		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelWarn),
@@ -110,7 +110,7 @@ func serve(ctx context.Context, o Options, h *checks) (stop func() error, err er
 
 // pingWatchdog notifies systemd's watchdog regularly while all liveness checks pass, until
 // ctx ends. Once the process is stopping, systemd applies TimeoutStopSec instead.
-func pingWatchdog(ctx context.Context, o Options, h *checks) {
+func pingWatchdog(ctx context.Context, o Options, probes *checks) {
 	// false leaves systemd's environment variables set, here and in notify.
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -123,7 +123,7 @@ func pingWatchdog(ctx context.Context, o Options, h *checks) {
 	defer ticker.Stop()
 	for {
 		alive := true
-		for _, r := range runChecks(ctx, h.live) {
+		for _, r := range runChecks(ctx, probes.live) {
 			if ctx.Err() != nil {
 				return // stopping, which also fails checks
 			}

@@ -50,7 +50,7 @@ func (t resolvedTag) isLightweight() bool { return t.tag != "" && t.tagObject ==
 
 // resolve looks up tag. If tag is empty, it uses the tag at HEAD and fails if there are
 // several. HEAD may have no tag only if untagged is true.
-func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (resolvedTag, error) {
+func (r *repository) resolve(ctx context.Context, tag string, allowUntagged bool) (resolvedTag, error) {
 	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", "refs/tags/" + tag}
 	var head string
 	if tag == "" {
@@ -79,7 +79,7 @@ func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (re
 		return resolvedTag{}, failure.Advise(failure.Usagef("HEAD of %q has several tags: %q", r.dir, names), "Name one of them, as in DIRECTORY@TAG.")
 	case len(names) == 0 && tag != "":
 		return resolvedTag{}, failure.Advise(failure.Usagef("the checkout %q has no tag %q", r.dir, tag), "git tag lists the tags, and git fetch --tags downloads them.")
-	case len(names) == 0 && untagged:
+	case len(names) == 0 && allowUntagged:
 		return resolvedTag{commit: head}, nil
 	case len(names) == 0:
 		return resolvedTag{}, failure.Advise(failure.Usagef("HEAD of %q has no tag", r.dir),
