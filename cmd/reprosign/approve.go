@@ -162,7 +162,7 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 		conn.RepeatUntil(deadline)
 		p, err = policyedit.Newest(ctx, conn, trust.Policy)
 	}
-	if errors.Is(err, bus.ErrNotAdded) { // A new admin signs the policy that adds them.
+	if errors.Is(err, bus.ErrNotAdded) { // expected for a new admin, who signs the policy that adds them
 		a.Notef("working offline, with policy %d of your trust file: the bus does not admit %s, which is normal until a policy adds it; "+
 			"if its keys have worked before, see docs/operate/lost-key.md", chain.Newest().Serial, a.settings.Name)
 		return chain.Newest(), false, nil

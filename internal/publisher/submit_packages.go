@@ -42,8 +42,8 @@ func AdviseFileName(err error) error {
 
 // checkClaimed checks the packages among claimed as reprosign build does, and returns the
 // number of warnings that it has sent. claimed holds the files of the publisher's own build
-// of q. checkClaimed refuses an rpm with a misspelled dependency, before that package uses
-// up its version, unless the file has been decided already.
+// of q. Unless the file has been decided already, checkClaimed refuses an rpm with a
+// misspelled dependency, so that the faulty package does not use up its version number.
 func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []string) (warnings int, _ error) {
 	for _, path := range claimed {
 		err := repository.CheckPackage(path)

@@ -65,7 +65,7 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 		notify(o.Logger, daemon.SdNotifyStopping)
 	})
 	err = work(ctx, func() {
-		// Only once, and not if it is stopping already.
+		// Notify only on the first call, and not if the process is already stopping.
 		if probes.phase.CompareAndSwap(int32(starting), int32(running)) {
 			notify(o.Logger, daemon.SdNotifyReady)
 		}
@@ -111,7 +111,7 @@ func serve(ctx context.Context, o Options, probes *checks) (stop func() error, e
 // pingWatchdog notifies systemd's watchdog regularly while all liveness checks pass, until
 // ctx ends. Once the process is stopping, systemd applies TimeoutStopSec instead.
 func pingWatchdog(ctx context.Context, o Options, probes *checks) {
-	// false leaves systemd's environment variables set, here and in notify.
+	// The argument false leaves systemd's environment variables set, here and in notify.
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		o.Logger.WarnContext(ctx, "invalid systemd watchdog interval", slog.Any("error", err))

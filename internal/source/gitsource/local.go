@@ -49,7 +49,7 @@ type resolvedTag struct{ commit, tag, tagObject string }
 func (t resolvedTag) isLightweight() bool { return t.tag != "" && t.tagObject == "" }
 
 // resolve looks up tag. If tag is empty, it uses the tag at HEAD and fails if there are
-// several. HEAD may have no tag only if untagged is true.
+// several. A HEAD without a tag is an error unless allowUntagged is true.
 func (r *repository) resolve(ctx context.Context, tag string, allowUntagged bool) (resolvedTag, error) {
 	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", "refs/tags/" + tag}
 	var head string
@@ -67,7 +67,8 @@ func (r *repository) resolve(ctx context.Context, tag string, allowUntagged bool
 	var names []string
 	var objectKind, id string
 	for line := range strings.Lines(list) {
-		// The pattern also matches the tags below TAG/.
+		// git's pattern refs/tags/TAG also matches longer names such as TAG/x, so compare
+		// the name.
 		if fields := strings.Fields(line); len(fields) == 3 && (tag == "" || fields[0] == tag) {
 			names = append(names, fields[0])
 			objectKind = fields[1]

@@ -30,8 +30,9 @@ type member interface {
 }
 
 // releasedTogether returns the main member of all, followed by the other members with the
-// same version, and warns in d of the rest. The main member is the best match for the tag's
-// version and then for the project's name. It reorders all, which must not be empty.
+// same version. It adds a warning about the rest to d. The main member is the best match
+// for the tag's version and then for the project's name. It reorders all, which must not be
+// empty.
 func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 	rank := func(m M) (points int) {
 		name, version := m.identity()
@@ -67,8 +68,9 @@ func isPlaceholder(version string) bool {
 }
 
 // checkNoMember returns an error if the project is a subdirectory that seems to be a member
-// of a workspace at the top. The template could not see the workspace's lock file or the
-// inherited settings.
+// of a workspace at the top of the repository. manifest and lock are file names, such as
+// Cargo.toml and Cargo.lock. A build file drafted for the subdirectory would miss the
+// workspace's lock file and the inherited settings.
 func (t *tree) checkNoMember(manifest, lock string) error {
 	if t.subdirectory == "" || !t.has(manifest) || t.has(lock) {
 		return nil
