@@ -20,9 +20,9 @@ var _ coordinator.WithdrawalStore = (*Writer)(nil)
 // It returns [coordinator.ErrTooLate] if policy is not the newest policy's serial, and
 // [coordinator.ErrNotFound] if a names an unknown withdrawal or item. If everything in a is
 // already lifted, see [renewLift].
-func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
+func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, policySerial uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "lifting withdrawals by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
+		if err := lockNewestPolicy(ctx, tx, policySerial); err != nil {
 			return err
 		}
 		// Count how many of the approval's digests are known, and how many are already
@@ -55,7 +55,7 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 			 WHERE id IN (SELECT a.release FROM withdrawn_files f JOIN artifacts a ON a.sha256 = f.sha256
 			               WHERE f.withdrawal = ANY($1) OR f.withdrawal IN (SELECT id FROM lost_items WHERE statement = ANY($1)))
 			 ORDER BY id FOR NO KEY UPDATE`, column(a.Digests))
-		holders, err := collect(rows, err, scanDigest)
+		affectedReleases, err := collect(rows, err, scanDigest)
 		if err != nil {
 			return err
 		}
@@ -75,11 +75,11 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 		exec(b, `
 			UPDATE signing_jobs j SET state = 'open', claimable_at = now(), finished_at = NULL
 			  FROM releases r
-			 WHERE r.id = j.release AND r.state = 'logged' AND j.state = 'cancelled' AND j.release = ANY($1)`, column(holders))
+			 WHERE r.id = j.release AND r.state = 'logged' AND j.state = 'cancelled' AND j.release = ANY($1)`, column(affectedReleases))
 		// Have the dashboard's results for these releases computed again. The trigger on
 		// lifted_withdrawals does that too, but misses the files of lost withdrawals.
-		exec(b, `INSERT INTO unranked SELECT unnest($1::bytea[])`, column(holders))
-		recordListChanges(b, holders)
+		exec(b, `INSERT INTO unranked SELECT unnest($1::bytea[])`, column(affectedReleases))
+		recordListChanges(b, affectedReleases)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}
@@ -91,12 +91,12 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 // policy is the newest policy's serial. No newer policy can be stored until the transaction
 // ends. This ensures that a statement by admins precedes, in the log, any policy that
 // replaces these admins.
-func lockNewestPolicy(ctx context.Context, tx pgx.Tx, policy uint64) error {
+func lockNewestPolicy(ctx context.Context, tx pgx.Tx, policySerial uint64) error {
 	if err := lockPolicies(ctx, tx); err != nil {
 		return err
 	}
 	newest, err := newestPolicy(ctx, tx)
-	if err == nil && newest != policy {
+	if err == nil && newest != policySerial {
 		return coordinator.ErrTooLate
 	}
 	return err

@@ -48,9 +48,9 @@ var haltReasons = map[string]error{
 // setHalted sets the halted gauge to 1 for each reason that err matches, and to 0 for the
 // others.
 func (m *metrics) setHalted(err error) {
-	for reason, is := range haltReasons {
+	for reason, reasonErr := range haltReasons {
 		value := 0.0
-		if errors.Is(err, is) {
+		if errors.Is(err, reasonErr) {
 			value = 1
 		}
 		m.halted.WithLabelValues(reason).Set(value)

@@ -73,10 +73,10 @@ func scopeOf(reason string) (s scope, err error) {
 
 // namedFiles returns the files that a digest stands for. These are either the files of a release,
 // or one file with the values that were derived from it.
-func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files affectedFiles, err error) {
-	attempts, err := attemptsAt(ctx, conn, named)
+func namedFiles(ctx context.Context, conn *bus.Conn, target attest.Digest) (files affectedFiles, err error) {
+	attempts, err := attemptsAt(ctx, conn, target)
 	if errors.Is(err, query.ErrUnknown) {
-		return fileWithDerived(ctx, conn, named)
+		return fileWithDerived(ctx, conn, target)
 	}
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files
 	if err := files.addAttempts(ctx, conn, attempts); err != nil {
 		return nil, err
 	}
-	err = files.addLostFilesOf(ctx, conn, named)
+	err = files.addLostFilesOf(ctx, conn, target)
 	return files, err
 }
 
@@ -240,11 +240,11 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 		}
 		// Verify that it was stored. Older coordinators accept such a withdrawal but drop
 		// it, because the withdrawal of the release already covers the file.
-		now, err := fetchWithdrawable(ctx, conn, query.Target{Digest: f.sha256})
+		current, err := fetchWithdrawable(ctx, conn, query.Target{Digest: f.sha256})
 		if err != nil {
 			return err
 		}
-		if fileWithdrawalAmong(now.Withdrawals) == nil {
+		if fileWithdrawalAmong(current.Withdrawals) == nil {
 			return failure.Advise(fmt.Errorf("the coordinator is too old to keep %s withdrawn by itself", f.title()),
 				"nothing is lifted; upgrade the signers and the coordinators, or lift the whole release")
 		}

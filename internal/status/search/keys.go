@@ -180,13 +180,13 @@ type voter struct {
 // amongVoters returns the involvement of the searched keys in the decision at log entry
 // entry. If any of them is among voters, it is redundant only if the other voters reach
 // threshold without keys that are declared stolen.
-func (k ByKeys) amongVoters(voters []voter, threshold int, entry int64) involvement {
+func (k ByKeys) amongVoters(voters []voter, threshold int, logIndex int64) involvement {
 	if !slices.ContainsFunc(voters, func(v voter) bool { return k.has(v.key) }) {
 		return none
 	}
 	others := map[string]bool{}
 	for _, v := range voters {
-		if _, stolen := k.Newest.StolenAt(v.key, entry); !stolen && !k.has(v.key) {
+		if _, stolen := k.Newest.StolenAt(v.key, logIndex); !stolen && !k.has(v.key) {
 			others[v.operator] = true
 		}
 	}
