@@ -12,12 +12,12 @@ import (
 
 var _ coordinator.WithdrawalStore = (*Writer)(nil)
 
-// Lift stores the admins' approval a and its log entry. The approval lifts, that is,
-// cancels, withdrawals or lost items. A lost item records a withdrawal or a decided file
-// name that was missing from a restored backup. d is the approval's digest. Lift reopens
-// the signing jobs of logged releases that the withdrawals had suspended.
+// Lift stores the admins' approval a, whose digest is d, and its log entry. The approval
+// lifts, that is, cancels, withdrawals or lost items. A lost item records a withdrawal or a
+// decided file name that was missing from a restored backup. Lift reopens the signing jobs
+// of logged releases that the withdrawals had suspended.
 //
-// It returns [coordinator.ErrTooLate] if policy is not the newest policy's serial, and
+// It returns [coordinator.ErrTooLate] if policySerial is not the newest policy's, and
 // [coordinator.ErrNotFound] if a names an unknown withdrawal or item. If everything in a is
 // already lifted, see [renewLift].
 func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, policySerial uint64, entry coordinator.Entry) error {
@@ -88,7 +88,7 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 }
 
 // lockNewestPolicy takes the policy lock, and returns [coordinator.ErrTooLate] unless
-// policy is the newest policy's serial. No newer policy can be stored until the transaction
+// policySerial is the newest policy's. No newer policy can be stored until the transaction
 // ends. This ensures that a statement by admins precedes, in the log, any policy that
 // replaces these admins.
 func lockNewestPolicy(ctx context.Context, tx pgx.Tx, policySerial uint64) error {

@@ -71,8 +71,8 @@ func scopeOf(reason string) (s scope, err error) {
 	return s, err
 }
 
-// namedFiles returns the files that a digest stands for. These are either the files of a release,
-// or one file with the values that were derived from it.
+// namedFiles returns the files that the digest target stands for. These are either the
+// files of a release, or one file with the values that were derived from it.
 func namedFiles(ctx context.Context, conn *bus.Conn, target attest.Digest) (files affectedFiles, err error) {
 	attempts, err := attemptsAt(ctx, conn, target)
 	if errors.Is(err, query.ErrUnknown) {
@@ -115,7 +115,9 @@ func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) 
 	return files, err
 }
 
-// withDerived returns the artifacts that belong to the same file as the artifact with a digest.
+// withDerived finds the artifact with the digest sha256, which may be a file or a derived
+// value, and returns that file with all its derived values. It returns nil if no artifact
+// has the digest.
 func withDerived(artifacts []bus.ArtifactStatus, sha256 attest.Digest) []bus.ArtifactStatus {
 	at := slices.IndexFunc(artifacts, func(a bus.ArtifactStatus) bool { return a.SHA256 == sha256 })
 	if at < 0 {
@@ -143,7 +145,8 @@ func effectOf(withdrawals []*attest.Envelope, covered, named affectedFiles) lift
 	for _, f := range covered {
 		remaining := slices.DeleteFunc(slices.Clone(f.Withdrawals), func(e *attest.Envelope) bool { return hasStatement(withdrawals, e) })
 		switch {
-		// Another release's withdrawal is not enough here: it may be a publisher's, or be lifted next.
+		// A file outside the scope needs a withdrawal of its own. That of another release
+		// is not enough: it may be a publisher's, or be lifted next.
 		case !named.has(f.sha256) && fileWithdrawalAmong(remaining) == nil:
 			effect.unnamed = append(effect.unnamed, f)
 		case len(remaining) > 0:
@@ -249,8 +252,9 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 				"nothing is lifted; upgrade the signers and the coordinators, or lift the whole release")
 		}
 	}
-	// A repeated command finds the files withdrawn already. Resubmit one such withdrawal,
-	// because the response reveals whether the signer obeys the withdrawals of files.
+	// If the command is repeated, the files have their withdrawals already, and are in
+	// e.covered. Resubmit one such withdrawal, because the response reveals whether the
+	// signer obeys the withdrawals of files.
 	for _, f := range e.covered {
 		if stored := fileWithdrawalAmong(f.Withdrawals); stored != nil && !hasStatement(lifted, stored) {
 			return submitFileWithdrawal(ctx, conn, stored)

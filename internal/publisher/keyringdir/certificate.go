@@ -119,8 +119,8 @@ func (c certificate) isRevokedBy(k *key, s *packet.Signature) bool {
 }
 
 // hasRevocation reports whether c has a valid copy of revocation where clients look for it,
-// directly after k. Clients do not apply a primary key's type of revocation to a subkey, so
-// that never counts.
+// directly after k. If k is a subkey, a revocation of the type for primary keys never
+// counts, because clients ignore it there.
 func (c certificate) hasRevocation(k *key, revocation *packet.Signature) bool {
 	if k.IsSubkey && revocation.SigType == packet.SigTypeKeyRevocation {
 		return false

@@ -71,9 +71,9 @@ func InspectDates(built fs.FS, name string, committed, finished time.Time) []Fin
 	return found
 }
 
-// stampsOf returns the time finished in common formats. It returns days if the commit is
-// more than two days older, minutes if it is from an earlier minute, and otherwise nothing,
-// because the commit's time would match too.
+// stampsOf formats finished in common layouts: as a date if the commit is more than two
+// days older, or else as a date with the minute if the commit is from an earlier minute.
+// Otherwise it returns nothing, because the commit's time would match too.
 func stampsOf(committed, finished time.Time) []string {
 	var layouts []string
 	switch age := finished.Sub(committed); {

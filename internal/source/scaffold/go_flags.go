@@ -13,13 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-// goReference matches a variable of make, a shell, a workflow, just or Task.
+// goReference matches a reference to a variable in make, a shell, a GitHub workflow, just
+// or Task, such as $(VERSION) or {{.VERSION}}. One of its three groups captures the name.
 const goReference = `\$?\{\{\s*(?:env)?\.?([\w.]+)\s*\}\}|\$[({](\w+)[)}]|\$(\w+)`
 
 var (
+	// goDefinition matches NAME = VALUE and NAME: VALUE. goPlain matches text that needs no
+	// quoting, and goStripped the flags that strip a program.
 	goVariable   = regexp.MustCompile(goReference)
 	goDefinition = regexp.MustCompile(`(?m)^[ \t]*(?:export |override )?(\w+)[ \t]*(?:[:?]*=|: )[ \t]*(.*)`)
-	// goSetter matches -X PACKAGE.NAME=VALUE.
+	// goSetter matches -X PACKAGE.NAME=VALUE, and captures these three parts.
 	goSetter = regexp.MustCompile(`-X[ =]+\\?["']?((?:[\w./~-]|\$?\{\{[^}\n]*\}\}|\$[({][^)}\n]*[)}]|\$)+)\.(\w+)=\\?["']?` +
 		`((?:\$?\{\{[^}\n]*\}\}|\$\([^)\n]*\)|` + "`[^`\n]*`" + `|[^\s"'\\])*)`)
 	goPlain    = regexp.MustCompile(`\A[\w./~+-]+\z`)
@@ -193,6 +196,7 @@ func goStamp(name, written, expanded string) string {
 	for _, s := range goStamps {
 		switch {
 		case !s.name.MatchString(name):
+		// The script strips the tag's v, or uses a bare number.
 		case s.value == "$REPROSIGN_TAG" && !strings.HasPrefix(expanded, "v") && goWithoutV.MatchString(expanded):
 			return "$REPROSIGN_VERSION"
 		case s.value == "$REPROSIGN_COMMIT" && (strings.Contains(expanded, "--short") || strings.Contains(expanded, "%h")):

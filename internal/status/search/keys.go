@@ -59,6 +59,7 @@ func (k ByKeys) Page(ctx context.Context, x ItemIndex, kind bus.ItemKind, after 
 			return nil, fmt.Errorf("%s %s: %w", r.Kind, r.ID.Short(), err)
 		}
 		if level != none {
+			// Holds tells the caller that the item remains valid without the searched keys.
 			r.Holds = level == redundant
 			found.List = append(found.List, r.Item)
 		}
@@ -177,9 +178,9 @@ type voter struct {
 	operator string
 }
 
-// amongVoters returns the involvement of the searched keys in the decision at log entry
-// entry. If any of them is among voters, it is redundant only if the other voters reach
-// threshold without keys that are declared stolen.
+// amongVoters returns the involvement of the searched keys in the decision at logIndex. If
+// any of them is among voters, it is redundant only if the other voters reach threshold
+// without keys that are declared stolen.
 func (k ByKeys) amongVoters(voters []voter, threshold int, logIndex int64) involvement {
 	if !slices.ContainsFunc(voters, func(v voter) bool { return k.has(v.key) }) {
 		return none
