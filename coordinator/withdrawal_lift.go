@@ -29,7 +29,7 @@ type WithdrawalStore interface {
 	// It returns [ErrTooLate] if a newer policy is stored, and [ErrNotFound] if a names an
 	// unknown withdrawal. It returns [ErrExists] if all are already lifted, unless a is a
 	// new approval that renews a lift from before the newest policy.
-	Lift(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
+	Lift(ctx context.Context, digest attest.Digest, approval attest.Approval, policy uint64, entry Entry) error
 	// Withdrawable returns what can be withdrawn or lifted for about, the digest of a file,
 	// a release or a withdrawal: the logged releases that contain the file (up to
 	// [bus.MaxHolders]), and the withdrawals in force (up to [attest.MaxApproved]). For the

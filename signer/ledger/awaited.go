@@ -38,9 +38,9 @@ type awaited struct {
 
 // loadAwaited loads l.awaited from awaited.json. If begun is false, the ledger's file did
 // not exist, and loadAwaited deletes awaited.json instead.
-func (l *Ledger) loadAwaited(begun bool) error {
+func (l *Ledger) loadAwaited(hasLedgerFile bool) error {
 	path := filepath.Join(l.directory, awaitedName)
-	if !begun {
+	if !hasLedgerFile {
 		return l.clearAwaited()
 	}
 	data, err := os.ReadFile(path)
