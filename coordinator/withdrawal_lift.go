@@ -23,12 +23,12 @@ type WithdrawalStore interface {
 	// [ErrExists] if a withdrawal in force already names the file. Otherwise it returns
 	// [ErrTooLate] if this same withdrawal was stored before and has been lifted.
 	WithdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope, entry Entry) error
-	// Lift stores the approval a, which lifts withdrawals, with its log entry. policy is
-	// the serial of the policy whose admins signed it.
+	// Lift stores approval, which lifts withdrawals, with its log entry. policy is the
+	// serial of the policy whose admins signed it.
 	//
-	// It returns [ErrTooLate] if a newer policy is stored, and [ErrNotFound] if a names an
-	// unknown withdrawal. It returns [ErrExists] if all are already lifted, unless a is a
-	// new approval that renews a lift from before the newest policy.
+	// It returns [ErrTooLate] if a newer policy is stored, and [ErrNotFound] if the
+	// approval names an unknown withdrawal. It returns [ErrExists] if all are already
+	// lifted, unless the approval is new and renews a lift from before the newest policy.
 	Lift(ctx context.Context, digest attest.Digest, approval attest.Approval, policy uint64, entry Entry) error
 	// Withdrawable returns what can be withdrawn or lifted for about, the digest of a file,
 	// a release or a withdrawal: the logged releases that contain the file (up to

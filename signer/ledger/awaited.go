@@ -36,8 +36,8 @@ type awaited struct {
 	reached translog.Checkpoint // Checkpoint, parsed
 }
 
-// loadAwaited loads l.awaited from awaited.json. If begun is false, the ledger's file did
-// not exist, and loadAwaited deletes awaited.json instead.
+// loadAwaited loads l.awaited from awaited.json. If the ledger's file did not exist
+// (hasLedgerFile is false), it deletes awaited.json instead.
 func (l *Ledger) loadAwaited(hasLedgerFile bool) error {
 	path := filepath.Join(l.directory, awaitedName)
 	if !hasLedgerFile {

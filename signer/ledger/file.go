@@ -28,8 +28,8 @@ const (
 	// oldestKeptForm is the oldest format that is not discarded outright. It differs from
 	// fileForm only in knowing fewer kinds of entries, and records the unknown kinds as
 	// [translog.KindForeign]. After the log was restored from a backup, such a file may be
-	// the only copy of some entries. So its format forces a new reading of the log only if
-	// it has a foreign entry.
+	// the only copy of some entries. So this format makes the ledger read the log again
+	// only if the file has an entry of that kind.
 	oldestKeptForm = 6
 )
 

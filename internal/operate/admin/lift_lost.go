@@ -13,14 +13,13 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// liftOfLostItem returns the lift of the lost item with the given ID, or nil if there is no
-// such item. The ID refers to the whole item, so the lift is not limited to some of its
-// files.
+// liftOfLostItem prepares a lift, the admins' approval that cancels a restriction, for the
+// lost item with the given ID. It returns nil if there is no such item. The ID refers to
+// the whole item, so the lift is not limited to some of its files.
 //
 // A lost item ([attest.Lost]) is a restriction whose log entry was lost in a restore from a
 // backup: a withdrawal, or a name that is bound to a file's content. The current log lists
-// these items so that they stay in force until the admins lift them, that is, sign an
-// approval that names them.
+// these items so that they stay in force until the admins lift them.
 func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Digest, reason string) (*lift, error) {
 	l := &lift{}
 	isLost, err := c.addLostItem(ctx, conn, l, id)
@@ -175,7 +174,8 @@ func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (affectedFiles,
 }
 
 // findEffect sets l.effect, which classifies the covered files by what the lift does to
-// them. A file does not count as freed if another lost withdrawal still covers it.
+// them. named are the files that the admin means to free. A file does not count as freed if
+// another lost withdrawal still covers it.
 func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named affectedFiles) error {
 	l.effect = effectOf(l.withdrawals, covered, named)
 	var freed affectedFiles

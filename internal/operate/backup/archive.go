@@ -247,6 +247,7 @@ func (r *archiveReader) manifest() (m manifest, err error) {
 		return m, fmt.Errorf("the backup has format %.50q, expected %s; install the version of reprosign that wrote it, or a newer one", m.Schema, schema)
 	}
 	hasForeignUnit := slices.ContainsFunc(m.Units, func(unit string) bool { return !setup.IsUnit(unit) })
+	// A PostgreSQL version must be recorded exactly if the archive has a dump.
 	if hasForeignUnit || (m.Postgres > 0) != (r.pieces > 0) || m.Dir != "" && !filepath.IsAbs(m.Dir) {
 		return m, fmt.Errorf("%w: %s does not match its content", errDamaged, manifestName)
 	}

@@ -57,7 +57,8 @@ func (c Command) explainGuess(err error) error {
 	return nil
 }
 
-// explainDirFlag recognizes --dir with an installation, for a command that does not have this flag.
+// explainDirFlag advises using --config if the user passed an installation's directory as
+// --dir to a command that has no such flag. Otherwise it returns nil.
 func (c Command) explainDirFlag(err error) error {
 	if _, defined := c.Flags["dir"]; defined {
 		return nil
