@@ -23,7 +23,8 @@ type treeBuilder struct {
 	tiles     int      // number of tiles that matched
 }
 
-// add appends the leaves of the next full or last entry bundle.
+// add appends leaves, the entries of the next bundle. Only the log's last bundle may be
+// partial.
 func (b *treeBuilder) add(ctx context.Context, leaves [][]byte) error {
 	for _, leaf := range leaves {
 		h := translog.LeafHash(leaf)

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// The schemas and the group roles of the migrations.
+// The database schemas and group roles that the migrations create.
 const (
 	schema       = "reprosign"
 	publicSchema = "public_face"

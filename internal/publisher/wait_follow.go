@@ -24,8 +24,8 @@ const (
 	// reason is shown, because a coordinator responds early only when the release has
 	// reached the requested state.
 	maxLongPoll = 3 * time.Second
-	// usualBuild is how long a build may take before the user's log shows each new result
-	// of a rebuilder.
+	// usualBuild is how long a build counts as routine. After that, each new result of a
+	// rebuilder is shown to the user.
 	usualBuild = 15 * time.Minute
 )
 
@@ -54,7 +54,7 @@ type follower struct {
 	withWork   bool
 	last       *bus.ReleaseStatus
 	announced  attest.Digest // the last attempt that was shown to the user
-	stage      stage         // of the last [Waiting] event
+	stage      stage         // state of the release at the last [Waiting] event
 	stageBegan time.Time
 }
 
@@ -67,7 +67,8 @@ type stage struct {
 func (f *follower) follow(ctx context.Context) (*bus.ReleaseStatus, error) {
 	f.withWork = f.client.WatchWork && time.Now().Before(f.deadline)
 	err := f.find(ctx)
-	// Get the work now; the next response may take maxLongPoll.
+	// Fetch the rebuilders' current work now, because the next response may take
+	// maxLongPoll.
 	if err == nil && f.withWork && !f.isSettled() {
 		err = f.refresh(ctx, bus.StatusRequest{Request: f.last.Request})
 	}
@@ -174,6 +175,7 @@ func (f *follower) endHeld(ctx context.Context) error {
 // announceAttempt notifies the user that the release has a new id, because it has left the
 // queue or a new attempt has begun.
 func (f *follower) announceAttempt(ctx context.Context) {
+	// A queued request has no release yet, and is known by the request's digest.
 	if f.announced == f.last.Request {
 		f.client.Progress.Notef("request %v has left the queue, and is release %v", f.announced, f.last.Release)
 	} else {

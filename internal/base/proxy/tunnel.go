@@ -156,5 +156,7 @@ func readResponse(conn io.Reader) (status int, rest *bufio.Reader, err error) {
 	if err != nil {
 		return 0, nil, errors.New("it sent no HTTP answer") // the parser's error quotes the input
 	}
+	// head may have read beyond the header. Return those bytes first, and then read from
+	// conn without the limit.
 	return answer.StatusCode, bufio.NewReader(io.MultiReader(io.LimitReader(head, int64(head.Buffered())), conn)), nil
 }

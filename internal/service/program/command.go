@@ -163,8 +163,8 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
 			return err
 		}
-		// A move or a restore of the installation blocks its services with a file beside
-		// their configuration.
+		// When an installation is moved or restored, a marker file beside the configuration
+		// keeps its services from starting.
 		if file != "" {
 			if err := config.CheckBlocked(filepath.Dir(file)); err != nil {
 				return err

@@ -99,8 +99,9 @@ func (c *config) newListsView(lists []string) (listsView, error) {
 	return v, nil
 }
 
-// options returns the options with which apt uses the view, and keeps its cache of parsed lists there. They
-// leave dpkg's status file as it is, because apt 3 looks beside that file for the machine's architectures.
+// options returns the command-line options that make apt use the view, and keep its cache
+// of parsed lists there. They do not redirect dpkg's status file, because apt 3 looks
+// beside that file for the machine's architectures.
 func (v listsView) options() []string {
 	return []string{
 		"-o", "Dir::State::lists=" + v.dir,
@@ -110,7 +111,7 @@ func (v listsView) options() []string {
 	}
 }
 
-func (v listsView) remove() { _ = os.RemoveAll(v.dir) } // nobody else can read it
+func (v listsView) remove() { _ = os.RemoveAll(v.dir) } // a leftover directory is readable only by its owner
 
 // storedFiles returns the names of the files in apt's directory of lists.
 func (c *config) storedFiles() ([]string, error) {
