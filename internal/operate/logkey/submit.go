@@ -92,8 +92,8 @@ func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
 	if len(s.LastSeen) == 0 {
 		return s.checkpoint(ctx, s.before)
 	}
-	own, _ := s.Checkpoint(ctx) // may carry the signature of a witness that has moved on since
-	note, all, err := readLastSeen(ctx, s.before, s.LastSeen, own)
+	served, _ := s.Checkpoint(ctx) // may carry the signature of a witness that has moved on since
+	note, all, err := readLastSeen(ctx, s.before, s.LastSeen, served)
 	s.seen = all
 	return note, err
 }
@@ -129,29 +129,29 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 		return err
 	}
 	for reported := false; ; reported = true {
-		left, err := s.unsigned(ctx, chain)
+		unsigned, err := s.unsigned(ctx, chain)
 		if err != nil {
 			return err
 		}
-		if len(left) == 0 {
+		if len(unsigned) == 0 {
 			s.report(Done, "no release is waiting for its signature")
 			return nil
 		}
 		if !reported {
-			for _, r := range left {
+			for _, r := range unsigned {
 				s.report(Lost, "%v", r)
 			}
 		}
 		releases := "1 release is"
-		if len(left) > 1 {
-			releases = fmt.Sprintf("%d releases are", len(left))
+		if len(unsigned) > 1 {
+			releases = fmt.Sprintf("%d releases are", len(unsigned))
 		}
-		lost := fmt.Errorf("%s agreed or logged but not signed, and could not be signed after the change", releases)
+		unsignedErr := fmt.Errorf("%s agreed or logged but not signed, and could not be signed after the change", releases)
 		if !s.Wait {
-			return failure.Advise(lost, "ask publishers to submit nothing, and use --wait; if the log's key was stolen, use --at-once")
+			return failure.Advise(unsignedErr, "ask publishers to submit nothing, and use --wait; if the log's key was stolen, use --at-once")
 		}
-		s.report(Waiting, "waiting for signatures: %v", left[0])
-		if err := s.pause(deadline, lost); err != nil {
+		s.report(Waiting, "waiting for signatures: %v", unsigned[0])
+		if err := s.pause(deadline, unsignedErr); err != nil {
 			return err
 		}
 	}
