@@ -15,8 +15,8 @@ import (
 )
 
 // packagesTime is how long one pass may start downloads of a repository's packages, so that
-// the monitor keeps following the log. After a start, it has to download all packages of an
-// rpm index.
+// the monitor keeps following the log. A monitor that has just started has to download all
+// packages of an rpm index.
 const packagesTime = time.Minute
 
 // errUnfinished means that the next pass must continue to download packages.

@@ -14,9 +14,9 @@ import (
 )
 
 // checkNotRevoked refuses an index with an rpm that has the signature of a revoked key. It
-// completes the check of a planned rollback. The signer looks for such packages only in an
-// index that has no other fault, and it refuses a rollback's lower versions until the
-// admins have signed, so its verdict would hide them.
+// is part of the check of a planned rollback. The signer's verdict would not show these
+// packages: the signer looks for them only in an index that has no other fault, and a
+// rollback's lower versions are a fault until the admins have signed it.
 func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	if !run.format.SignerReadsPackages {
 		return nil

@@ -44,7 +44,7 @@ func (s Space) Doubled(limit uint64) Space {
 	return doubled
 }
 
-// Exceeds reports whether any disk in other has more space in s.
+// Exceeds reports whether s has more space than other on any disk that other lists.
 func (s Space) Exceeds(other Space) bool {
 	for device, free := range other {
 		if s[device] > free {

@@ -18,8 +18,8 @@ import (
 // submit sends the coordinator the policy s.next, which changes the log's key, unless it is
 // already in force. A release that was decided under the old key is never signed under the
 // new one, so submit first calls awaitSigned. After a successful return, s.last is the
-// newest known checkpoint under the old key. A dry run stops before the submission.
-// deadline ends the waiting, but does not cancel requests.
+// newest known checkpoint under the old key. A dry run stops before the submission. The
+// context deadline ends the waiting, but unlike ctx it does not cancel requests.
 func (s *change) submit(ctx, deadline context.Context) error {
 	conn, err := s.Connect(ctx)
 	if err != nil {
@@ -86,8 +86,9 @@ func (s *change) isSubmitted(ctx context.Context, conn *bus.Conn) (bool, error) 
 		"start again from that policy, with log rotate or log end")
 }
 
-// lastCheckpoint returns the newest checkpoint under s.before. It reads it from the log or,
-// if LastSeen names files or witnesses, from those, and then also sets s.seen.
+// lastCheckpoint returns the newest checkpoint under the policy s.before. It reads it from
+// the log, unless s.LastSeen names files or witnesses. In that case it reads those, and
+// also sets s.seen.
 func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
 	if len(s.LastSeen) == 0 {
 		return s.checkpoint(ctx, s.before)

@@ -140,6 +140,7 @@ func (c *scan) readFile(ctx context.Context, f *os.File, size int64) error {
 		r = bufio.NewReader(decoded)
 		break
 	}
+	// A tar archive has its magic bytes at this offset.
 	const magicOffset = 257
 	if !hasAt(r, magicOffset, "ustar") {
 		return nil

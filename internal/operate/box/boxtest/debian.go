@@ -31,8 +31,9 @@ func DebianRoot(tb testing.TB, suite string, packages ...string) string {
 	return root
 }
 
-// listAuthorities writes the list that ca-certificates would make if it were configured.
-// Without it, some HTTP clients do not start.
+// listAuthorities writes the bundle of CA certificates in root, as the package
+// ca-certificates would if it were configured and not only unpacked. Without the bundle,
+// some HTTP clients do not start.
 func listAuthorities(root string) error {
 	files, err := filepath.Glob(filepath.Join(root, "usr/share/ca-certificates/mozilla/*.crt"))
 	if err != nil {
