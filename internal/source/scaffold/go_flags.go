@@ -18,14 +18,15 @@ import (
 const goReference = `\$?\{\{\s*(?:env)?\.?([\w.]+)\s*\}\}|\$[({](\w+)[)}]|\$(\w+)`
 
 var (
-	// goDefinition matches NAME = VALUE and NAME: VALUE. goPlain matches text that needs no
-	// quoting, and goStripped the flags that strip a program.
-	goVariable   = regexp.MustCompile(goReference)
+	goVariable = regexp.MustCompile(goReference)
+	// goDefinition matches NAME = VALUE and NAME: VALUE.
 	goDefinition = regexp.MustCompile(`(?m)^[ \t]*(?:export |override )?(\w+)[ \t]*(?:[:?]*=|: )[ \t]*(.*)`)
 	// goSetter matches -X PACKAGE.NAME=VALUE, and captures these three parts.
 	goSetter = regexp.MustCompile(`-X[ =]+\\?["']?((?:[\w./~-]|\$?\{\{[^}\n]*\}\}|\$[({][^)}\n]*[)}]|\$)+)\.(\w+)=\\?["']?` +
 		`((?:\$?\{\{[^}\n]*\}\}|\$\([^)\n]*\)|` + "`[^`\n]*`" + `|[^\s"'\\])*)`)
-	goPlain    = regexp.MustCompile(`\A[\w./~+-]+\z`)
+	// goPlain matches text that needs no quoting in a shell.
+	goPlain = regexp.MustCompile(`\A[\w./~+-]+\z`)
+	// goStripped matches the linker flags that strip a program.
 	goStripped = regexp.MustCompile(`-s -w\b|-w -s\b`)
 	// goWithoutV matches a number, and the usual ways to cut the v off a tag.
 	goWithoutV = regexp.MustCompile(`\A\d|#(refs/tags/)?v|s.\^?v[/|,#]|v%|subst v,|-c ?2-|tr -d .?v`)
