@@ -59,10 +59,10 @@ func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFun
 // earlier deposit exists, own is false, and [Agent.adoptDeposit] handles that deposit
 // instead. If the key in ssh-agent is unavailable, signAndDeposit waits for it, at most
 // until the time until.
-func (a *Agent) signAndDeposit(ctx context.Context, j *job, res result, until time.Time, deposit depositFunc) (own bool, err error) {
+func (a *Agent) signAndDeposit(ctx context.Context, j *job, res result, deadline time.Time, deposit depositFunc) (own bool, err error) {
 	var v bus.EncodedVote
 	var sealed []byte
-	err = a.withKey(ctx, j, until, func() (err error) {
+	err = a.withKey(ctx, j, deadline, func() (err error) {
 		v, err = a.signResult(j, res)
 		if err != nil {
 			return err

@@ -129,9 +129,9 @@ func (known byText) lookup(text repoindex.TextID) (repoindex.Entry, bool) {
 	if p == nil {
 		return repoindex.Entry{}, false
 	}
-	as := p.identity.split()
+	identity := p.identity.split()
 	return repoindex.Entry{
-		Name: as.Name, Version: as.Version, Architecture: as.Architecture, Source: as.Source, SourceVersion: as.SourceVersion,
+		Name: identity.Name, Version: identity.Version, Architecture: identity.Architecture, Source: identity.Source, SourceVersion: identity.SourceVersion,
 		File: p.path, SHA256: p.sha256,
 	}, true
 }

@@ -126,15 +126,15 @@ func (q query) parseTime(name string, endOfDay bool) (attest.Time, error) {
 	if q[name] == "" {
 		return 0, nil
 	}
-	day, err := time.Parse(time.DateOnly, q[name])
+	parsed, err := time.Parse(time.DateOnly, q[name])
 	if endOfDay {
-		day = day.AddDate(0, 0, 1)
+		parsed = parsed.AddDate(0, 0, 1)
 	}
 	if err != nil {
 		// An unescaped + in the zone offset arrives as a space.
-		day, err = time.Parse(time.RFC3339, strings.ToUpper(strings.ReplaceAll(q[name], " ", "+")))
+		parsed, err = time.Parse(time.RFC3339, strings.ToUpper(strings.ReplaceAll(q[name], " ", "+")))
 	}
-	at := attest.At(day)
+	at := attest.At(parsed)
 	// MarshalText fails for a time outside the range that attest.Time supports.
 	if _, rangeErr := at.MarshalText(); err != nil || rangeErr != nil || at.IsZero() {
 		return 0, badRequest("The parameter %s must be a day such as 2027-03-01, or a time such as 2027-03-01T12:00:00Z.", name)

@@ -124,12 +124,12 @@ func write(out, programs, roots, version string, on platform, created time.Time)
 	if err != nil {
 		return err
 	}
-	top, err := writeJSONBlob(blobs, manifestType, manifest{SchemaVersion: 2, MediaType: manifestType, Config: &config, Layers: []descriptor{layer}})
+	manifestDescriptor, err := writeJSONBlob(blobs, manifestType, manifest{SchemaVersion: 2, MediaType: manifestType, Config: &config, Layers: []descriptor{layer}})
 	if err != nil {
 		return err
 	}
-	top.Platform, top.Annotations = &on, map[string]string{"org.opencontainers.image.ref.name": version}
-	index, err := json.Marshal(manifest{SchemaVersion: 2, MediaType: indexType, Manifests: []descriptor{top}}, json.Deterministic(true))
+	manifestDescriptor.Platform, manifestDescriptor.Annotations = &on, map[string]string{"org.opencontainers.image.ref.name": version}
+	index, err := json.Marshal(manifest{SchemaVersion: 2, MediaType: indexType, Manifests: []descriptor{manifestDescriptor}}, json.Deterministic(true))
 	if err != nil {
 		return err
 	}

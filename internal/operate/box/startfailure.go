@@ -33,15 +33,15 @@ func StartFailure(dir string) string {
 
 // recordStart stores the result of a start for [StartFailure]. A file is needed because a
 // coordinator without its database exits, and cannot be queried.
-func (p *Postgres) recordStart(ctx context.Context, failed error) {
+func (p *Postgres) recordStart(ctx context.Context, startErr error) {
 	file := filepath.Join(p.dir, startFailureName)
 	var err error
 	switch {
-	case failed == nil:
+	case startErr == nil:
 		err = osfile.IgnoreMissing(os.Remove(file))
-	case ctx.Err() != nil, errors.Is(failed, ErrNoPostgres): // These say nothing about the cluster.
+	case ctx.Err() != nil, errors.Is(startErr, ErrNoPostgres): // These say nothing about the cluster.
 	default:
-		text := failed.Error()
+		text := startErr.Error()
 		err = durable.Replace(file, []byte(text[max(0, len(text)-maxStartFailure):]), 0o600)
 	}
 	if err != nil {
@@ -58,9 +58,9 @@ func OwnerAdvice(dir string) string {
 	if outerErr != nil || innerErr != nil || !inner.IsDir() {
 		return ""
 	}
-	wanted, _ := idsOf(outer)
-	found, _ := idsOf(inner)
-	if found == wanted {
+	dirOwner, _ := idsOf(outer)
+	dataOwner, _ := idsOf(inner)
+	if dataOwner == dirOwner {
 		return ""
 	}
 	return "the database's files belong to another user, as after a copy that does not keep owners; as root, run `" +
