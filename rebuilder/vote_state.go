@@ -36,10 +36,11 @@ func (e *faultError) Error() string { return e.report.Err.Error() }
 
 // depositor returns the function with which a permanent agent makes deposits.
 //
-// If the coordinator is too old for deposits, or accepts none for the release
-// ([bus.KindNotFound]), the function treats the agent's own statement as the first, so that
-// the agent publishes it. An older coordinator must still get the vote, and one that does
-// not know the release responds with a signed rejection. Other errors are returned.
+// If the coordinator is too old for deposits ([bus.KindInvalid]), or accepts none for the
+// release ([bus.KindNotFound]), the function treats the agent's own statement as the first,
+// so that the agent publishes it. An older coordinator must still get the vote, and one
+// that does not know the release responds with a signed rejection. Other errors are
+// returned.
 func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFunc {
 	return func(d bus.Deposit) (bus.Deposited, error) {
 		// An agent that is stopping must still deliver its result.
@@ -57,8 +58,8 @@ func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFun
 // signAndDeposit signs a build's result, deposits it, and stores the rebuilder's final
 // statement in the spool, the agent's directory of state. The caller publishes it. If an
 // earlier deposit exists, own is false, and [Agent.adoptDeposit] handles that deposit
-// instead. If the key in ssh-agent is unavailable, signAndDeposit waits for it, at most
-// until the time until.
+// instead. If the key in ssh-agent is unavailable, signAndDeposit waits for it until
+// deadline.
 func (a *Agent) signAndDeposit(ctx context.Context, j *job, res result, deadline time.Time, deposit depositFunc) (own bool, err error) {
 	var v bus.EncodedVote
 	var sealed []byte

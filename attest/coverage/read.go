@@ -92,7 +92,7 @@ func read(ctx context.Context, format policy.IndexFormat, known byText, parse fu
 		if err := l.addEntry(e); err != nil {
 			return err
 		}
-		if l.Len() > count { // Further lists may have the same entry.
+		if l.Len() > count { // Cache a newly listed file, because further lists may have the same entry.
 			known.add(l.packages[count])
 		}
 		return nil
@@ -139,6 +139,8 @@ func (known byText) lookup(text repoindex.TextID) (repoindex.Entry, bool) {
 var errHasSignature = errors.New("the entry has a field PGPSIG, so pacman would not check its SHA256SUM; " +
 	"write the database with repo-sign, which removes these fields, and serve the .sig files beside the packages")
 
+// addEntry adds the file that e describes to l. It refuses a pacman entry that contains a
+// signature.
 func (l *Listing) addEntry(e repoindex.Entry) error {
 	if e.HasSignature {
 		return errHasSignature

@@ -78,6 +78,7 @@ func (v *verifier) verify() (*Report, error) {
 	if git := v.report.Git(); git != nil {
 		v.report.Steps = append(v.report.Steps, Step{"commit", git.describeChecks()})
 	}
+	// The pinned policy may be newer than the release's, and may declare keys stolen.
 	pinnedSteps, err := v.checkAgainstPinned(v)
 	if err != nil {
 		return nil, err

@@ -28,8 +28,9 @@ func (s *Store) Shrink(ctx context.Context, isShort func(dir string) bool) (remo
 	return removed + s.files.shrink(isShort), nil
 }
 
-// shrink removes files that no installation has pinned, those whose retention ends first,
-// while isShort reports true. It returns the number of files removed.
+// shrink removes files for as long as isShort reports true, in the order in which their
+// retention ends. It keeps the files that an installation has pinned, and returns the
+// number of files removed.
 func (f *files) shrink(isShort func(dir string) bool) (removed int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

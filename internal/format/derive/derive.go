@@ -24,8 +24,8 @@ import (
 var errSigned = errors.New("it is signed already; the build must leave it unsigned")
 
 // Value returns the value that d derives from the built file in r, or nil if the file has
-// no such value. d must come from [Rules.For]. The returned reader may read from r. Unless
-// reading r failed, an error describes a defect of the file.
+// no such value. d must come from [Rules.For]. The returned reader may read from r. An
+// error describes a defect of the file, unless reading r failed.
 func Value(d attest.Derivation, r io.ReaderAt, file attest.Artifact) (io.Reader, error) {
 	switch d {
 	case attest.DeriveAuthenticode:
@@ -33,6 +33,7 @@ func Value(d attest.Derivation, r io.ReaderAt, file attest.Artifact) (io.Reader,
 	case attest.DeriveRPMHeader:
 		return rpmHeader(r, file.Size)
 	default:
+		// The remaining derivation is attest.DeriveRelations.
 		text, err := packaging.Relations(r, file.Size, file.Kind)
 		return bytes.NewReader(text), err
 	}
