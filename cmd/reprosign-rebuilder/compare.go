@@ -85,14 +85,14 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 // checkDiffoscope reports to c whether this rebuilder can compare files. With the default
 // setting, an unusable diffoscope is not an error.
 func checkDiffoscope(c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
-	found := diffoscopeProgram(s)
-	if found == "" {
+	detail := diffoscopeProgram(s)
+	if detail == "" {
 		c.Report("diffoscope", "disabled; set diffoscope.program to auto to compare files that differ", nil)
 		return
 	}
 	_, err := compare.New(comparerConfig(s, box))
 	if err != nil && s.Diffoscope.Program == autoDiffoscope {
-		found, err = "not used: "+err.Error(), nil
+		detail, err = "not used: "+err.Error(), nil
 	}
-	c.Report("diffoscope", found, err)
+	c.Report("diffoscope", detail, err)
 }
