@@ -28,8 +28,8 @@ import (
 // still running, or because it was requested with a stolen key. Every job uploads its
 // packages before it requests a signature. A file that only the last signed index lists is
 // therefore carried over if the remote has it, which proves that somebody with write access
-// to the remote wanted it. There is no such proof for fields and removals, so only
-// --restore takes them over.
+// to the remote wanted it. There is no such proof for that index's header fields, or for
+// its removal of packages, so only --restore adopts these changes.
 type continuation struct {
 	isServed bool // the remote has a readable index
 	served   []repoindex.Entry
@@ -65,7 +65,7 @@ func (s *Site) findContinuations(ctx context.Context, runs []*publishRun) error 
 }
 
 // findContinuation sets run.continuation by comparing the served index with the last signed
-// index. It turns off the run's restore if no index was ever signed.
+// index. If no index was ever signed, it turns off --restore for the run.
 func (run *publishRun) findContinuation(ctx context.Context) error {
 	run.continuation = &continuation{}
 	served, err := run.readServed(ctx)
@@ -87,6 +87,8 @@ func (run *publishRun) findContinuation(ctx context.Context) error {
 		if !errors.Is(err, ErrStale) {
 			return err
 		}
+		// The remote serves another repository's index. Replace it only with --supersede or
+		// --restore.
 		if errors.Is(err, ErrWrongPlace) && !run.request.mayReplace() {
 			return err
 		}
