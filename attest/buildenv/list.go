@@ -138,13 +138,13 @@ func (l List) Check() error {
 	if n := len(l.Packages); n < 1 || n > MaxPackages {
 		return malformed("%d packages, 1 to %d allowed", n, MaxPackages)
 	}
-	left := int64(MaxBytes)
+	bytesLeft := int64(MaxBytes)
 	for i, p := range l.Packages {
 		if err := p.check(l, f); err != nil {
 			return malformed("package %d: %w", i, err)
 		}
-		left -= p.Size
-		if left < 0 {
+		bytesLeft -= p.Size
+		if bytesLeft < 0 {
 			return malformed("packages of more than %d bytes together", int64(MaxBytes))
 		}
 		if i > 0 && l.Packages[i-1].sortKey() >= p.sortKey() {

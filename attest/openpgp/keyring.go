@@ -78,25 +78,25 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 // own fingerprint is listed is too broken to be written to the reduced keyring.
 func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 	primary, primaryErr := parseKeyPart(cert.primary)
-	primaryName, _ := identifyKey(cert.primary)
-	permitsAll := slices.Contains(fingerprints, primaryName)
+	primaryFingerprint, _ := identifyKey(cert.primary)
+	permitsAll := slices.Contains(fingerprints, primaryFingerprint)
 	var broken []error
 	var subkeys []part // the permitted subkeys; the others are not evaluated, to save time
 	for _, p := range append([]part{cert.primary}, cert.subkeys...) {
-		name, id := identifyKey(p)
-		named := slices.Contains(fingerprints, name)
+		fingerprint, id := identifyKey(p)
+		named := slices.Contains(fingerprints, fingerprint)
 		_, err := parseKeyPart(p)
 		if err == nil {
 			err = primaryErr
 		}
 		if err != nil {
-			k.rejected[id] = fmt.Errorf("key %s cannot be read: %w", name, err)
+			k.rejected[id] = fmt.Errorf("key %s cannot be read: %w", fingerprint, err)
 			if named {
 				broken = append(broken, k.rejected[id])
 			}
 			continue
 		}
-		k.rejected[id] = fmt.Errorf("key %s is not among the permitted keys", name)
+		k.rejected[id] = fmt.Errorf("key %s is not among the permitted keys", fingerprint)
 		if p.tag == tagPublicSubkey && (permitsAll || named) {
 			subkeys = append(subkeys, p)
 		}
@@ -116,11 +116,11 @@ func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 	// Assemble the reduced certificate: head, followed by each usable subkey.
 	var packets []byte
 	for _, key := range keys {
-		name := fingerprintOf(key.key)
-		switch named := slices.Contains(fingerprints, name); {
+		fingerprint := fingerprintOf(key.key)
+		switch named := slices.Contains(fingerprints, fingerprint); {
 		case !named && key.refused != nil: // such as a subkey for encryption
 		case head == nil || key.packets == nil:
-			broken = append(broken, fmt.Errorf("key %s %w", name, key.refused))
+			broken = append(broken, fmt.Errorf("key %s %w", fingerprint, key.refused))
 		case key.key == primary:
 			packets = head
 		case packets == nil:
@@ -135,7 +135,7 @@ func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 
 // identifyKey returns the fingerprint and the key id of the key in p. If the key cannot be
 // parsed, it computes them as for version 4.
-func identifyKey(p part) (name string, id uint64) {
+func identifyKey(p part) (fingerprint string, id uint64) {
 	if key, err := parseKeyPart(p); err == nil {
 		return fingerprintOf(key), key.KeyId
 	}
@@ -152,12 +152,12 @@ func Fingerprints(data []byte) ([]string, error) {
 		return nil, err
 	}
 	// The search leaves the last parse error in err. It is nil if there are no keys.
-	if !slices.ContainsFunc(all, func(w certPackets) bool { _, err = parseKeyPart(w.primary); return err == nil }) && err != nil {
+	if !slices.ContainsFunc(all, func(cert certPackets) bool { _, err = parseKeyPart(cert.primary); return err == nil }) && err != nil {
 		return nil, fmt.Errorf("reading keyring: %w", malformed("%w", err))
 	}
 	fingerprints := make([]string, len(all))
-	for i, w := range all {
-		fingerprints[i], _ = identifyKey(w.primary)
+	for i, cert := range all {
+		fingerprints[i], _ = identifyKey(cert.primary)
 	}
 	return fingerprints, nil
 }

@@ -101,8 +101,8 @@ func (b *Board) logPage(r *http.Request) (any, error) {
 
 // witnessesOf returns the witnesses of w, each with the time at which it cosigned the
 // checkpoint signed, if it did.
-func witnessesOf(w policy.Witnesses, signed []byte) ([]LogWitness, error) {
-	cosignatures, err := translog.WitnessesOf(w).Cosignatures(signed)
+func witnessesOf(w policy.Witnesses, checkpoint []byte) ([]LogWitness, error) {
+	cosignatures, err := translog.WitnessesOf(w).Cosignatures(checkpoint)
 	if err != nil {
 		return nil, err
 	}

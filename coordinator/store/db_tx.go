@@ -65,8 +65,8 @@ func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) er
 	}
 	defer conn.Release()
 	// The notice handler recordCancelledWait sets the key waitCancelled on the connection.
-	notes := conn.Conn().PgConn().CustomData()
-	delete(notes, waitCancelled)
+	connData := conn.Conn().PgConn().CustomData()
+	delete(connData, waitCancelled)
 	err = pgx.BeginTxFunc(ctx, conn, o, do)
 	// Callers acknowledge data that already exists, so that data must be replicated. The
 	// transaction was rolled back, and a rollback does not wait for the standby.
@@ -75,7 +75,7 @@ func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) er
 			return err
 		}
 	}
-	if _, cancelled := notes[waitCancelled]; cancelled {
+	if _, cancelled := connData[waitCancelled]; cancelled {
 		return errNotReplicated
 	}
 	return err
