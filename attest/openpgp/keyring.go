@@ -118,7 +118,7 @@ func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 	for _, key := range keys {
 		fingerprint := fingerprintOf(key.key)
 		switch named := slices.Contains(fingerprints, fingerprint); {
-		case !named && key.refused != nil: // such as a subkey for encryption
+		case !named && key.refused != nil: // skip an unusable key that is not named itself, such as a subkey for encryption
 		case head == nil || key.packets == nil:
 			broken = append(broken, fmt.Errorf("key %s %w", fingerprint, key.refused))
 		case key.key == primary:
@@ -151,7 +151,8 @@ func Fingerprints(data []byte) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The search leaves the last parse error in err. It is nil if there are no keys.
+	// Fail if no primary key can be parsed. The search leaves the last parse error in err,
+	// which is nil if there are no keys.
 	if !slices.ContainsFunc(all, func(cert certPackets) bool { _, err = parseKeyPart(cert.primary); return err == nil }) && err != nil {
 		return nil, fmt.Errorf("reading keyring: %w", malformed("%w", err))
 	}

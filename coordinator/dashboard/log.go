@@ -37,7 +37,7 @@ type Log struct {
 	Unwitnessed bool         `json:"unwitnessed"` // the log's operator and one other operator could reach Quorum
 	// Records shows how reliably each witness has cosigned the recent checkpoints.
 	Records []WitnessRecord `json:"witnessRecords,omitzero"`
-	Newest  []LogLine       `json:"newest"` // the newest entries below the parameter "before", newest first
+	Newest  []LogLine       `json:"newest"` // newest first; the URL parameter "before" selects older entries
 	Chart   Chart           `json:"chart"`
 }
 
@@ -50,7 +50,8 @@ func (l Log) Older() string {
 	return ""
 }
 
-// LogWitness is a witness, and when it cosigned the checkpoint if it did.
+// LogWitness is a witness of the log. At is when it cosigned the checkpoint, or zero if it
+// has not.
 type LogWitness struct {
 	Name     string      `json:"name"`
 	Operator string      `json:"operator"`
@@ -99,8 +100,8 @@ func (b *Board) logPage(r *http.Request) (any, error) {
 	}, nil
 }
 
-// witnessesOf returns the witnesses of w, each with the time at which it cosigned the
-// checkpoint signed, if it did.
+// witnessesOf returns the witnesses of w, each with the time at which it cosigned
+// checkpoint, if it did.
 func witnessesOf(w policy.Witnesses, checkpoint []byte) ([]LogWitness, error) {
 	cosignatures, err := translog.WitnessesOf(w).Cosignatures(checkpoint)
 	if err != nil {

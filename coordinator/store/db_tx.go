@@ -68,8 +68,9 @@ func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) er
 	connData := conn.Conn().PgConn().CustomData()
 	delete(connData, waitCancelled)
 	err = pgx.BeginTxFunc(ctx, conn, o, do)
-	// Callers acknowledge data that already exists, so that data must be replicated. The
-	// transaction was rolled back, and a rollback does not wait for the standby.
+	// Callers treat ErrExists as success and acknowledge the existing data, so that data
+	// must be replicated. The transaction was rolled back, and a rollback does not wait for
+	// the standby, so wait here.
 	if errors.Is(err, coordinator.ErrExists) {
 		if _, err := conn.Exec(ctx, awaitStandby); err != nil {
 			return err

@@ -13,10 +13,10 @@ import (
 // receiptsAhead is how many receipts are prefetched. [Conn.Events] buffers as many events.
 const receiptsAhead = 64
 
-// Receipts passes the coordinator's signed replies to the rebuilder's votes, receipts and
-// rejections, to handle, one at a time, until ctx ends. It drops malformed messages, but
-// verifies no signature. If handle returns an error, it is called again with the same
-// envelope after a backoff.
+// Receipts passes the coordinator's signed replies to the rebuilder's votes to handle, one
+// at a time, until ctx ends. A reply is a receipt or a rejection. Receipts drops malformed
+// messages, but verifies no signature. If handle returns an error, it is called again with
+// the same envelope after a backoff.
 //
 // The processes of one rebuilder share a consumer, so a process may receive the receipts
 // for another process's statements. It can request its own with [Conn.AskReceipts].

@@ -44,18 +44,19 @@ func (c *Copy) dropUnchanged(files localFiles) {
 	maps.DeleteFunc(files, func(name string, f localFile) bool { return c.record.confirms(name, f.digest) })
 }
 
-// Upload sends the files that differ from the record, and deletes the recorded files that
-// the directory no longer has. It refuses to delete an index. A bucket gets packages before
-// the indexes that list them. A branch gets one commit. After a failure, Upload can be
-// called again.
+// Upload makes the host, a bucket or a Git branch, match the copy's directory. It sends the
+// files that differ from the copy's [record] of the host, and deletes the recorded files
+// that the directory no longer has. It refuses to delete an index. A bucket gets packages
+// before the indexes that list them. A branch gets one commit. After a failure, Upload can
+// be called again.
 //
 // A stand-in (the empty file in place of a package that was not downloaded) is never read
 // or sent, but deleting it deletes the host's file. A copy from [DownloadIndexes] refuses
 // to send a new or changed package, which is the task of [Copy.UploadPackages].
 //
 // The error matches [ErrChanged] if another job has replaced an index that Upload would
-// replace. For a copy of a branch from DownloadIndexes, this holds for any change to an
-// index, or to a package that the copy still has. If only other files of a branch have
+// replace. For a copy of a branch from DownloadIndexes, it also matches after any change to
+// an index, or to a package that the copy still has. If only other files of a branch have
 // changed, Upload repeats its commit on top of them.
 func (c *Copy) Upload(ctx context.Context) (Summary, error) {
 	names, err := filesBelow(c.Dir, "")
@@ -151,7 +152,9 @@ func (c *Copy) checkNoConflict(ctx context.Context, changed localFiles, deleted 
 	replaced := matching(indexes, func(name string) bool {
 		digest, exists := current[name]
 		if !exists {
-			// The packages have probably gone with the index, and a partial copy cannot bring them back.
+			// Only a partial copy has hostFiles. For it, a deleted index is a conflict: the
+			// packages were probably deleted with the index, and the copy cannot bring them
+			// back.
 			_, existed := c.hostFiles[name]
 			return existed
 		}
@@ -191,7 +194,8 @@ func (c *Copy) write(ctx context.Context, subject string, files localFiles, dele
 	if len(files) == 0 && len(deleted) == 0 {
 		return nil
 	}
-	// If the write is interrupted, the host may have the old content of these files, the new content, or none.
+	// If the write is interrupted, the host may have the old content of these files, the
+	// new content, or none. unknownDigest makes the next run treat them as changed.
 	paths := map[string]string{}
 	for name, f := range files {
 		paths[name] = c.path(f.name)

@@ -37,9 +37,10 @@ func lockCommand(ctx context.Context, t *tree, file string) string {
 	return ""
 }
 
-// supplyNfpmLock supplies the lock files of the packaging tool nfpm if the draft uses it,
-// so that they are written with the build file. They are the same for all projects. It adds
-// nothing if the tree already has one of them, which may be for another version.
+// supplyNfpmLock adds the lock files of the packaging tool nfpm to the draft (the build
+// file under construction) if it uses nfpm, so that they are written with the build file.
+// They are the same for all projects. It adds nothing if the tree already has one of them,
+// which may be for another version.
 func (d *draft) supplyNfpmLock(t *tree) {
 	if !slices.Contains(d.locks, goreleaser.NfpmLock) {
 		return
