@@ -147,7 +147,7 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 
 // ofAgent returns the finding about the process a of rebuilder. online is true if any
 // process of that rebuilder is online.
-func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now attest.Time) health.Finding {
+func ofAgent(rebuilder string, a AgentView, status AgentStatus, anyOnline bool, now attest.Time) health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name, Role: health.RoleRebuilder, Party: rebuilder}
 	ago := policy.Seconds(now-min(now, a.Seen)).String() + " ago"
 	description := "was last seen " + ago
@@ -157,7 +157,7 @@ func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now
 		description += fmt.Sprintf(", and runs again at %v", a.Next)
 	case AgentStopped:
 		f.Level, description = health.Note, "was stopped "+ago
-		if !online && now >= a.Seen.Add(health.SilentAfter) {
+		if !anyOnline && now >= a.Seen.Add(health.SilentAfter) {
 			f.Level, f.Advice = health.Warning, "ask its operator to start it"
 		}
 	case AgentWrongKey:

@@ -46,11 +46,11 @@ func verifyApproved(b *ApprovedBundle, p policyPath) (*ApprovedReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	more, err := v.checkAgainstPinned(v)
+	pinnedSteps, err := v.checkAgainstPinned(v)
 	if err != nil {
 		return nil, err
 	}
-	r.Steps = append(steps, more...)
+	r.Steps = append(steps, pinnedSteps...)
 	return r, nil
 }
 

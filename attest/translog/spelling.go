@@ -49,12 +49,12 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 	file := x.fileOf(r, name, sha256)
 	qualified := x.spellings.qualified[spelling.KeyOf(suite, file.Source, name)]
 	for _, otherName := range append(slices.Clone(qualified), outputname.Short(name)) {
-		nameOwner, taken := x.names[suite][otherName]
+		owner, taken := x.names[suite][otherName]
 		if !taken {
 			continue
 		}
 		for _, holder := range x.releasesWithName(suite, otherName) {
-			other := x.fileOf(holder, otherName, x.files[nameOwner.file])
+			other := x.fileOf(holder, otherName, x.files[owner.file])
 			if file.Contradicts(other) && !x.maySignDespite(suite, file, holder) {
 				return fmt.Errorf("%v %w, under the name %s (log entry %d); publish it under another name or version", file, ErrNameContent, otherName, holder.decided)
 			}
