@@ -145,7 +145,7 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 	return append(findings, ofOperators(p, online)...)
 }
 
-// ofAgent returns the finding about the process a of rebuilder. online is true if any
+// ofAgent returns the finding about the process a of rebuilder. anyOnline is true if any
 // process of that rebuilder is online.
 func ofAgent(rebuilder string, a AgentView, status AgentStatus, anyOnline bool, now attest.Time) health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name, Role: health.RoleRebuilder, Party: rebuilder}

@@ -91,8 +91,9 @@ type Config struct {
 
 // Signer decides and signs. It is safe for concurrent use.
 type Signer struct {
-	ledger      Ledger
-	promises    *promise.Book
+	ledger   Ledger
+	promises *promise.Book
+	// lost holds the file names that a restore has lost; see Config.State.
 	lost        lostnames.Set
 	pending     pending
 	pendingTags pendingTags
@@ -102,8 +103,8 @@ type Signer struct {
 	agreements  agreements
 	confirmed   confirmedEntries
 	// signedIndexes maps an [indexName] to the digest of the decision on which this process
-	// last signed that index. A publisher can request the next index before the published
-	// log reports that signature.
+	// last signed that index. It is needed because a publisher can request the next index
+	// before the published log reports that signature.
 	signedIndexes sync.Map
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
@@ -117,7 +118,7 @@ type Signer struct {
 	signatures    atomic.Uint64
 }
 
-// New returns a signer. It calls [Signer.Hold] for each of c.Certificates, so that a wrong
+// New returns a signer. It adds each of c.Certificates with [Signer.Hold], so that a wrong
 // key in the device is found at the start.
 func New(c Config) (*Signer, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))

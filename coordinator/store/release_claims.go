@@ -14,7 +14,7 @@ import (
 // storedClaim is zero if the request has no claim.
 type storedClaim struct {
 	salt, set attest.Digest
-	files     []byte // null if the claim is about all files
+	files     []byte // NULL if the claim covers all files of the build, so that set suffices
 }
 
 // parse returns the claim, or nil if there is none.

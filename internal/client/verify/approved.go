@@ -169,7 +169,8 @@ type ApprovedContents struct {
 	Witnesses []Witness `json:"witnesses"` // only if verified
 }
 
-// ApprovedContentsOf is [ContentsOf] for the evidence of an approval.
+// ApprovedContentsOf summarizes the statements in b, the evidence of an approval. report is
+// the result of verifying b, or nil if b was not verified.
 func ApprovedContentsOf(b *evidence.ApprovedBundle, report *evidence.ApprovedReport) (ApprovedContents, error) {
 	d, err := attest.ParseApprovedDecision(b.Decision.Envelope.Payload)
 	if err != nil {

@@ -76,11 +76,12 @@ func (c Config) Warnf(format string, args ...any) {
 type Catalog interface {
 	// Available returns the sources of which the archives have packages, sorted by name.
 	Available() []Available
-	// Find returns the source that Plan builds for a name and a version, if an index lists it.
+	// Find returns the source with the given name and version that Plan would build. It
+	// returns false if no index lists it.
 	Find(name, version string) (Available, bool)
-	// Builds returns the builds that produce the published packages of s. If the format has
-	// separate builds and only is [Dependent] or [Independent], the other build is left
-	// out.
+	// Builds returns the builds that produce the published packages of s. Some formats
+	// build architecture-dependent and architecture-independent packages separately. For
+	// those, passing [Dependent] or [Independent] as only leaves out the other build.
 	Builds(s Available, only Packages) []Packages
 	// Resolve checks the parts of t's package URL other than name and version, such as the
 	// vendor, and returns the target to plan. Its errors are usage errors.
@@ -98,7 +99,8 @@ type Catalog interface {
 type Available struct {
 	Archive, Component string
 	Name, Version      string
-	// Rebuild is what the newest binary-only rebuild added to the version, such as +b1.
+	// Rebuild is the suffix that the newest binary-only rebuild added to the version, such
+	// as +b1.
 	Rebuild string
 	// Dependent and Independent report whether the source has architecture-dependent and
 	// architecture-independent packages.
