@@ -199,7 +199,7 @@ func (j *job) buildOnce(ctx context.Context, r *Result, dir string) (backend.Rep
 // It returns the report of the first build.
 func (j *job) buildTwice(ctx context.Context, r *Result, firstDir, dir string) (backend.Report, error) {
 	j.Step("first build")
-	first, varied, err := j.runFirst(ctx, firstDir)
+	first, secondSlot, err := j.runFirst(ctx, firstDir)
 	if err != nil {
 		return first, err
 	}
@@ -208,7 +208,7 @@ func (j *job) buildTwice(ctx context.Context, r *Result, firstDir, dir string) (
 	}
 	j.Step("second build")
 	secondDir := filepath.Join(dir, "second")
-	second, err := j.runSecond(ctx, varied, first, secondDir)
+	second, err := j.runSecond(ctx, secondSlot, first, secondDir)
 	if err != nil {
 		return first, err
 	}

@@ -19,13 +19,13 @@ type KeyOwner struct {
 // for a new party states its condition first, because following it wrongly would bring back
 // keys that the admins have removed.
 func (o KeyOwner) UnknownKeysAdvice() []string {
-	request := Place{Dir: o.Dir}.requestOf(o.Role)
-	if o.Dir == "" || !osfile.NameExists(request) {
-		request = "REQUEST"
+	requestPath := Place{Dir: o.Dir}.requestOf(o.Role)
+	if o.Dir == "" || !osfile.NameExists(requestPath) {
+		requestPath = "REQUEST"
 	}
 	return []string{
 		fmt.Sprintf("if %s is new, and has never been admitted, an admin adds it with `reprosign policy edit --add %s --key KEY`; "+
-			"a separate bus must also have loaded that policy", o.Name, words.Shell(request)),
+			"a separate bus must also have loaded that policy", o.Name, words.Shell(requestPath)),
 		fmt.Sprintf("if these keys have worked before, the admins have retired them: use the newer keys of %s, and do not send the old request again", o.Name),
 		fmt.Sprintf("if nobody has newer keys, %s; if the admins have removed %s from the policy, they pass --add instead of --replace-key", o.NewKeysAdvice(), o.Name),
 	}

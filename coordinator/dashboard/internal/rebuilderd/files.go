@@ -13,13 +13,13 @@ import (
 // fileOf returns a handler that calls named to find the package that the request names, and
 // serves the file that read returns for that package. The handler does not cache the file,
 // so that the database decides each time whether it is public.
-func (a *API) fileOf(named func(*inventory, *http.Request) (binaryPackage, error), read func(context.Context, binaryPackage) (response.File, error)) Handler {
+func (a *API) fileOf(find func(*inventory, *http.Request) (binaryPackage, error), read func(context.Context, binaryPackage) (response.File, error)) Handler {
 	return func(r *http.Request) (any, error) {
-		in, err := a.inventory(r.Context())
+		inv, err := a.inventory(r.Context())
 		if err != nil {
 			return nil, err
 		}
-		p, err := named(in, r)
+		p, err := find(inv, r)
 		if err != nil {
 			return nil, err
 		}
