@@ -23,9 +23,10 @@ const (
 )
 
 // Trust is the root of trust of a verification: one signed policy that the admins
-// distributed, called the pinned policy, and the witnesses of the log. A bundle can contain
-// later policies that follow from the pinned policy. A bundle that was made under an
-// earlier policy must also satisfy the pinned policy, or have a [Proof].
+// distributed, called the pinned policy, and the witnesses of the log. An evidence bundle
+// can contain later policies that follow from the pinned policy. A bundle that was made
+// under an earlier policy must also satisfy the pinned policy, or have a [Proof] that its
+// decision was logged before its policy was replaced.
 type Trust struct {
 	Policy *attest.Envelope
 	// Witnesses, unless zero, replace the pinned policy's witnesses, the parties that must

@@ -19,7 +19,8 @@ func (r *Reader) PackagesChanged(ctx context.Context) (time.Time, error) {
 }
 
 // Rebuilds returns the file of the highest version of each Debian or Arch Linux package,
-// for each suite and architecture, ordered by name and id.
+// for each suite and architecture, ordered by name and id. The dashboard needs them to
+// serve the API of rebuilderd, Arch Linux's rebuild server.
 func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT id, build, release, suite, source, source_version, built_for, kind, package, version, architecture, result, state, opened_at, built_at,
@@ -42,7 +43,7 @@ func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	return found, wrap("listing the newest packages", err)
 }
 
-// Link returns the attestation of a package in rebuilderd's format, or
+// Link returns the attestation of a package in rebuilderd's format, an in-toto link, or
 // [coordinator.ErrNotFound] if it has none.
 func (r *Reader) Link(ctx context.Context, id int32) ([]byte, error) {
 	var link []byte

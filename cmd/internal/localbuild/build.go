@@ -26,9 +26,9 @@ import (
 
 // Options configures [Run].
 type Options struct {
-	// Target is the Git source to build. For a checkout without a tag, Run builds HEAD,
-	// which need not be tagged, with the build file and its lock files from the working
-	// tree.
+	// Target is the Git source to build. If it names a checkout but no tag, Run builds
+	// HEAD, which need not be tagged. It then takes the build file and its lock files from
+	// the working tree.
 	Target gitsource.Target
 	// DebianSource is the path of a .dsc or a .buildinfo to build in place of Target, or empty.
 	DebianSource string

@@ -38,8 +38,7 @@ func (m *Machine) waitForManager(ctx context.Context, manager policy.IndexFormat
 }
 
 // waitForManager calls [Machine.waitForManager] for the package manager whose indexes s
-// examines. All repositories in s.enabled share that manager, so the first one stands for
-// all.
+// examines. All repositories in s.enabled have the same manager, so it uses the first one.
 func (s *survey) waitForManager(ctx context.Context) (_ context.Context, done func()) {
 	r := s.enabled[0]
 	return r.machine.waitForManager(ctx, r.Manager)

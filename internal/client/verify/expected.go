@@ -26,6 +26,7 @@ type Expected struct {
 // CheckRelease returns an error if the release in r does not meet the requirements in e.
 func (e Expected) CheckRelease(r *evidence.Report) error {
 	q := r.Request
+	// The user may give the Git tag in place of the version.
 	if g, ok := q.Recipe.Git(); ok && e.Version == g.Tag {
 		e.Version = q.Version
 	}

@@ -20,6 +20,8 @@ const readerSocket = "/run/reprosign-database"
 // permissions of readerSocket protect the login.
 const readerDSN = "host=" + readerSocket + " user=reprosign_dashboard_login dbname=reprosign sslmode=disable"
 
+// readerDropIn is the systemd drop-in that makes the coordinator's unit provide
+// readerSocket.
 const readerDropIn = `# The dashboard's user reaches the coordinator's PostgreSQL here, and only with its read-only login.
 # Remove this file when the database has a server of its own.
 [Service]
@@ -27,6 +29,8 @@ ExecStartPre=+/usr/bin/install -d -m 750 -o reprosign-coordinator -g reprosign-d
 ReadWritePaths=-` + readerSocket + `
 Environment=REPROSIGN_DATABASE_READER_SOCKET=` + readerSocket + "\n"
 
+// dashboardDropIn is the systemd drop-in that stops the dashboard's unit from loading a
+// password file.
 const dashboardDropIn = `# The coordinator's PostgreSQL requires no password. Remove this file when the database has a server of its own.
 [Service]
 LoadCredential=
@@ -37,9 +41,9 @@ var (
 	dashboardDropInFile = filepath.Join(unitPath, "reprosign-dashboard.service.d", dropIn)
 )
 
-// The shared patterns match the configuration of an older installation, in which the
-// dashboard runs as the coordinator's user, and so can log in as the database's superuser.
-// ownDSN matches settings that already have a dsn.
+// sharedUser, sharedComment and sharedDSN match the configuration of an older installation,
+// in which the dashboard runs as the coordinator's user, and so can log in as the
+// database's superuser. ownDSN matches settings that already have a dsn.
 var (
 	sharedUser    = regexp.MustCompile(`(?m)^User=reprosign-coordinator[ \t]*\n`)
 	sharedComment = regexp.MustCompile(`(?m)^# Only the coordinator's user can reach its PostgreSQL\.`)
@@ -79,12 +83,14 @@ func SeparateDashboard() ([]string, error) {
 		return nil, failure.Advise(fmt.Errorf("the dashboard runs as the coordinator's user, and %s names its database in an unexpected way", path),
 			"replace dsn_file there with dsn = '%s', and run reprosign upgrade again", readerDSN)
 	}
-	// The unit comes last, so that an interrupted run is repeated.
+	// Write the unit last: as long as it names the coordinator's user, the next run repeats
+	// an interrupted one.
 	unit = sharedComment.ReplaceAllLiteral(sharedUser.ReplaceAll(unit, nil), []byte("# The coordinator's PostgreSQL requires no password."))
 	files = append(files, durable.File{Path: dashboardDropInFile, Data: unit, Mode: public, IgnoreUmask: true})
 	return replacePublic(files)
 }
 
+// replacePublic writes the files of [SeparateDashboard], and returns their paths.
 func replacePublic(files []durable.File) (paths []string, err error) {
 	if err := errors.Join(durable.InstallDirectory(filepath.Dir(readerDropInFile), publicDir), durable.ReplaceAll(files...)); err != nil {
 		return nil, failure.Advise(fmt.Errorf("giving the dashboard its own user: %w", err), "run reprosign upgrade again, as root")

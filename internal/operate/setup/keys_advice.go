@@ -15,9 +15,9 @@ type KeyOwner struct {
 }
 
 // UnknownKeysAdvice returns advice for a party whose keys the message bus does not know. It
-// covers several causes, because the party cannot find out which one applies. The advice
-// for a new party states its condition first, because following it wrongly would bring back
-// keys that the admins have removed.
+// covers several causes, because the party cannot find out which one applies. The first
+// piece of advice begins with its condition, that the party is new, because following it
+// otherwise would bring back keys that the admins have removed.
 func (o KeyOwner) UnknownKeysAdvice() []string {
 	requestPath := Place{Dir: o.Dir}.requestOf(o.Role)
 	if o.Dir == "" || !osfile.NameExists(requestPath) {

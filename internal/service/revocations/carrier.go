@@ -76,8 +76,8 @@ func (c *Carrier) Carry(ctx context.Context) error {
 	logged := c.loggedRevocations(ctx)
 	errs := []error{c.storeInFiles(keys, logged)}
 	if c.Ledger.Ready(ctx) != nil {
-		// A halted ledger may still hold a log that a restore has ended, while other
-		// signers follow the next log. So send all revocations.
+		// A halted ledger may still hold the old log, which a restore from backup has
+		// ended, while other signers follow its successor. So send all revocations.
 		logged = nil
 	}
 	for _, r := range FindUnlogged(keys, c.State, logged) {

@@ -23,8 +23,9 @@ func checkName(name, path string, link bool) error {
 }
 
 // isAliasOf reports whether Linux, macOS or Windows could treat name, or a part of it
-// between backslashes, as the file name long. short is the 8.3 name of long on NTFS, such
-// as git~1 for .git, and counts too. Released tarballs are unpacked on all these systems.
+// between backslashes, as a special file such as .git. long is that file's name, and short
+// is its 8.3 name on NTFS, such as git~1. Released tarballs are unpacked on all these
+// systems.
 func isAliasOf(name, long, short string) bool {
 	// HFS+ ignores certain invisible characters.
 	visible := strings.Map(func(r rune) rune {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// fileOf returns a handler that calls named to find the package that the request names, and
+// fileOf returns a handler that calls find for the package that the request names, and
 // serves the file that read returns for that package. The handler does not cache the file,
 // so that the database decides each time whether it is public.
 func (a *API) fileOf(find func(*inventory, *http.Request) (binaryPackage, error), read func(context.Context, binaryPackage) (response.File, error)) Handler {
