@@ -16,19 +16,19 @@ const zisofsMagic = "\x37\xe4\x53\x96\xc9\xdb\xd6\x07"
 // rejects an archive that pacman could use as a database. formats omits mtree, whose
 // members have no content.
 func (s *search) formats(head []byte) (all []func(layer) error) {
-	once := func(check func(*bufio.Reader) error) func(layer) error {
+	onOneReader := func(check func(*bufio.Reader) error) func(layer) error {
 		return func(l layer) error { return l(check) }
 	}
 	searchWhole := func(what string, markers ...string) func(layer) error {
-		return once(func(r *bufio.Reader) error { return checkRest(r, what, markers...) })
+		return onOneReader(func(r *bufio.Reader) error { return checkRest(r, what, markers...) })
 	}
 	for _, f := range []struct {
 		fits  bool
 		check func(layer) error
 	}{
-		{len(head) >= tarBlock && isTarHeader(head[:tarBlock]), once(checkTar)},
+		{len(head) >= tarBlock && isTarHeader(head[:tarBlock]), onOneReader(checkTar)},
 		{hasAt(head, 0, "PK"), s.checkZip},
-		{hasAt(head, 0, "0707") || hasAt(head, 0, "\x71\xc7") || hasAt(head, 0, "\xc7\x71"), once(checkCpio)},
+		{hasAt(head, 0, "0707") || hasAt(head, 0, "\x71\xc7") || hasAt(head, 0, "\xc7\x71"), onOneReader(checkCpio)},
 		// pacman rejects a Debian package, because debian-binary is not a package's path.
 		{hasAt(head, 0, "!<arch>\n") && !hasAt(head, 8, "debian-binary   ") && !hasAt(head, 8, "debian-binary/  "), searchWhole("an ar archive")},
 		{hasAt(head, 0, "WARC/"), searchWhole("a WARC archive")},
@@ -66,8 +66,8 @@ func unsupportedFormat(head []byte) string {
 	// libarchive also finds these formats inside self-extracting programs. Ordinary
 	// programs may contain the magic numbers as constants, so more of the header must match
 	// there.
-	windows := hasAt(head, 0, "MZ")
-	program := hasAt(head, 0, "MZ") || hasAt(head, 0, "\x7fELF")
+	isWindowsProgram := hasAt(head, 0, "MZ")
+	isProgram := hasAt(head, 0, "MZ") || hasAt(head, 0, "\x7fELF")
 	for _, f := range []struct {
 		name, magic string
 		offset      int // of the magic in the header
@@ -75,11 +75,11 @@ func unsupportedFormat(head []byte) string {
 		searchInside bool
 		fits         func(h []byte) bool
 	}{
-		{"7z", "7z\xbc\xaf\x27\x1c", 0, program, func(h []byte) bool { return crc32.ChecksumIEEE(h[12:32]) == binary.LittleEndian.Uint32(h[8:]) }},
-		{"rar", "Rar!\x1a\x07\x00", 0, program, isRarBlock},
-		{"rar", "Rar!\x1a\x07\x01\x00", 0, program, isRar5Block},
-		{"cab", "MSCF\x00\x00\x00\x00", 0, windows, func(h []byte) bool { return hasAt(h, 12, "\x00\x00\x00\x00") && hasAt(h, 24, "\x03\x01") }},
-		{"lha", "-l", 2, windows, isLhaHeader},
+		{"7z", "7z\xbc\xaf\x27\x1c", 0, isProgram, func(h []byte) bool { return crc32.ChecksumIEEE(h[12:32]) == binary.LittleEndian.Uint32(h[8:]) }},
+		{"rar", "Rar!\x1a\x07\x00", 0, isProgram, isRarBlock},
+		{"rar", "Rar!\x1a\x07\x01\x00", 0, isProgram, isRar5Block},
+		{"cab", "MSCF\x00\x00\x00\x00", 0, isWindowsProgram, func(h []byte) bool { return hasAt(h, 12, "\x00\x00\x00\x00") && hasAt(h, 24, "\x03\x01") }},
+		{"lha", "-l", 2, isWindowsProgram, isLhaHeader},
 	} {
 		for i := 0; i+longestHeader <= len(head); i++ {
 			next := bytes.Index(head[i+f.offset:], []byte(f.magic))

@@ -91,8 +91,8 @@ func (d *draft) follows(command string) bool {
 // the draft. script may also be a list of scripts, each of which is read. The result is
 // true if any command is not harmless.
 func (r *jobReader) readScript(script *yamlnode.Node) bool {
-	matters, known := r.scripts[script]
-	if known || script == nil {
+	matters, isCached := r.scripts[script]
+	if isCached || script == nil {
 		return matters
 	}
 	for _, item := range script.List {
