@@ -72,12 +72,14 @@ type Fact struct {
 	Loss       *attest.Lost    `json:"loss,omitzero"`
 }
 
-// ApprovedFact is a statement about an approved file or Git tag.
+// ApprovedFact is a statement about an approved file or Git tag. Payload is the statement
+// as it was logged.
 type ApprovedFact struct {
 	Payload []byte `json:"payload"`
 }
 
-// IndexFact is a statement about a repository index.
+// IndexFact is a statement about a repository index. Payload is the statement as it was
+// logged.
 type IndexFact struct {
 	Payload []byte `json:"payload"`
 }
@@ -97,7 +99,8 @@ type OpeningFact struct {
 	Commit string `json:"commit,omitzero"`
 }
 
-// DecisionFact is a signer's decision to sign the artifacts of a release.
+// DecisionFact is a signer's decision to sign the artifacts of a release. Ground says why
+// it may sign, and Set is the digest of the artifact set.
 type DecisionFact struct {
 	Release   attest.Digest `json:"release"`
 	Signer    string        `json:"signer"`

@@ -30,8 +30,8 @@ func Unknown(name string) []byte {
 	return signatureLine(name, 0x06060606, bytes.Repeat([]byte{6}, 2428))
 }
 
-// Backdate returns a copy of the note signed, in which the cosignature on line number
-// (counted from 0) claims the time at. The signature is not updated.
+// Backdate returns a copy of the signed checkpoint, in which the cosignature on the line
+// with the given number (counted from 0) claims the time at. The signature is not updated.
 func Backdate(tb testing.TB, signed []byte, number int, at attest.Time) []byte {
 	tb.Helper()
 	lines := bytes.SplitAfter(signed, []byte("\n"))

@@ -119,6 +119,8 @@ func isRar5Block(h []byte) bool {
 	return crc32.ChecksumIEEE(h[12:12+n+int(size)]) == binary.LittleEndian.Uint32(h[8:])
 }
 
+// isLhaHeader reports whether h looks like an LHA header. h[2:7] is the compression method,
+// such as "-lh5-", and h[20] the header's level.
 func isLhaHeader(h []byte) bool {
 	const level = 20
 	return (h[4] == 'h' || h[4] == 'z') && h[6] == '-' && (h[level] == 0 || h[level] <= 3 && h[level-1] == ' ')

@@ -98,6 +98,8 @@ const tagSignatureRegion = 62
 // signatureHeader holds the values of the first header of a package, by tag. No signature covers it.
 type signatureHeader map[uint32]value
 
+// value is the value of one tag: its rpm type, such as typeBytes, its number of items, and
+// their bytes.
 type value struct {
 	kind, count uint32
 	data        []byte

@@ -101,7 +101,7 @@ func placeOf(dir string) (Place, error) {
 	return Place{Dir: dir}, nil
 }
 
-// SettingsOfKey returns the settings file of the command reprosign that belongs to the
+// SettingsOfKey returns the settings file for the reprosign command that belongs to the
 // admin key in the file key. It returns "" if the key is not where init or join put it.
 func SettingsOfKey(key string) string {
 	dir, err := filepath.Abs(filepath.Dir(key))
@@ -112,8 +112,8 @@ func SettingsOfKey(key string) string {
 	return p.Public(commandSettings)
 }
 
-// KeyOfSettings returns the admin key that belongs to the settings file of the command
-// reprosign. It returns "" unless there is exactly one such key.
+// KeyOfSettings is the reverse of [SettingsOfKey]: it returns the file of the admin key
+// that belongs to a settings file. It returns "" unless there is exactly one such key.
 func KeyOfSettings(settings string) string {
 	dir := Place{Dir: filepath.Dir(settings)}.Private("admin", "")
 	if keys, _ := fs.Glob(os.DirFS(dir), "*.pem"); len(keys) == 1 {

@@ -9,7 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// All names in this package are slash-separated paths, relative to the top of the repository.
+// All names in this package are slash-separated paths, relative to the top of the
+// repository. A host is the bucket or Git branch that serves the repository.
 
 const (
 	// maxName is the greatest length of a name, in bytes. S3 has the same limit.

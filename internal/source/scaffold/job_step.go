@@ -17,8 +17,8 @@ import (
 // anyInput stands for all inputs of an action.
 const anyInput = "*"
 
-// knownActions maps GitHub actions to those of their inputs that change no released file.
-// If kind is set, only a draft of that kind reproduces the action.
+// knownActions maps GitHub actions to a space-separated list of those of their inputs that
+// change no released file. If kind is set, only a draft of that kind reproduces the action.
 var knownActions = map[string]struct{ kind, inputs string }{
 	"actions/checkout":                {"", "fetch-depth fetch-tags persist-credentials submodules token"},
 	"actions/cache":                   {"", anyInput},
@@ -125,6 +125,8 @@ func (r *jobReader) reportScript(script *yamlnode.Node, command string) {
 	}
 }
 
+// readAction reports a step's GitHub action, or its inputs, unless knownActions lists them
+// for the draft.
 func (r *jobReader) readAction(step *yamlnode.Node) {
 	name, _, _ := strings.Cut(step.Text("uses"), "@")
 	action, known := knownActions[name]
@@ -140,6 +142,7 @@ func (r *jobReader) readAction(step *yamlnode.Node) {
 	}
 }
 
+// readDirectory reports a working directory other than r.dir.
 func (r *jobReader) readDirectory(dir *yamlnode.Node) {
 	if dir != nil && path.Clean(dir.Scalar) != path.Clean(r.dir) {
 		r.report(dir, "working directory", dir.Scalar)
