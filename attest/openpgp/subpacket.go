@@ -98,11 +98,11 @@ func parseNotation(b []byte) (Notation, error) {
 	if len(b) < fixed || binary.BigEndian.Uint32(b) != notationFlags {
 		return Notation{}, malformed("notation is not human-readable text")
 	}
-	name, value := int(binary.BigEndian.Uint16(b[4:])), int(binary.BigEndian.Uint16(b[6:]))
-	if len(b) != fixed+name+value {
-		return Notation{}, malformed("notation of %d bytes announces %d and %d", len(b), name, value)
+	nameLength, valueLength := int(binary.BigEndian.Uint16(b[4:])), int(binary.BigEndian.Uint16(b[6:]))
+	if len(b) != fixed+nameLength+valueLength {
+		return Notation{}, malformed("notation of %d bytes announces %d and %d", len(b), nameLength, valueLength)
 	}
-	return Notation{Name: string(b[fixed : fixed+name]), Value: string(b[fixed+name:])}, nil
+	return Notation{Name: string(b[fixed : fixed+nameLength]), Value: string(b[fixed+nameLength:])}, nil
 }
 
 // subpacket is one subpacket; kind is its type without the critical bit.

@@ -38,14 +38,14 @@ func CISecret(s settings.CLI, trust evidence.Trust) (string, error) {
 	packed.NATS.CA = secret.addAuthority(s.NATS.CA)
 	packed.Trust = secret.addTrust(trust)
 	secret.addSettings(commandSettings, packed)
-	line, err := secret.encode()
+	encoded, err := secret.encode()
 	if err != nil {
 		return "", err
 	}
 	if err := checkNoOtherRole(s, pinned); err != nil {
 		return "", err
 	}
-	return line, nil
+	return encoded, nil
 }
 
 func checkPublisherSettings(s settings.CLI) error {

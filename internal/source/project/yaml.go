@@ -56,7 +56,7 @@ type reader func(ast.Node) error
 // read calls r for n. It adds name and the line of n to an error that has no line yet.
 func (r reader) read(name string, n ast.Node) error {
 	err := r(n)
-	if _, placed := errors.AsType[*lineError](err); placed || err == nil {
+	if _, hasLine := errors.AsType[*lineError](err); hasLine || err == nil {
 		return err
 	}
 	return errorAt(n, "%s: %w", name, err)

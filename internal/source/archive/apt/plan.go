@@ -199,17 +199,17 @@ func (a *Catalog) find(name, version string) (*source, error) {
 
 // preferredOf returns the source that [newestOf] picks from the releases that apt ranks
 // highest. For example, a stable release wins over backports; see [demotion].
-func preferredOf(some []*source) *source {
-	least := slices.MinFunc(some, func(x, y *source) int {
+func preferredOf(sources []*source) *source {
+	least := slices.MinFunc(sources, func(x, y *source) int {
 		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
 	})
-	return newestOf(slices.DeleteFunc(slices.Clone(some), func(s *source) bool { return s.list.index.demotion != least.list.index.demotion }))
+	return newestOf(slices.DeleteFunc(slices.Clone(sources), func(s *source) bool { return s.list.index.demotion != least.list.index.demotion }))
 }
 
 // newestOf returns the source with the highest version. Sources that are marked
 // Extra-Source-Only rank last. some must not be empty.
-func newestOf(some []*source) *source {
-	return slices.MinFunc(some, func(x, y *source) int {
+func newestOf(sources []*source) *source {
+	return slices.MinFunc(sources, func(x, y *source) int {
 		// If two archives have the same version, prefer the archive whose With list names
 		// the other. The source was built there, and was copied to the other archive later.
 		xNamesY := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
