@@ -60,6 +60,8 @@ func problemOf(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}
+	// These errors come from the dashboard's imitation of the API of rebuilderd, another
+	// rebuild service.
 	if text, ok := errors.AsType[rebuilderd.RequestError](err); ok {
 		return problemOf(badRequest("%s", text))
 	}

@@ -94,6 +94,8 @@ func InvitedRole(file string) string {
 	return i.Role
 }
 
+// openInvitation reads and parses the invitation in file. identity decrypts an encrypted
+// invitation, and may be nil.
 func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *policy.Version, error) {
 	data, err := userfile.ReadSaved(file, maxInvitation)
 	if err != nil {

@@ -18,8 +18,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// The uids that tests use for builds. They also exist in a container with only 65,536 ids,
-// and a rebuilder with default settings does not use them.
+// The uids that tests use for builds: [Config] uses those from firstSharedUID, and
+// [ReserveUIDs] those from firstReservedUID. They also exist in a container with only
+// 65,536 ids, and a rebuilder with default settings does not use them.
 const (
 	firstSharedUID   = 60_864
 	firstReservedUID = 61_120

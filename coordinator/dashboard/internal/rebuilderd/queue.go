@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Jobs returns the open releases as rebuilderd's queue. It includes only the suites whose
-// rules allow Debian or Arch Linux packages.
+// Jobs returns the open releases in the format of the queue of rebuilderd, the rebuild
+// service whose API this package imitates. It includes only the suites whose rules allow
+// Debian or Arch Linux packages.
 func Jobs(rules *policy.Policy, open []coordinator.OpenRelease) []Job {
 	var queue []Job
 	distributions := map[string]string{}

@@ -107,8 +107,8 @@ func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.B
 
 // plan plans to rebuild the packages published from s. try says how to build them. Its Way
 // selects either the environment that the build's .buildinfo records, or the newest
-// packages. For [archive.Usual], plan prefers the recorded environment and falls back to
-// the newest packages.
+// packages. For [archive.Usual], the default, plan prefers the recorded environment and
+// falls back to the newest packages.
 func (a *Catalog) plan(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
 	if try.Way == archive.WithoutUpdates || try.Way == archive.WithTests {
 		return a.planNewest(ctx, s, published, try)
@@ -130,6 +130,7 @@ func (a *Catalog) plan(ctx context.Context, s *source, published []*binary, try 
 
 // planNewest plans a build with the packages that the archives have now.
 func (a *Catalog) planNewest(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
+	// Refuse a build whose packages the archive has already replaced with newer ones.
 	listed := slices.DeleteFunc(slices.Clone(a.built[s.name]), func(b *binary) bool { return b.list.index != s.list.index })
 	if b := s.replacedBy(listed, newestBuild(published), try.Packages); b != nil {
 		return nil, fmt.Errorf("%w: %s has only %s", archive.ErrReplaced, s.list.index, b)
@@ -146,6 +147,8 @@ func (a *Catalog) planNewest(ctx context.Context, s *source, published []*binary
 	for _, b := range published {
 		p.Published = append(p.Published, b.published())
 	}
+	// A binary-only rebuild, such as 1.0-1+b1, needs its changelog entry, which the source
+	// lacks.
 	if slices.ContainsFunc(published, func(b *binary) bool { return b.rebuild() != "" }) {
 		entry, err := a.rebuildEntry(ctx, published)
 		if err != nil {
@@ -207,7 +210,7 @@ func preferredOf(sources []*source) *source {
 }
 
 // newestOf returns the source with the highest version. Sources that are marked
-// Extra-Source-Only rank last. some must not be empty.
+// Extra-Source-Only rank last. sources must not be empty.
 func newestOf(sources []*source) *source {
 	return slices.MinFunc(sources, func(x, y *source) int {
 		// If two archives have the same version, prefer the archive whose With list names
