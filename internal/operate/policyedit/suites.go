@@ -45,21 +45,21 @@ func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.C
 // AddSuite adds the suite name, which signs with key, and lets publishers request its
 // releases. It copies the settings of like, except for its OpenPGP and Secure Boot
 // certificates, indexes and approval rules.
-func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []string, key Signing) error {
+func AddSuite(p *policy.Policy, name string, template policy.Suite, publishers []string, key Signing) error {
 	c, err := key.entry(p, policy.UseArtifacts, "")
 	if err != nil {
 		return err
 	}
-	like.Name = name
-	like.Certificates = []policy.Certificate{c}
-	like.Indexes = nil
-	like.Approvals = nil
-	like.SecureBoot = nil
-	like.Tags = slices.Clone(like.Tags) // so that the two suites do not share tag keys in memory
-	for i := range like.Tags {
-		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)
+	template.Name = name
+	template.Certificates = []policy.Certificate{c}
+	template.Indexes = nil
+	template.Approvals = nil
+	template.SecureBoot = nil
+	template.Tags = slices.Clone(template.Tags) // so that the two suites do not share tag keys in memory
+	for i := range template.Tags {
+		template.Tags[i].Keys = slices.Clone(template.Tags[i].Keys)
 	}
-	p.Suites = append(p.Suites, like)
+	p.Suites = append(p.Suites, template)
 	return AllowSuite(p, name, publishers)
 }
 

@@ -122,8 +122,8 @@ func (e Existing) adoptInitFiles(ctx context.Context, from Place, hasUnits bool)
 	old := in
 	old.Place = from
 	parts := in.allParts()
-	for i, was := range old.allParts() {
-		if err := in.adoptSettings(ctx, from, was, parts[i]); err != nil {
+	for i, oldPart := range old.allParts() {
+		if err := in.adoptSettings(ctx, from, oldPart, parts[i]); err != nil {
 			return err
 		}
 	}
@@ -159,19 +159,19 @@ func (e Existing) dropIns() []File {
 // and now describe that process as init writes it at from and at this place. Values that
 // init wrote become those for this place; in values that the operator has changed, paths
 // are relocated. The settings state and spool are always reset.
-func (in Installation) adoptSettings(ctx context.Context, from Place, was, now part) error {
-	if err := os.Rename(in.Public(filepath.Base(was.file)), now.file); err != nil {
+func (in Installation) adoptSettings(ctx context.Context, from Place, oldPart, newPart part) error {
+	if err := os.Rename(in.Public(filepath.Base(oldPart.file)), newPart.file); err != nil {
 		return osfile.IgnoreMissing(err)
 	}
-	oldDefaults, err := was.initialSettings(ctx)
+	oldDefaults, err := oldPart.initialSettings(ctx)
 	if err != nil {
 		return err
 	}
-	newDefaults, err := now.initialSettings(ctx)
+	newDefaults, err := newPart.initialSettings(ctx)
 	if err != nil {
 		return err
 	}
-	return in.edit(filepath.Base(now.file), func(f *settingsFile) {
+	return in.edit(filepath.Base(newPart.file), func(f *settingsFile) {
 		// Edit from the end, so that earlier settings keep their offsets.
 		for _, s := range slices.Backward(f.values) {
 			value := in.relocateSetting(from, s)
