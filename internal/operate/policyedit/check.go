@@ -138,8 +138,8 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	return append(w, absenceWarnings(&p)...)
 }
 
-// ChangeWarnings returns the warnings for the admins who are about to sign after as the
-// successor of before.
+// ChangeWarnings returns the warnings for the admins who are about to sign a change of the
+// policy from before to after.
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(expiringKeyWarnings(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), duplicateRebuilderWarnings(&after))

@@ -20,9 +20,9 @@ type Signing struct {
 }
 
 // entry returns the policy entry for a new use of the certificate, such as signing a
-// suite's files or one index. If the certificate has other uses, it marks their entries in
-// p as shared too. That requires s.Shared, and a key for approved files and tags cannot be
-// shared with other kinds of use.
+// suite's files or one index. If the certificate already has other uses, s.Shared must be
+// true, and entry marks their entries in p as shared too. A key that signs approved files
+// and tags may sign nothing else.
 func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.Certificate, error) {
 	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: Uses(p, s.Fingerprint) > 0}
 	if approved := p.ApprovedUses(s.Fingerprint) > 0; c.Shared && approved != (use == policy.UseApproved) {
@@ -43,7 +43,7 @@ func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.C
 }
 
 // AddSuite adds the suite name, which signs with key, and lets publishers request its
-// releases. It copies the settings of like, except for its OpenPGP and Secure Boot
+// releases. It copies the settings of template, except for its OpenPGP and Secure Boot
 // certificates, indexes and approval rules.
 func AddSuite(p *policy.Policy, name string, template policy.Suite, publishers []string, key Signing) error {
 	c, err := key.entry(p, policy.UseArtifacts, "")
@@ -145,7 +145,7 @@ func (p Proposal) SetRule(ctx context.Context, suite, index string, rule attest.
 // findIndex returns the position of the named suite in p, and of the named index in that
 // suite. An empty name matches any. It returns an error unless exactly one index matches.
 func findIndex(p *policy.Policy, suite, index string) (inPolicy, inSuite int, err error) {
-	var all, found []string // as flags
+	var all, found []string // each index as the flags that select it
 	for i, s := range p.Suites {
 		for j, x := range s.Indexes {
 			flags := "--suite " + s.Name + " --index " + x.Name

@@ -33,9 +33,9 @@ func Restorable(p Place, texts map[string][]byte) (Existing, error) {
 }
 
 // CheckInstalled checks that the backup can be restored on this machine. from is the
-// backup's original place, and units are its systemd units. If init set up the original
-// machine, the programs and units that init uses must be installed. Otherwise units must be
-// installed, and the backup cannot move between a directory and systemd.
+// backup's original place, and units are its systemd units. If reprosign init set up the
+// original machine, the programs and units that init uses must be installed. Otherwise the
+// backup's units must be installed, and it cannot move between a directory and systemd.
 func (e Existing) CheckInstalled(from Place, units []string) error {
 	switch {
 	case e.FromInit():
@@ -76,8 +76,9 @@ func (e Existing) MakeDirectories() error {
 	return os.Chmod(e.Data.Coordinator, passableDir)
 }
 
-// Adopt adapts the settings that were copied from the place from to this place, and creates
-// the files that a backup omits. hasUnits is true if the systemd drop-ins were copied too.
+// Adopt adapts the restored settings to this place, and creates the files that a backup
+// omits. from is the backup's original place. hasUnits is true if the systemd drop-ins were
+// restored too.
 func (e Existing) Adopt(ctx context.Context, from Place, hasUnits bool) error {
 	// The files that init wrote are known well enough to convert them between a directory
 	// and systemd. In other files, only paths are changed.
@@ -143,7 +144,7 @@ func (e Existing) adoptInitFiles(ctx context.Context, from Place, hasUnits bool)
 }
 
 // dropIns is like [Installation.units], but also handles a database that was moved to a
-// separate server without updating the answers.
+// separate server, which the saved answers to reprosign init do not record.
 func (e Existing) dropIns() []File {
 	files := e.units()
 	if e.PrivateDatabase() {
@@ -155,10 +156,11 @@ func (e Existing) dropIns() []File {
 	return append(files, backupDropIn())
 }
 
-// adoptSettings renames and converts the settings file of one process. The parameters was
-// and now describe that process as init writes it at from and at this place. Values that
-// init wrote become those for this place; in values that the operator has changed, paths
-// are relocated. The settings state and spool are always reset.
+// adoptSettings renames and converts the settings file of one process. oldPart describes
+// that process as reprosign init writes it at the backup's original place, and newPart at
+// this place. Values that init wrote become those for this place; in values that the
+// operator has changed, paths are relocated. The settings "state" and "spool" are always
+// reset.
 func (in Installation) adoptSettings(ctx context.Context, from Place, oldPart, newPart part) error {
 	if err := os.Rename(in.Public(filepath.Base(oldPart.file)), newPart.file); err != nil {
 		return osfile.IgnoreMissing(err)
@@ -180,12 +182,14 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, oldPart, n
 				in.adoptDatabase(f, s)
 				continue
 			case s.name == "golang.go":
+				// Keep the configured go command if this machine has it.
 				if s.value != "" && process.Find(s.value) == "" {
 					value = in.Go
 				}
 			case s.name == "state", s.name == "spool": // The data was restored to the default directories.
 				value = newDefaults.get(s.name)
-			// This includes secrets, which are credentials only under systemd.
+			// The value is still as init wrote it. This includes the paths of secrets,
+			// which are systemd credentials only under systemd.
 			case s.value == oldDefaults.get(s.name):
 				value = newDefaults.get(s.name)
 			}

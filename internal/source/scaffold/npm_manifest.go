@@ -155,8 +155,8 @@ func (p *npmPackage) isPublished(t *tree) bool {
 		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
 }
 
-// npmPackages returns the package at the top, and the packages that seem to be published,
-// among it and the members of its workspace.
+// npmPackages returns the package in the project's top directory. published lists the
+// packages that seem to be published, which can be top and the members of its workspace.
 func npmPackages(t *tree) (top *npmPackage, published []*npmPackage, err error) {
 	if !t.has("package.json") {
 		return nil, nil, nil
