@@ -43,22 +43,22 @@ func signaturesOf(fact *translog.Fact) (subject, signatures) {
 // [LoneSignature] alarm if they were never allowed, and a [SignedAfterStop] alarm if a
 // withdrawal, revocation or new policy had since forbidden them.
 func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
-	on, made := signaturesOf(fact)
+	decided, made := signaturesOf(fact)
 	kind, err := LoneSignature, a.checkAllowed(fact)
 	if err == nil {
-		err = a.checkNotWithdrawnBefore(on)
+		err = a.checkNotWithdrawnBefore(decided)
 	}
 	if err == nil {
-		kind, err = SignedAfterStop, a.checkNotStopped(on, made.Certificate)
+		kind, err = SignedAfterStop, a.checkNotStopped(decided, made.Certificate)
 	}
 	if err == nil {
 		return nil
 	}
 	what := fmt.Sprintf("%d signatures by certificate %s", made.Count, made.Certificate)
-	if !on.Release.IsZero() {
-		what += " for " + a.describeRelease(on.Release)
+	if !decided.Release.IsZero() {
+		what += " for " + a.describeRelease(decided.Release)
 	}
-	return []Alarm{alarm(kind, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).withEntry(entry, on.Release)}
+	return []Alarm{alarm(kind, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).withEntry(entry, decided.Release)}
 }
 
 // checkAllowed returns an error unless the signatures in fact belong to a valid decision,
@@ -68,8 +68,8 @@ func (a *auditor) checkAllowed(fact *translog.Fact) error {
 	if fact.Problem != "" {
 		return errors.New(fact.Problem)
 	}
-	on, made := signaturesOf(fact)
-	d, err := a.decision(on)
+	decided, made := signaturesOf(fact)
+	d, err := a.decision(decided)
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	if err := unix.Stat(dir, &stat); err != nil {
 		return err
 	}
-	if id := (idRange{uint64(stat.Gid), 1}); os.Geteuid() != 0 || !id.forBuilds() || thisHost().checkUIDs(id) != nil {
+	if uids := (idRange{uint64(stat.Gid), 1}); os.Geteuid() != 0 || !uids.forBuilds() || thisHost().checkUIDs(uids) != nil {
 		return nil // the build had no uid of its own
 	}
 	// The dead rebuilder's claim may end a moment after the rebuilder itself.

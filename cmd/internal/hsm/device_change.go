@@ -59,8 +59,8 @@ func (d *Device) markBackupDue() error {
 // each change. Then it makes a backup if [Device.markBackupDue] has marked one as due, or
 // warns if backups are not set up.
 func (d *Device) Finish(ctx context.Context) error {
-	always := exists(d.place.Private("hsm", "renew-signer-passphrase")) // the signer's image creates this file
-	if d.access.NewSignerPassphrase || always && exists(d.place.HSMBackupDue()) {
+	renewsAfterChange := exists(d.place.Private("hsm", "renew-signer-passphrase")) // the signer's image creates this file
+	if d.access.NewSignerPassphrase || renewsAfterChange && exists(d.place.HSMBackupDue()) {
 		if err := d.renewOperator(ctx); err != nil {
 			return err
 		}

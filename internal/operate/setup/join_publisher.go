@@ -72,12 +72,12 @@ func (g joiner) updatePinnedPolicy(context.Context) ([]fileContent, error) {
 	// Replace only a file that contains the bare policy. A trust file that the user has put
 	// there may contain more, such as the witnesses whose cosignatures count.
 	current := pinned.Newest()
-	written, _ := encodePolicy(current.Envelope) // it was just decoded
+	barePolicy, _ := encodePolicy(current.Envelope) // it was just decoded
 	text, err := os.ReadFile(g.Public(policyFile))
 	if err != nil {
 		return nil, err
 	}
-	if bytes.Equal(text, written) && pinned.Add(g.invitation.Policy) == nil {
+	if bytes.Equal(text, barePolicy) && pinned.Add(g.invitation.Policy) == nil {
 		data, err := encodePolicy(g.invitation.Policy)
 		return []fileContent{{Path: g.Public(policyFile), Data: data, Mode: public}}, err
 	}

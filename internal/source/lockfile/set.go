@@ -68,17 +68,17 @@ func ReadByRules2(tree fs.FS, names []string) (Set, error) {
 }
 
 func (s Set) read(tree fs.FS) (Set, error) {
-	left := MaxText
+	bytesLeft := MaxText
 	for _, name := range s.names {
 		read := readerFor(name)
 		if read == nil {
 			return Set{}, fmt.Errorf("%s: unknown kind of lock file", name)
 		}
-		data, err := readText(tree, name, left)
+		data, err := readText(tree, name, bytesLeft)
 		if err != nil {
 			return Set{}, fmt.Errorf("%s: %w", name, err)
 		}
-		left -= len(data)
+		bytesLeft -= len(data)
 		if err := read(&s, &text{name: name, data: data}); err != nil {
 			return Set{}, err
 		}
