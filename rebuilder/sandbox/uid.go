@@ -130,7 +130,7 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	for errors.Is(err, errTaken) {
 		select {
 		case <-grace.Done():
-			return ctx.Err() // another rebuilder took the uid, and so found nothing running under it
+			return ctx.Err() // nil unless ctx has ended; another rebuilder took the uid, and so found nothing running under it
 		case <-time.After(killInterval):
 			c, err = claimUID(lockDir, stat.Gid)
 		}
@@ -142,8 +142,9 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 }
 
 // removeShared removes the entries that uid owns in the host's world-writable temporary
-// directories, which a build can write to at the isolation level uid. Otherwise one build
-// could fill them for all later builds. No process may run under uid any more.
+// directories, which a build can write to at the isolation level "uid". Otherwise one build
+// could fill them for all later builds. Call it only when no process runs under uid any
+// more.
 func removeShared(uid uint32) error {
 	var errs []error
 	for _, dir := range []string{"/tmp", "/var/tmp", "/dev/shm"} {

@@ -69,6 +69,7 @@ func (h Holder) check() error {
 		return fmt.Errorf("%s has %d keys; a holder requires 1 to %d", h.Name, len(h.Keys), MaxKeys)
 	}
 	for _, key := range h.Keys {
+		// The sealed file stores each key on a line that begins with "key ".
 		if len("key "+key) > maxLine || strings.ContainsFunc(key, isControl) {
 			return fmt.Errorf("a key of %s is too long or not one line", h.Name)
 		}

@@ -52,8 +52,8 @@ func (r *rollback) choose(ctx context.Context) error {
 }
 
 // participants returns the indexes that take part in the choice, in the order that
-// [offer.Request].Index refers to. They include the bystanders, which do not go back, but
-// for which the user has passed a package file.
+// [offer.Request].Index refers to. They include the bystanders: indexes that are not rolled
+// back, but for which the user has passed a package file.
 func (r *rollback) participants() []*indexRollback { return slices.Concat(r.indexes, r.bystanders) }
 
 func (r *rollback) histories() []*offer.History {
@@ -164,6 +164,8 @@ func (r *rollback) addRequest(ctx context.Context, argument string) error {
 	return nil
 }
 
+// addFile adds the package file at path to r.requests, for the index that has the given
+// format.
 func (r *rollback) addFile(ctx context.Context, path string, format *indexformat.Format) error {
 	hasFormat := func(x *indexRollback) bool { return x.format.Name == format.Name }
 	if !slices.ContainsFunc(r.participants(), hasFormat) {
@@ -236,9 +238,10 @@ func (r *rollback) readFacts(ctx context.Context) error {
 		}
 	}
 	// After a restore of the server from a backup, the user must normally run publish
-	// first, so that the server records the releases that it has lost. But publish fails
-	// while a version is listed that was requested with a stolen key. So skip the check if
-	// the rollback concerns only versions that the remote does not serve.
+	// first, so that the server records the releases that it has lost. checkNoReleaseIsLost
+	// enforces that. But publish fails while a version is listed that was requested with a
+	// stolen key. So skip the check if the rollback concerns only versions that the remote
+	// does not serve.
 	if r.namesOnlyUnservedVersions() {
 		return nil
 	}

@@ -31,7 +31,7 @@ type Set struct {
 	crates []entry
 	python []PythonPackage
 
-	rules2 bool // reject entries that need version 3 of the rules
+	rules2 bool // set by [ReadByRules2]
 	// usesRules3 is the result of [Set.UsesRules3].
 	usesRules3 bool
 	needNPM12  bool // an npm lock file has lockfileVersion 4, which needs npm 12
