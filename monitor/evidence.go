@@ -19,11 +19,11 @@ func (a *auditor) pendingFor(fact *translog.Fact) (pending, bool) {
 	if fact.Decision != nil {
 		return pending{subject: subject{Release: fact.Decision.Release}}, fact.Problem == ""
 	}
-	on, made := signaturesOf(fact)
-	if made.Count == 0 || a.checkAllowed(fact) != nil {
+	decision, logged := signaturesOf(fact)
+	if logged.Count == 0 || a.checkAllowed(fact) != nil {
 		return pending{}, false
 	}
-	return pending{subject: on, Signed: true, Signatures: []signatures{made}}, true
+	return pending{subject: decision, Signed: true, Signatures: []signatures{logged}}, true
 }
 
 // checkEvidence fetches and verifies the evidence of p, and compares it with the log. Pass

@@ -60,16 +60,16 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 		}
 		// If no try of a version counts, because all are withdrawn, fall back to the
 		// version before it.
-		for left := slices.Clone(packages); len(left) > 0; {
-			tries, err := w.loadTries(ctx, tx, left)
+		for pending := slices.Clone(packages); len(pending) > 0; {
+			tries, err := w.loadTries(ctx, tx, pending)
 			if err != nil {
 				return err
 			}
-			for i, p := range left {
+			for i, p := range pending {
 				p.counted = standing.Counted(tries[i])
 			}
-			left = slices.DeleteFunc(left, func(p *rankedPackage) bool { return len(p.counted) > 0 || len(p.versions) == 1 })
-			for _, p := range left {
+			pending = slices.DeleteFunc(pending, func(p *rankedPackage) bool { return len(p.counted) > 0 || len(p.versions) == 1 })
+			for _, p := range pending {
 				p.versions = p.versions[:len(p.versions)-1]
 			}
 		}
@@ -140,13 +140,13 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 	var t standing.Try
 	var request attest.Request
 	var state coordinator.State
-	var wanted, differs bool
+	var willRetry, differs bool
 	columns := []any{
-		&number, digest{&t.Release}, timestamp{&t.Opened}, digest{&t.Policy}, asPayload(&request, attest.ParseRequest), &state, &wanted, &differs, &t.RebuildsAgree,
+		&number, digest{&t.Release}, timestamp{&t.Opened}, digest{&t.Policy}, asPayload(&request, attest.ParseRequest), &state, &willRetry, &differs, &t.RebuildsAgree,
 	}
 	_, err = pgx.ForEachRow(rows, columns, func() error {
 		t.Version = versions[number-1]
-		t.Result = resultOf(state, wanted, differs)
+		t.Result = resultOf(state, willRetry, differs)
 		t.Signed = state == coordinator.Signed
 		t.Recipe = request.Recipe
 		t.Claimed = !request.Claim.IsZero()
@@ -171,11 +171,11 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 // resultOf returns the result of the last attempt at a request. wanted means that another
 // attempt will be opened. The result is then Waiting, because it is still secret whether
 // builds differ.
-func resultOf(state coordinator.State, wanted, differs bool) standing.Result {
+func resultOf(state coordinator.State, willRetry, differs bool) standing.Result {
 	switch {
 	case state == coordinator.Logged || state == coordinator.Signed:
 		return standing.Equal
-	case wanted || state != coordinator.Conflict && state != coordinator.Expired:
+	case willRetry || state != coordinator.Conflict && state != coordinator.Expired:
 		return standing.Waiting
 	case differs:
 		return standing.Differs

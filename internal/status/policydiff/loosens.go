@@ -136,9 +136,9 @@ func (e edit) tagRuleLoosens() bool {
 // isCovered reports whether one of the patterns in by matches every source name that
 // pattern matches. A pattern is a name, or a prefix followed by *.
 func isCovered(pattern string, by []string) bool {
-	return slices.ContainsFunc(by, func(old string) bool {
-		prefix, open := strings.CutSuffix(old, "*")
-		return old == pattern || open && strings.HasPrefix(pattern, prefix)
+	return slices.ContainsFunc(by, func(candidate string) bool {
+		prefix, hasWildcard := strings.CutSuffix(candidate, "*")
+		return candidate == pattern || hasWildcard && strings.HasPrefix(pattern, prefix)
 	})
 }
 

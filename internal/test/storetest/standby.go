@@ -33,19 +33,19 @@ func NewPair(t *testing.T) *Pair {
 		testkit.Check(t, server.EnsureDatabase(t.Context(), pairDatabase))
 	}
 	testkit.Check(t, Migrate(dsn))
-	from := query(t, p.primary, `SHOW data_directory`)
-	to := query(t, p.standby, `SHOW data_directory`)
+	primaryData := query(t, p.primary, `SHOW data_directory`)
+	standbyData := query(t, p.standby, `SHOW data_directory`)
 	// Append the standby's socket directory to the list of hosts.
-	p.DSN = strings.Replace(dsn, " port=", ","+filepath.Dir(to)+" port=", 1) + " target_session_attrs=read-write"
+	p.DSN = strings.Replace(dsn, " port=", ","+filepath.Dir(standbyData)+" port=", 1) + " target_session_attrs=read-write"
 
 	// Make the standby a copy of the stopped primary. The copy inherits primary_conninfo,
 	// which has no effect on a primary.
 	query(t, p.primary, fmt.Sprintf(`ALTER SYSTEM SET primary_conninfo = $$%s$$; CHECKPOINT`, dsn))
 	testkit.Check(t, p.primary.Crash())
 	testkit.Check(t, p.standby.Crash())
-	testkit.Check(t, os.RemoveAll(to))
-	testkit.Check(t, exec.Command("cp", "-a", from, to).Run())
-	testkit.Check(t, exec.Command("cp", "-a", filepath.Join(to, "PG_VERSION"), filepath.Join(to, "standby.signal")).Run()) // cp -a gives the file the right owner
+	testkit.Check(t, os.RemoveAll(standbyData))
+	testkit.Check(t, exec.Command("cp", "-a", primaryData, standbyData).Run())
+	testkit.Check(t, exec.Command("cp", "-a", filepath.Join(standbyData, "PG_VERSION"), filepath.Join(standbyData, "standby.signal")).Run()) // cp -a gives the file the right owner
 	testkit.Check(t, p.primary.Restart(t.Context()))
 	testkit.Check(t, p.standby.Restart(t.Context()))
 	query(t, p.primary, `ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()`)

@@ -129,12 +129,12 @@ func (a *Archive) AddSource(tb testing.TB, s Source) []byte {
 }
 
 func checksums(files map[string][]byte) string {
-	var long, short strings.Builder
+	var sha256Lines, md5Lines strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		fmt.Fprintf(&long, " %v %d %s\n", attest.SHA256(files[name]), len(files[name]), name)
-		fmt.Fprintf(&short, " %x %d %s\n", md5.Sum(files[name]), len(files[name]), name)
+		fmt.Fprintf(&sha256Lines, " %v %d %s\n", attest.SHA256(files[name]), len(files[name]), name)
+		fmt.Fprintf(&md5Lines, " %x %d %s\n", md5.Sum(files[name]), len(files[name]), name)
 	}
-	return "Checksums-Sha256:\n" + long.String() + "Files:\n" + short.String()
+	return "Checksums-Sha256:\n" + sha256Lines.String() + "Files:\n" + md5Lines.String()
 }
 
 // AddContents adds a line such as "usr/bin/make devel/make" to the Contents file of the
