@@ -117,6 +117,9 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 	for _, p := range packages {
 		versions = append(versions, p.lastVersion())
 	}
+	// The last two columns say whether a rebuilder built other files or cast two votes
+	// (views has each rebuilder's outcome), and whether an undecided release's builds all
+	// gave the same files.
 	rows, err := tx.Query(ctx, `
 		SELECT u.number, t.id, t.opened_at, t.policy, t.envelope, t.state, t.wanted, COALESCE(t.views && '{differs,equivocated}', false),
 		       t.state IN ('conflict', 'expired') AND (SELECT count(DISTINCT s.set_digest) = 1 FROM statements s WHERE s.release = t.id)
@@ -168,9 +171,9 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 	return tries, nil
 }
 
-// resultOf returns the result of the last attempt at a request. wanted means that another
-// attempt will be opened. The result is then Waiting, because it is still secret whether
-// builds differ.
+// resultOf returns the result of the last attempt at a request. willRetry means that
+// another attempt will be opened. The result is then Waiting, because it is still secret
+// whether builds differ.
 func resultOf(state coordinator.State, willRetry, differs bool) standing.Result {
 	switch {
 	case state == coordinator.Logged || state == coordinator.Signed:
@@ -255,6 +258,8 @@ func queueStanding(b *pgx.Batch, p *rankedPackage) *pgx.QueuedQuery {
 		signed = signed && t.Signed
 		insecure = insecure || t.Insecure
 	}
+	// standing.Counted has sorted the tries worst first. A trigger computes the column
+	// rated.
 	worst := p.counted[0]
 	return b.Queue(`
 		INSERT INTO standings AS s (source, suite, architecture, version, result, release, opened_at, releases, signed, insecure)

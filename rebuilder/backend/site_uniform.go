@@ -21,9 +21,9 @@ import (
 // ([project.Rules]).
 func (s *Site) uniform() bool { return s.checkout != nil && s.checkout.Rules >= project.Rules2 }
 
-// openInputs lets the build read the fetched files. tar and cp -p record a file's time and
-// owner. So in a uniform build openInputs also sets the files' times to that of the commit,
-// and, if the sandbox has namespaces, makes the build their owner.
+// openInputs lets the build read the fetched files. In a uniform build it also sets their
+// times to that of the commit and, if the sandbox has namespaces, makes the build their
+// owner, because tar and cp -p record a file's time and owner.
 func (s *Site) openInputs() error {
 	if err := makeReadable(s.In); err != nil || !s.uniform() {
 		return err

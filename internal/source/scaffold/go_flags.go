@@ -24,7 +24,7 @@ var (
 	// goSetter matches -X PACKAGE.NAME=VALUE, and captures these three parts.
 	goSetter = regexp.MustCompile(`-X[ =]+\\?["']?((?:[\w./~-]|\$?\{\{[^}\n]*\}\}|\$[({][^)}\n]*[)}]|\$)+)\.(\w+)=\\?["']?` +
 		`((?:\$?\{\{[^}\n]*\}\}|\$\([^)\n]*\)|` + "`[^`\n]*`" + `|[^\s"'\\])*)`)
-	// goPlain matches text that needs no quoting in a shell.
+	// goPlain matches text that is safe between a shell's double quotes.
 	goPlain = regexp.MustCompile(`\A[\w./~+-]+\z`)
 	// goStripped matches the linker flags that strip a program.
 	goStripped = regexp.MustCompile(`-s -w\b|-w -s\b`)

@@ -69,6 +69,7 @@ func (e edit) loosens() bool {
 		return false
 	case "Admins.Threshold", "Witnesses.Quorum", "Suite.Threshold", "Suite.Settle", "Rebuilder.ValidFrom":
 		return e.after.Int() < e.before.Int()
+	// zero means the admins' threshold
 	case "ApprovalRule.Threshold":
 		return cmp.Or(int(e.after.Int()), e.later.Admins.Threshold) < cmp.Or(int(e.before.Int()), e.earlier.Admins.Threshold)
 	case "ApprovalRule.Approvers": // without a list all admins approve

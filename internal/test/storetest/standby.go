@@ -45,7 +45,9 @@ func NewPair(t *testing.T) *Pair {
 	testkit.Check(t, p.standby.Crash())
 	testkit.Check(t, os.RemoveAll(standbyData))
 	testkit.Check(t, exec.Command("cp", "-a", primaryData, standbyData).Run())
-	testkit.Check(t, exec.Command("cp", "-a", filepath.Join(standbyData, "PG_VERSION"), filepath.Join(standbyData, "standby.signal")).Run()) // cp -a gives the file the right owner
+	// Create standby.signal. Only its existence matters, and copying a file with cp -a
+	// gives it the right owner.
+	testkit.Check(t, exec.Command("cp", "-a", filepath.Join(standbyData, "PG_VERSION"), filepath.Join(standbyData, "standby.signal")).Run())
 	testkit.Check(t, p.primary.Restart(t.Context()))
 	testkit.Check(t, p.standby.Restart(t.Context()))
 	query(t, p.primary, `ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()`)
