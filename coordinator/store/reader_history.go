@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Days counts the releases that were opened on or after the day since, grouped and ordered
-// by day, suite and state.
+// Days counts releases, grouped and ordered by the day on which they were opened, their
+// suite and their state. since is the first day that is included.
 func (r *Reader) Days(ctx context.Context, since time.Time) ([]coordinator.DayCount, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, day, state, sum(n)::bigint FROM release_counts WHERE day >= $1::date
@@ -49,7 +49,8 @@ func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...
 }
 
 // EndedLast returns up to limit releases of suite that were most recently signed or ended,
-// without their votes and artifacts. It covers only the last month.
+// without their votes and artifacts. It covers only about the last 30 days, because older
+// changes of state are deleted.
 func (r *Reader) EndedLast(ctx context.Context, suite string, limit int) ([]*coordinator.View, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT release FROM release_updates

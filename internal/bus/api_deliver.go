@@ -15,7 +15,7 @@ import (
 const MaxDelivery = 8 << 30
 
 // PieceTimeout is the timeout for transferring one piece, a chunk of a file that fits into
-// a message. An upload must not be considered stalled before it has passed.
+// a message. An upload must not be considered stalled until it has been idle for this long.
 const PieceTimeout = requestTimeout
 
 // DeliveryRequest asks the coordinators to fetch artifacts of a signed release from its
@@ -31,8 +31,9 @@ type DeliveryRequest struct {
 type Delivery struct {
 	Stored   []string `json:"stored,omitzero"`   // the names that can be downloaded now
 	Uploaded int64    `json:"uploaded,omitzero"` // bytes received of the artifacts that are not stored yet
-	// Asked lists the rebuilders that may have the last missing artifact, in the order of
-	// names. It is empty while a missing artifact is being uploaded.
+	// Asked lists the rebuilders that may still supply a missing artifact. If several are
+	// missing, it refers to the one whose name sorts last. It is empty while a missing
+	// artifact is being uploaded.
 	Asked []string `json:"asked,omitzero"`
 }
 

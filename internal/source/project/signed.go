@@ -46,12 +46,13 @@ func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 var plainVersion = regexp.MustCompile(`(?i)\A\d{1,8}([._-]\d{1,8}){0,4}([._-]?(a|b|c|p|rc|alpha|beta|pre|post|dev)[._-]?\d{0,8}){0,2}\z`)
 
 // RestrictSignedTree complements [CheckSignedRelease] with the checks that need the tree.
-// It returns an error unless the tree assigns c.Subdirectory and c.Version to the source.
+// It returns an error unless c.Subdirectory and c.Version are those that the tag and its
+// build file specify for the source.
 //
 // The tag's signature does not cover earlier tags, which a build can read. So
-// RestrictSignedTree then hides those that none of keys has signed, except plain version
-// tags of this source, whose annotations it blanks. It returns the names of the hidden and
-// the blanked tags.
+// RestrictSignedTree then hides each earlier tag that is not signed by one of keys. If such
+// a tag is a plain version of this source, it only blanks the annotation. It returns the
+// names of the hidden and the blanked tags.
 func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
 	if err := checkSignedDirectory(tree, rules, c.Source, c.Subdirectory); err != nil {
 		return nil, nil, err
