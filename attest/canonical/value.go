@@ -49,11 +49,11 @@ func (w *Walk) HexUnlessZero(before string, b []byte) bool {
 			_, _ = hex.Decode(b, w.ahead(len(before), len(before)+hex.EncodedLen(len(b))))
 		}
 	}
-	there := slices.ContainsFunc(b, func(c byte) bool { return c != 0 })
-	if there {
+	isPresent := slices.ContainsFunc(b, func(c byte) bool { return c != 0 })
+	if isPresent {
 		w.HexAgain(before, b)
 	}
-	return there
+	return isPresent
 }
 
 // Truth reads or writes true or false.

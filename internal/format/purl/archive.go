@@ -53,20 +53,20 @@ func (u URL) isInRepository(address string) bool {
 // only if either is a well-known distribution, because the Origin of other archives is free
 // text, or missing.
 func (u URL) checkVendor(a Archive) (doubt string, err error) {
-	known := kinds[u.Type].vendors
+	wellKnown := kinds[u.Type].vendors
 	vendor := firstWord(cmp.Or(a.Origin, a.Name))
 	switch {
 	case vendor == u.Namespace:
 		return "", nil
-	case slices.Contains(known, vendor):
-		right := u
-		right.Namespace = vendor
-		return "", fmt.Errorf("the vendor of archive %s is %s, not %s; its package is %v", a.Name, vendor, u.Namespace, right)
+	case slices.Contains(wellKnown, vendor):
+		corrected := u
+		corrected.Namespace = vendor
+		return "", fmt.Errorf("the vendor of archive %s is %s, not %s; its package is %v", a.Name, vendor, u.Namespace, corrected)
 	// Assume that an archive without an Origin belongs to the format's own distribution,
 	// such as Debian.
-	case a.mentions(u.Namespace), u.Namespace == known[0] && a.Origin == "":
+	case a.mentions(u.Namespace), u.Namespace == wellKnown[0] && a.Origin == "":
 		return "", nil
-	case slices.Contains(known[1:], u.Namespace):
+	case slices.Contains(wellKnown[1:], u.Namespace):
 		return "", fmt.Errorf("nothing says that the vendor of archive %s is %s: not its index, its name or its address", a.Name, u.Namespace)
 	case a.Origin == "":
 		return fmt.Sprintf("the vendor %s was not checked: the vendor of archive %s is unknown", u.Namespace, a.Name), nil
@@ -85,11 +85,11 @@ func firstWord(s string) string {
 
 // mentions reports whether a vendor's name is in the archive's origin, name or addresses.
 func (a Archive) mentions(vendor string) bool {
-	joined := func(s string) string { // the vendor of archlinuxarm is archarm
+	normalize := func(s string) string { // the vendor of archlinuxarm is archarm
 		return strings.ReplaceAll(strings.Join(strings.FieldsFunc(strings.ToLower(s), isSeparator), ""), "archlinux", "arch")
 	}
-	vendor = joined(vendor)
-	return vendor != "" && slices.ContainsFunc(append([]string{a.Origin, a.Name}, a.URLs...), func(s string) bool { return strings.Contains(joined(s), vendor) })
+	vendor = normalize(vendor)
+	return vendor != "" && slices.ContainsFunc(append([]string{a.Origin, a.Name}, a.URLs...), func(s string) bool { return strings.Contains(normalize(s), vendor) })
 }
 
 // movingAliases are Debian's suite names. Unlike a codename such as bookworm, they do not
