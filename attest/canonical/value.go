@@ -56,7 +56,7 @@ func (w *Walk) HexUnlessZero(before string, b []byte) bool {
 	return isPresent
 }
 
-// Truth reads or writes true or false.
+// Truth reads or writes a boolean.
 func (w *Walk) Truth(before string, b *bool) {
 	w.Text(before)
 	if w.reading {

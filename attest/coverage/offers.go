@@ -117,7 +117,7 @@ func findDifferences(a, b []*listedFile) []*listedFile {
 	return slices.Concat(missingFrom(a, b), missingFrom(b, a))
 }
 
-// missingFrom returns the files of others whose SHA-256 is not in list.
+// missingFrom returns the files in others that list lacks, compared by SHA-256.
 func missingFrom(list, others []*listedFile) []*listedFile {
 	has := make(map[attest.Digest]bool, len(list))
 	for _, p := range list {

@@ -72,9 +72,8 @@ func parseForeign(text string) (Checkpoint, error) {
 	return Checkpoint{Origin: lines[0], Size: size, Root: root}, nil
 }
 
-// Prune returns the signed checkpoint without the signatures of keys other than keys,
-// because anyone could have added those. It returns an error unless at least one of keys
-// has signed.
+// Prune returns the signed checkpoint with only the signatures of keys, because anyone
+// could have added the others. It returns an error unless at least one of keys has signed.
 func Prune(signed []byte, keys ...attest.VerifierKey) ([]byte, error) {
 	opened, err := openSigned(signed, Origin(signed), keys)
 	if err != nil {

@@ -51,7 +51,7 @@ func directoryOf(name string) string { return name[:strings.LastIndexByte(name, 
 type row struct {
 	Member
 
-	files   int // in the whole directory; zero for one member
+	files   int // the number of files in the directory; zero if the row is one member
 	members int // members that this row represents, excluding those with their own row
 }
 
@@ -106,7 +106,8 @@ func foldDirectories(members []Member) []row {
 // groupKey holds the properties that the rows of a group share.
 type groupKey struct{ directory, extension, remark string }
 
-// groupings are ordered from fine to coarse. There are few different remarks, so the last always fits.
+// groupings are the ways to group rows, from fine to coarse. There are few different
+// remarks, so the last always gives at most maxShown groups.
 var groupings = []func(row) groupKey{
 	func(r row) groupKey { return groupKey{directoryOf(r.Name), path.Ext(r.Name), r.Remark} },
 	func(r row) groupKey { return groupKey{directory: directoryOf(r.Name), remark: r.Remark} },
@@ -138,7 +139,8 @@ func (g *group) String() string {
 	return withRemark(text, g.remark)
 }
 
-// groupRows returns the groups of the finest grouping that fits on the screen, the smallest group first.
+// groupRows returns the groups of the finest grouping that has at most maxShown groups, the
+// smallest group first.
 func groupRows(rows []row) (groups []*group) {
 	for _, keyOf := range groupings {
 		groups = nil

@@ -66,6 +66,7 @@ func (u URL) checkVendor(a Archive) (doubt string, err error) {
 	// such as Debian.
 	case a.mentions(u.Namespace), u.Namespace == wellKnown[0] && a.Origin == "":
 		return "", nil
+	// The URL names another well-known distribution, which the archive does not mention.
 	case slices.Contains(wellKnown[1:], u.Namespace):
 		return "", fmt.Errorf("nothing says that the vendor of archive %s is %s: not its index, its name or its address", a.Name, u.Namespace)
 	case a.Origin == "":
@@ -85,7 +86,7 @@ func firstWord(s string) string {
 
 // mentions reports whether a vendor's name is in the archive's origin, name or addresses.
 func (a Archive) mentions(vendor string) bool {
-	normalize := func(s string) string { // the vendor of archlinuxarm is archarm
+	normalize := func(s string) string { // so that archlinuxarm matches the vendor archarm
 		return strings.ReplaceAll(strings.Join(strings.FieldsFunc(strings.ToLower(s), isSeparator), ""), "archlinux", "arch")
 	}
 	vendor = normalize(vendor)

@@ -21,7 +21,7 @@ const (
 	database = "reprosign"
 )
 
-// noTLS is the sslmode for a server on this machine.
+// noTLS is the sslmode that turns TLS off. Only a server on this machine may use it.
 const noTLS = "disable"
 
 // Address locates a server and its standbys. It contains no secret. Its fields have the

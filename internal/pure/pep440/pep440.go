@@ -25,7 +25,8 @@ var pythonVersion = regexp.MustCompile(`^v?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 	`([-_.~]?dev[-_.]?\d*)?` +
 	`(?:\+([a-z0-9]+(?:[-_.][a-z0-9]+)*))?$`)
 
-// versionParts is a version in a form that compares with ==. A part is empty if it is absent.
+// versionParts is a version in a form that compares with ==. An absent epoch is "0", and
+// any other absent part is empty.
 type versionParts struct{ epoch, release, pre, post, dev, local string }
 
 // normalVersion returns the normalized parts of a version, or false if [pythonVersion] does
