@@ -55,25 +55,25 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 	a.Log.InfoContext(ctx, "sending heartbeats", slog.String("agent", name))
 	// stop does not cancel a heartbeat in flight, which could then arrive after the final
 	// one.
-	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
-	running, cancel := context.WithCancel(sending)
+	sendCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
+	loopCtx, cancel := context.WithCancel(sendCtx)
 	send := func(stopped bool) error {
 		state := &bus.AgentState{Version: a.Version, Slots: a.Slots, FreeBytes: a.freeBytes(), Stopped: stopped, Frequent: true}
-		state.WrongKey = !stopped && a.CheckKey(running) != nil
-		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sending, bus.Working{Agent: name, Releases: a.activeReleases(), State: state})
+		state.WrongKey = !stopped && a.CheckKey(loopCtx) != nil
+		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sendCtx, bus.Working{Agent: name, Releases: a.activeReleases(), State: state})
 		if err != nil {
-			a.Log.DebugContext(sending, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
+			a.Log.DebugContext(sendCtx, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
 		}
 		return err
 	}
 	var sender sync.WaitGroup
 	sender.Go(func() {
-		for running.Err() == nil {
+		for loopCtx.Err() == nil {
 			pause := retry.Jitter(health.ReportPause - time.Second)
 			if bus.KindOf(send(false)) == bus.KindUnavailable {
 				pause = 0 // the coordinator may be starting, or another replica may respond
 			}
-			a.awaitChange(running, pause)
+			a.awaitChange(loopCtx, pause)
 		}
 		_ = send(true) // without it, the agent is reported as missing later
 	})

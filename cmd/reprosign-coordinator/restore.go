@@ -14,15 +14,15 @@ import (
 // logLost adds to the log what a restore from a backup would otherwise lose: the file names
 // that were signed, the withdrawals and the key revocations from after the backup.
 // reprosign restore stores those that it finds in the directory of policyFile.
-func logLost(ctx context.Context, domain *coordinator.Coordinator, policyFile string) error {
+func logLost(ctx context.Context, coord *coordinator.Coordinator, policyFile string) error {
 	lost, err := lostnames.ReadLost(filepath.Dir(policyFile))
 	if err != nil {
 		return err
 	}
-	if err := logCarriedRevocations(ctx, domain.API(), filepath.Dir(policyFile)); err != nil {
+	if err := logCarriedRevocations(ctx, coord.API(), filepath.Dir(policyFile)); err != nil {
 		return err
 	}
-	return domain.LogLost(ctx, lost)
+	return coord.LogLost(ctx, lost)
 }
 
 // logCarriedRevocations adds to the log the revocations that a restore left in directory.

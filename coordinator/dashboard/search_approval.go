@@ -29,8 +29,8 @@ func (b *Board) findApproved(ctx context.Context, page Search, filters ...coordi
 
 // withDigest returns the filters that match start, a digest or its prefix, against the ID
 // of an approval and against the approved file.
-func withDigest(start string) []coordinator.ApprovedFilter {
-	return []coordinator.ApprovedFilter{{ID: start}, {SHA256: start}}
+func withDigest(prefix string) []coordinator.ApprovedFilter {
+	return []coordinator.ApprovedFilter{{ID: prefix}, {SHA256: prefix}}
 }
 
 // notRebuiltError returns the 404 error for a lookup of a file that is in no release. An

@@ -91,7 +91,7 @@ func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness)
 		return err
 	}
 	disputing := 0
-	var last error
+	var lastFork error
 	for i, w := range all {
 		c := contradictions[i]
 		// Skip a size that the database has reached too: another replica was merely ahead.
@@ -100,13 +100,13 @@ func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness)
 			continue
 		}
 		disputing++
-		last = &fork{why: "witness " + w.key.Name() + " " + c.why}
+		lastFork = &fork{why: "witness " + w.key.Name() + " " + c.why}
 		if err := s.checkContinues(ctx, r.key.VerifierKey, "witness "+w.key.Name(), c.note); err != nil {
 			return err
 		}
 	}
 	if disputing > len(all)-r.set.Quorum {
-		return last
+		return lastFork
 	}
 	return nil
 }
