@@ -53,8 +53,8 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 		conn = a.Explainer
 	}
 	a.Log.InfoContext(ctx, "sending heartbeats", slog.String("agent", name))
-	// stop does not cancel a heartbeat in flight, which could then arrive after the final
-	// one.
+	// stop ends loopCtx at once, but sendCtx only after lastHeartbeatTime. A canceled
+	// heartbeat that is already in flight could otherwise arrive after the final one.
 	sendCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
 	loopCtx, cancel := context.WithCancel(sendCtx)
 	send := func(stopped bool) error {

@@ -64,7 +64,7 @@ func (a *app) signApproved(ctx context.Context, file string, s approve.Signing) 
 		return nil, err
 	}
 	a.setDeadline(&s.Timeout)
-	// Also fetch the newest policy.
+	// The argument true also fetches the newest policy.
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return nil, err
 	}

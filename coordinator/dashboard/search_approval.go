@@ -27,8 +27,8 @@ func (b *Board) findApproved(ctx context.Context, page Search, filters ...coordi
 	return nil, nil
 }
 
-// withDigest returns the filters that match start, a digest or its prefix, against the ID
-// of an approval and against the approved file.
+// withDigest returns the filters that match prefix, which is all or the start of a digest,
+// against the ID of an approval and against the approved file.
 func withDigest(prefix string) []coordinator.ApprovedFilter {
 	return []coordinator.ApprovedFilter{{ID: prefix}, {SHA256: prefix}}
 }

@@ -31,7 +31,7 @@ func (f *fork) Unwrap() error { return coordinator.ErrForked }
 
 // checkSizeWithWitnesses asks the witnesses to confirm that they have not cosigned a larger
 // tree than the database has. It requires enough confirmations that any quorum includes one
-// of the confirming witnesses.
+// of the confirming witnesses. r holds the policy's log key and witnesses.
 //
 // After one success it does nothing until s.sizeConfirmed is cleared. That happens when the
 // log key changes, and when publishing fails with a database error, because the same
@@ -43,6 +43,8 @@ func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	if err := s.recentFailure(r); err != nil {
 		return err
 	}
+	// A witness responds to this checkpoint with the size that it cosigned last. Signing
+	// the empty tree is safe, because every history continues it.
 	empty, err := translog.Checkpoint{Origin: r.key.Name(), Root: tlog.Hash(attest.SHA256(nil))}.Sign(r.key)
 	if err != nil {
 		return err

@@ -72,9 +72,9 @@ func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	if err := description.Check(name, j.request()); err != nil {
 		return contradicted(err)
 	}
-	// The policy can reserve file names for a source, but such a rule for hello matches
-	// hello_1.0_amd64.deb and not hello_amd64.deb. So if the file name lacks the version,
-	// check the package's own name instead.
+	// The policy reserves file names for a source by patterns. The pattern for hello
+	// matches hello_1.0_amd64.deb, but not hello_amd64.deb. So if the file name lacks the
+	// version, check the package's own name instead.
 	if fits, hasVersion := tagpackage.Package(description).FitsName(name); fits && !hasVersion {
 		return j.checkReserved(description.Name)
 	}

@@ -63,7 +63,7 @@ type inventory struct {
 	builds   []rebuild       // by id
 
 	mu    sync.Mutex
-	lists map[string]response.File // cached package lists of version 0, by filter and encoding
+	lists map[string]response.File // cached package lists for version 0 of rebuilderd's API, by filter and encoding
 	size  int                      // bytes in lists
 }
 
@@ -134,7 +134,8 @@ func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]boo
 			}
 			builds[p.Build] = build
 		}
-		if build.Status != statusBad && status != statusGood { // the worst of its packages
+		// A build has the worst status of its packages: BAD, then UNKWN, then GOOD.
+		if build.Status != statusBad && status != statusGood {
 			build.Status = status
 		}
 	}
