@@ -36,15 +36,15 @@ func (c *client) choosePassphrase(text string) (string, error) {
 		return current, c.admitLogin(current)
 	}
 	c.mu.Lock()
-	refused, before := c.refused, c.refusedBefore
+	refusedLast, refusedBefore := c.refused, c.refusedBefore
 	c.mu.Unlock()
 	other := next
-	if refused == sha256.Sum256([]byte(current)) {
+	if refusedLast == sha256.Sum256([]byte(current)) {
 		current, other = next, current
 	}
 	// The device has refused both. admitLogin limits the rate by the one that it refused
 	// last, which is other.
-	if before == sha256.Sum256([]byte(current)) {
+	if refusedBefore == sha256.Sum256([]byte(current)) {
 		return current, c.admitLogin(other)
 	}
 	return current, nil
@@ -53,17 +53,17 @@ func (c *client) choosePassphrase(text string) (string, error) {
 // sendWithEitherPassphrase sends a request. If the device refuses one of two passphrases, it has done nothing, so
 // the request is sent again with the other.
 func (c *client) sendWithEitherPassphrase(ctx context.Context, r request) (*response, error) {
-	a, err := c.sendOnce(ctx, r)
+	reply, err := c.sendOnce(ctx, r)
 	if !errors.Is(err, key.ErrUnauthorized) {
-		return a, err
+		return reply, err
 	}
 	// A public request carries no credentials. A stream cannot be sent twice, because it is
 	// zeroed after sending.
 	if r.public || r.stream != nil {
-		return a, err
+		return reply, err
 	}
 	if !c.hasUntriedPassphrase() {
-		return a, err
+		return reply, err
 	}
 	// After a failed login, the device refuses all logins of the user for one second.
 	if err := retry.Sleep(ctx, time.Second); err != nil {

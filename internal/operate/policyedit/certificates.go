@@ -12,8 +12,8 @@ import (
 // keys. The new certificate is listed after the old one, because the first in the list is
 // the certificate that all clients have.
 func AddCertificate(p *policy.Policy, added, old string) error {
-	n := Uses(p, old)
-	if n == 0 {
+	uses := Uses(p, old)
+	if uses == 0 {
 		return unknownCertificate(p, "--beside", old)
 	}
 	if Uses(p, added) > 0 {
@@ -26,7 +26,7 @@ func AddCertificate(p *policy.Policy, added, old string) error {
 			list = append(list, c)
 			if c.Fingerprint == old {
 				c.Fingerprint = added
-				c.Shared = n > 1
+				c.Shared = uses > 1
 				list = append(list, c)
 			}
 		}
