@@ -37,8 +37,8 @@ func (w *Writer) ContinueIndex(ctx context.Context, n coordinator.NewIndex, last
 // LastSignedIndex returns the request of the last signed version of an index, or zero if
 // there is none.
 func (w *Writer) LastSignedIndex(ctx context.Context, suite, index string) (request attest.Digest, err error) {
-	// The column reads is true while the signer may need a request's files. Among signed
-	// versions, that holds only for the last.
+	// The column "reads" is true while the signer may need to read a request's files. Among
+	// signed versions, that holds only for the last.
 	err = w.pool.QueryRow(ctx, `SELECT (SELECT request FROM index_progress WHERE suite = $1 AND index = $2 AND reads AND state = 'signed' LIMIT 1)`,
 		suite, index).Scan(digest{&request})
 	return request, wrap(fmt.Sprintf("reading the last signed index %s of %s", index, suite), err)
@@ -151,6 +151,7 @@ func replaceIndexSignature(ctx context.Context, tx pgx.Tx, request attest.Digest
 func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duration) ([]coordinator.IndexJob, error) {
 	var jobs []coordinator.IndexJob
 	err := w.txConfirmed(ctx, "leasing requested indexes", func(tx pgx.Tx) (bool, error) {
+		// OFFSET 0 keeps the planner from turning the subquery into a join.
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
 			       SELECT k.request FROM index_progress k
@@ -287,8 +288,8 @@ type indexSigner struct {
 	leaf        *int64
 }
 
-// logSigner appends the statement about one certificate's signatures to the log, and adds
-// the storing of that certificate to b. If s is nil, it returns a zero indexSigner.
+// logSigner appends the statement about one certificate's signatures to the log, and adds a
+// command to b that stores the certificate. If s is nil, it returns a zero indexSigner.
 func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.SignedIndex) (indexSigner, error) {
 	if s == nil {
 		return indexSigner{}, nil
@@ -329,8 +330,8 @@ func (w *Writer) EndIndex(ctx context.Context, j coordinator.IndexJob, reason st
 			return err
 		}
 		b := &pgx.Batch{}
-		// The code is stored under the text of its reason, so that it stops applying when
-		// the reason changes.
+		// The column codes maps the text of the reason to the code, so that the code stops
+		// applying when the reason changes.
 		exec(b, `
 			UPDATE index_progress SET state = 'refused', reason = $2, codes = jsonb_build_object($2::text, $4::text),
 			       verdict = COALESCE($3, verdict), claimable_at = NULL, reads = decision IS NOT NULL

@@ -42,8 +42,8 @@ func (c *client) choosePassphrase(text string) (string, error) {
 	if refusedLast == sha256.Sum256([]byte(current)) {
 		current, other = next, current
 	}
-	// The device has refused both. admitLogin limits the rate by the one that it refused
-	// last, which is other.
+	// If the device has refused both, admitLogin limits the rate. It recognizes only the
+	// passphrase that was refused last, which is other.
 	if refusedBefore == sha256.Sum256([]byte(current)) {
 		return current, c.admitLogin(other)
 	}

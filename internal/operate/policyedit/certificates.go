@@ -7,10 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// AddCertificate gives the certificate added all uses of the certificate old, such as
-// signing a suite's files or one of its indexes. Both arguments are fingerprints of signing
-// keys. The new certificate is listed after the old one, because the first in the list is
-// the certificate that all clients have.
+// AddCertificate adds a certificate for each use of an existing one, such as signing a
+// suite's files or one of its indexes. added and old are their fingerprints. The new
+// certificate is listed after the old one, because the first in the list is the certificate
+// that all clients have.
 func AddCertificate(p *policy.Policy, added, old string) error {
 	uses := Uses(p, old)
 	if uses == 0 {
@@ -42,8 +42,8 @@ func Uses(p *policy.Policy, fingerprint string) int {
 }
 
 // RemoveCertificate removes the certificate with the fingerprint old from all suites. For
-// each of its uses, another certificate must remain for which canSign returns nil. A suite
-// without approval rules needs no certificate for approved files and tags.
+// each of its uses, another certificate must remain for which canSign returns nil. The
+// exception is signing approved files and tags in a suite that has no approval rules.
 func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint string) error) error {
 	if Uses(p, old) == 0 {
 		return unknownCertificate(p, "--remove-certificate", old)

@@ -98,8 +98,8 @@ func (s scope) contentLines(entry *node, formats []string) []string {
 	return lines
 }
 
-// canPack reports whether the build can have the file for an entry of contents, and knows its
-// destination. Otherwise it warns.
+// canPack reports whether an entry of contents has a destination, and a source file that
+// can exist during the build. If not, it warns that the entry is left out.
 func (s scope) canPack(entry *node) bool {
 	from, _ := s.text(entry.Get("src"))
 	to, _ := s.text(entry.Get("dst"))
