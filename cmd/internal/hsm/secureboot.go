@@ -20,7 +20,7 @@ import (
 // the NetHSM, so that an interrupted command continues with the same certificate, and so
 // that reprosign does not give the key an OpenPGP certificate later.
 func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
-	held, err := d.enterNamespace(ctx, id)
+	namespace, err := d.enterNamespace(ctx, id)
 	if err != nil {
 		return "", c, err
 	}
@@ -30,7 +30,7 @@ func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.Self
 	if err := d.markBackupDue(); err != nil {
 		return "", c, err
 	}
-	stored, err := held.EnsureKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.RSA, Bits: setup.RSA2048.RSABits()})
+	stored, err := namespace.EnsureKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.RSA, Bits: setup.RSA2048.RSABits()})
 	switch {
 	case err != nil:
 	case stored == nil:
@@ -135,7 +135,7 @@ const x509Test = "This is a test signature by a key that reprosign is going to u
 
 // ImportX509 implements [setup.HSM].
 func (d *Device) ImportX509(ctx context.Context, id string, c signingkey.X509, private crypto.Signer) (string, error) {
-	held, err := d.enterNamespace(ctx, id)
+	namespace, err := d.enterNamespace(ctx, id)
 	if err != nil {
 		return "", err
 	}
@@ -148,7 +148,7 @@ func (d *Device) ImportX509(ctx context.Context, id string, c signingkey.X509, p
 		if err := d.markBackupDue(); err != nil {
 			return err
 		}
-		return held.ImportKey(ctx, id, private)
+		return namespace.ImportKey(ctx, id, private)
 	})
 	if err != nil {
 		return "", err

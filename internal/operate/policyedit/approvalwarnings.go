@@ -20,8 +20,8 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 		}
 		// A rule that names neither approvers nor a threshold uses the admins' quorum,
 		// which has a warning of its own.
-		if e := eligible(p, s, rule); len(e.Keys) == e.Threshold && e.Threshold > 1 && (rule.Approvers != nil || rule.Threshold != 0) {
-			add("suite %s requires all %d approvers of %ss: if one is unavailable, no %[3]s is approved", s.Name, e.Threshold, rule.Kind)
+		if group := eligible(p, s, rule); len(group.Keys) == group.Threshold && group.Threshold > 1 && (rule.Approvers != nil || rule.Threshold != 0) {
+			add("suite %s requires all %d approvers of %ss: if one is unavailable, no %[3]s is approved", s.Name, group.Threshold, rule.Kind)
 		}
 		for other, otherRule := range approvalRules(p) {
 			if bypasses(p, other, otherRule, s, rule) {

@@ -50,18 +50,18 @@ func (m Manager) Locate(ctx context.Context, given string) (string, error) {
 // Open uses the settings of that command, such as a proxy on its command line. Otherwise it
 // uses the machine's configuration files.
 func (m Manager) Open(ctx context.Context) (installcheck.Store, error) {
-	c := findCaller()
-	if !c.isApt() {
+	caller := findCaller()
+	if !caller.isApt() {
 		return m.openStore(ctx, nil, "")
 	}
-	settings, err := c.settings(ctx, m.Scratch)
+	settings, err := caller.settings(ctx, m.Scratch)
 	if err != nil {
 		return nil, err
 	}
-	s, err := m.openStore(ctx, settings, c.dir)
+	s, err := m.openStore(ctx, settings, caller.dir)
 	if err != nil {
 		return nil, err
 	}
-	s.hasCustomDirs = c.mayChangeDirectories()
+	s.hasCustomDirs = caller.mayChangeDirectories()
 	return s, nil
 }
