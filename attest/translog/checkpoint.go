@@ -37,8 +37,9 @@ type Checkpoint struct {
 	Root   tlog.Hash
 }
 
-// CheckOrigin returns an error unless s can be the name of a log: a host name in lower case,
-// without port and path. cosign derives this name from the log's URL.
+// CheckOrigin returns an error unless s can be the name of a log: a host name in lower
+// case, without port and path. The name must have this form because cosign derives it from
+// the log's URL.
 func CheckOrigin(s string) error {
 	if s == "" || len(s) > MaxOrigin {
 		return malformed("log origin of %d bytes, 1 to %d allowed", len(s), MaxOrigin)

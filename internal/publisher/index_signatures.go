@@ -180,8 +180,9 @@ func (x *Index) signatureFiles(bundle *evidence.IndexBundle, paths []string) ([]
 	return files, nil
 }
 
-// removeSignatures removes the signatures of an earlier files database. If they stayed, pacman
-// would call the new database corrupted, even where it requires no signature.
+// removeSignatures removes the signatures and the evidence of an earlier files database. If
+// the signatures stayed, pacman would call the new database corrupted, even where it
+// requires no signature.
 func (f *filesDatabase) removeSignatures() error {
 	dir, name, _ := splitName(f.path, filesKind)
 	for _, path := range []string{dir + name + filesKind + ".sig", f.path + ".sig", f.path + indexformat.EvidenceEnding} {

@@ -15,9 +15,9 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// CertifyX509 implements [setup.HSM]. It creates the RSA key id for Secure Boot and its
-// self-signed X.509 certificate, unless they exist. It stores a copy of the certificate in
-// the NetHSM, so that an interrupted command continues with the same certificate, and so
+// CertifyX509 implements [setup.HSM]. It creates an RSA key for Secure Boot, called id, and
+// its self-signed X.509 certificate, unless they exist. It stores a copy of the certificate
+// in the NetHSM, so that an interrupted command continues with the same certificate, and so
 // that reprosign does not give the key an OpenPGP certificate later.
 func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
 	namespace, err := d.enterNamespace(ctx, id)

@@ -91,8 +91,8 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 }
 
 // fetchWithdrawable queries the coordinator for the releases that contain t and the
-// withdrawals that cover it. t identifies a file, a release or a withdrawal. For the digest
-// of a logged lift, the result has the withdrawals that it lifted.
+// withdrawals that cover it. t identifies a file, a release or a withdrawal. If t is a
+// logged approval that lifts withdrawals, the result has these withdrawals.
 func fetchWithdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Withdrawable, error) {
 	found, err := t.Withdrawable(ctx, conn)
 	if bus.KindOf(err) == bus.KindInvalid {

@@ -18,8 +18,8 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 		for _, name := range rule.Approvers {
 			named[name] = true
 		}
-		// A rule that names neither approvers nor a threshold uses the admins' quorum,
-		// which has a warning of its own.
+		// Warn if all approvers must sign. Skip a rule that names neither approvers nor a
+		// threshold: it uses the admins' quorum, which has a warning of its own.
 		if group := eligible(p, s, rule); len(group.Keys) == group.Threshold && group.Threshold > 1 && (rule.Approvers != nil || rule.Threshold != 0) {
 			add("suite %s requires all %d approvers of %ss: if one is unavailable, no %[3]s is approved", s.Name, group.Threshold, rule.Kind)
 		}

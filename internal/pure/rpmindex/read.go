@@ -19,8 +19,8 @@ import (
 // MaxPackages bounds the packages of one index.
 const MaxPackages = 250_000
 
-// Read opens the three package lists that repomd.xml names (primary, filelists and other)
-// with open, calls each for every package, and stops at the first error. Each list has one
+// Read calls open for the three package lists that repomd.xml names (primary, filelists and
+// other), calls each for every package, and stops at the first error. Every list has one
 // line per package, in the same order, so Read reads them in lockstep. It verifies their
 // digests only at the end, so the caller must not rely on the packages until Read has
 // returned nil.

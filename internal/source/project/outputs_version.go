@@ -11,10 +11,10 @@ import (
 )
 
 // checkOtherVersion diagnoses a pattern of the build file's outputs that matches no file in
-// built, the checkout after the build. Its error wraps a *[packaging.Contradiction] if it
-// finds a file whose name has another version in place of $REPROSIGN_VERSION. Tools name
-// their files after the version in the project's metadata, so that version then differs
-// from the release's.
+// built, the checkout after the build. name and version are the release's. The error wraps
+// a *[packaging.Contradiction] if a file matches with another version in place of
+// $REPROSIGN_VERSION. Tools name their files after the version in the project's metadata,
+// so that version then differs from the release's.
 func (p *Project) checkOtherVersion(built fs.FS, pattern, name, version string) error {
 	const versionMark = "\x00" // stands for the version; no file name contains it
 	marked := path.Clean(expandPattern(pattern, name, versionMark))
