@@ -21,8 +21,8 @@ func (r *record) findMismatches(changes []Change, after []Span) []CompanionMisma
 	for _, change := range filter(changes, func(c Change) bool { return c.Differs() && c.After != nil }) {
 		for _, companion := range r.releaseOf(*change.After) {
 			slot := Slot{companion.Name, companion.Component, change.Architecture}
-			isKnown := slices.ContainsFunc(mismatches, func(p CompanionMismatch) bool { return p.Companion == companion.File })
-			if isKnown || companion.Name == change.Package || !r.fits(companion, slot) {
+			isReported := slices.ContainsFunc(mismatches, func(p CompanionMismatch) bool { return p.Companion == companion.File })
+			if isReported || companion.Name == change.Package || !r.fits(companion, slot) {
 				continue
 			}
 			switch instead := r.highest(filter(after, func(s Span) bool { return r.fits(s, slot) })); {

@@ -131,7 +131,7 @@ func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
 	if p.dir == "." {
 		names = p.builtByCI(t)
 	}
-	required := names != nil || p.lacksFiles(t)
+	mustBuild := names != nil || p.lacksFiles(t)
 	if name := p.buildScript(); names == nil && name != "" {
 		names = []string{name}
 	}
@@ -139,7 +139,7 @@ func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
 	for _, name := range names {
 		switch {
 		case p.publishDir == "" && p.isRunBy(name, hooks): // hooks count only if p's own directory is packed
-		case required:
+		case mustBuild:
 			calls = append(calls, "npm run "+name)
 		default:
 			d.notef("the script %s of %s is not run, because the files that package.json names are committed", name, p.Name)
@@ -191,11 +191,11 @@ func (p *npmPackage) lacksFiles(t *tree) bool {
 	// Without the member "files", an .npmignore replaces .gitignore, so ignored build
 	// results are published.
 	return p.Files == nil && has(".npmignore") || slices.ContainsFunc(stringsIn(p.Files), func(pattern string) bool {
-		fixed, _, wild := strings.Cut(pattern, "*")
-		if wild {
-			fixed = path.Dir(fixed)
+		literal, _, hasWildcard := strings.Cut(pattern, "*")
+		if hasWildcard {
+			literal = path.Dir(literal)
 		}
-		_, err := fs.Stat(t.Tree, path.Join(p.dir, fixed))
+		_, err := fs.Stat(t.Tree, path.Join(p.dir, literal))
 		return err != nil && !strings.HasPrefix(pattern, "!")
 	})
 }
