@@ -25,8 +25,8 @@ func (w *Writer) BeginWitnessRound(ctx context.Context, interval time.Duration) 
 	return max(wait, time.Millisecond), wrap(what, err)
 }
 
-// PauseWitness records that the witness with the verifier key key wants no requests for the
-// duration pause.
+// PauseWitness records that a witness wants no requests for the duration pause. key is its
+// verifier key.
 func (w *Writer) PauseWitness(ctx context.Context, key string, pause time.Duration) error {
 	_, err := w.pool.Exec(ctx, `
 		INSERT INTO witness_pauses VALUES ($1, now() + $2::interval)

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// AddSecureBoot lets the X.509 certificate with a fingerprint sign the EFI programs of a suite,
-// and lets the suite admit such files.
+// AddSecureBoot lets the X.509 certificate with the given fingerprint sign the EFI programs
+// of suite, and lets the suite admit executables.
 func AddSecureBoot(p *policy.Policy, suite, fingerprint string) error {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -27,7 +27,8 @@ func AddSecureBoot(p *policy.Policy, suite, fingerprint string) error {
 	return nil
 }
 
-// RemoveSecureBoot removes the X.509 certificate with a fingerprint from its suite.
+// RemoveSecureBoot removes the X.509 certificate with the given fingerprint from the suite
+// that has it.
 func RemoveSecureBoot(p *policy.Policy, fingerprint string) error {
 	unknown := failure.Usagef("the policy has no certificate %s for Secure Boot", fingerprint)
 	for i := range p.Suites {

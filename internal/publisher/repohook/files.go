@@ -56,8 +56,8 @@ func copyLimited(from, to string, limit fs.FileMode) error {
 }
 
 // linkFile is like copyFile for a file that never changes, and makes a hard link if it can.
-// In both cases a file that others cannot read stays unreadable, until it is passed to
-// [webfile.Repair].
+// Whether it links or copies, a file that others cannot read stays unreadable until it is
+// passed to [webfile.Repair].
 func linkFile(from, to string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err != nil {

@@ -12,9 +12,9 @@ type CompanionMismatch struct {
 	Instead   *File // the version of Companion's package that the machines get instead; nil for none
 }
 
-// findMismatches looks at each file that changes newly offer to machines, and returns a
-// mismatch for each of its companions whose version the same machines do not get. It
-// reports a companion only once. after are the files that the index lists after the
+// findMismatches returns the mismatches for the files that the rollback newly offers,
+// according to changes: one for each companion whose version the same machines do not get.
+// It reports a companion only once. after are the files that the index lists after the
 // rollback.
 func (r *record) findMismatches(changes []Change, after []Span) []CompanionMismatch {
 	var mismatches []CompanionMismatch

@@ -157,7 +157,8 @@ func (p *npmPackage) buildScript() string {
 	return ""
 }
 
-// isRunBy reports whether the text hooks seems to run the script name or to do the same.
+// isRunBy reports whether hooks, the text of the scripts that npm runs by itself, seems to
+// run the script called name or to do the same.
 func (p *npmPackage) isRunBy(name, hooks string) bool {
 	script := p.script(name)
 	return slices.Contains(strings.Fields(hooks), name) || strings.Contains(hooks, script) || script == "npm run prepare" || script == "npm run prepack"
@@ -189,7 +190,8 @@ func (p *npmPackage) lacksFiles(t *tree) bool {
 		return true
 	}
 	// Without the member "files", an .npmignore replaces .gitignore, so ignored build
-	// results are published.
+	// results are published. With "files", look for an entry whose part before any wildcard
+	// is not in the tree.
 	return p.Files == nil && has(".npmignore") || slices.ContainsFunc(stringsIn(p.Files), func(pattern string) bool {
 		literal, _, hasWildcard := strings.Cut(pattern, "*")
 		if hasWildcard {

@@ -29,8 +29,8 @@ const (
 // their builds.
 const RatedDecided Rating = "equal"
 
-// Refused is not a rating of its own. In a filter, it selects the releases that
-// [Published.Refused] names.
+// Refused is not a rating of its own. In a filter, it selects the releases in the field
+// Refused of [Published].
 const Refused Rating = "refused"
 
 // Ratings lists the ratings in the order in which pages show them.
@@ -96,10 +96,12 @@ func (p Package) Published() (Published, error) {
 			if offered != "" && mayBePublished {
 				return Published{Version: version, Rating: RatedWithdrawn}.withRefused(refused), nil
 			}
+		// The version is being built, perhaps not for the first time.
 		case counted[0].Result == Waiting:
 			if mayBePublished && p.Before.stillCounts(version, tries) {
 				return p.Before.withRefused(refused), nil
 			}
+		// An index lists this version, or users presumably get it without an index.
 		case mayBePublished && (offered != "" || p.isPublishedUnlisted(counted[0])):
 			return publishedOf(counted).withRefused(refused), nil
 		case counted[0].Result != Equal && refused == nil:
