@@ -50,9 +50,9 @@ type job struct {
 // or ctx ends, it records nothing, and the job can be claimed again when its lease expires.
 func (c *Coordinator) runLeased(ctx context.Context, q *jobQueue, j job) {
 	log := c.log.With(slog.Any(q.kind, j.id))
-	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
-	err := j.step(held)
-	lost := errors.Is(context.Cause(held), ErrFenced)
+	leaseCtx, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
+	err := j.step(leaseCtx)
+	lost := errors.Is(context.Cause(leaseCtx), ErrFenced)
 	release()
 	switch {
 	case err == nil:
@@ -100,31 +100,31 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why
 // called. It skips renewals while this replica is unable to work, so that another can take
 // over. If extend reports that the lease is lost, held is canceled with the cause
 // [ErrFenced].
-func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (held context.Context, release func()) {
-	held, lose := context.WithCancelCause(ctx)
+func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (leaseCtx context.Context, release func()) {
+	leaseCtx, lose := context.WithCancelCause(ctx)
 	var extending sync.WaitGroup
 	extending.Go(func() {
 		ticker := time.NewTicker(extendPause)
 		defer ticker.Stop()
 		for {
 			select {
-			case <-held.Done():
+			case <-leaseCtx.Done():
 				return
 			case <-ticker.C:
 			}
 			if !c.able() {
 				continue
 			}
-			now, err := c.store.Now(held)
+			now, err := c.store.Now(leaseCtx)
 			if err == nil {
-				err = extend(held, now.Add(leaseTime))
+				err = extend(leaseCtx, now.Add(leaseTime))
 			}
 			if errors.Is(err, ErrFenced) {
 				lose(err)
 			}
 		}
 	})
-	return held, func() {
+	return leaseCtx, func() {
 		lose(nil)
 		extending.Wait()
 	}

@@ -65,10 +65,10 @@ func directoryOf(recipe string) string {
 }
 
 func checkUploadSize(sources []attest.Source) error {
-	left := int64(maxUploads)
+	remaining := int64(maxUploads)
 	for _, s := range sources {
-		left -= s.Size
-		if left < 0 {
+		remaining -= s.Size
+		if remaining < 0 {
 			return failure.Advise(failure.Usagef("with %s, the sources to upload have more than %d MiB", s.Name, maxUploads>>20), "give large files a URL")
 		}
 	}
@@ -180,16 +180,16 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 		return Submitted{}, err
 	}
 	withCopies := r
-	left := int64(maxUploads)
+	remaining := int64(maxUploads)
 	for _, f := range r.Files {
-		left -= f.Size
+		remaining -= f.Size
 	}
 	for _, s := range r.Statement.Recipe.Sources {
 		path := localPath(s)
 		if path == "" || s.Size == 0 {
 			continue
 		}
-		if s.Size > left {
+		if s.Size > remaining {
 			c.warnOfLocal(s, fmt.Errorf("a request may upload %d MiB", maxUploads>>20))
 			continue
 		}
@@ -207,18 +207,18 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (S
 			continue
 		}
 		withCopies.Files = append(slices.Clip(withCopies.Files), f)
-		left -= s.Size
+		remaining -= s.Size
 	}
-	s, refusal := c.Submit(ctx, withCopies)
+	s, copiesErr := c.Submit(ctx, withCopies)
 	// Submit again only if copies were added, and the coordinator has rejected the request
 	// as invalid or denied.
-	if kind := bus.KindOf(refusal); len(withCopies.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {
-		return s, refusal
+	if kind := bus.KindOf(copiesErr); len(withCopies.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {
+		return s, copiesErr
 	}
 	s, err = c.Submit(ctx, r)
 	if err == nil {
 		c.Progress.Warnf("only rebuilders that can read %s can build it; for other rebuilders, provide a download URL. The upload was refused: %v",
-			filepath.Dir(withCopies.Files[len(r.Files)].Path), refusal)
+			filepath.Dir(withCopies.Files[len(r.Files)].Path), copiesErr)
 	}
 	return s, err
 }

@@ -66,11 +66,11 @@ func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
 // device is unavailable or locked, it only prints a warning, because the signer waits for
 // the device.
 func (d *Device) CheckLogin(ctx context.Context, saved []byte) error {
-	possible := secrettext.ForNetHSM(saved)
+	candidates := secrettext.ForNetHSM(saved)
 	if current, next := nethsm.SplitChanging(string(secrettext.Whole(saved))); next != "" {
-		possible = []string{current, next}
+		candidates = []string{current, next}
 	}
-	_, err := tryEach(ctx, possible, key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
+	_, err := tryEach(ctx, candidates, key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
 	if errors.Is(err, key.ErrUnavailable) || errors.Is(err, key.ErrLocked) {
 		d.access.Warn("this signer cannot sign until it can use the HSM at %s: %v", d.Settings.NetHSM.URL, err)
 		return nil
@@ -93,14 +93,14 @@ func (d *Device) readOperatorFile(ctx context.Context, file string) (current, ne
 	if next != "" {
 		return current, next, nil
 	}
-	possible := secrettext.ForNetHSM(saved)
-	if len(possible) > 1 {
-		accepted, err := tryEach(ctx, possible[:2], key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
+	candidates := secrettext.ForNetHSM(saved)
+	if len(candidates) > 1 {
+		accepted, err := tryEach(ctx, candidates[:2], key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
 		if err == nil {
 			return accepted, "", nil
 		}
 	}
-	return possible[0], "", nil // the user may not exist yet
+	return candidates[0], "", nil // the user may not exist yet
 }
 
 // verifiedOperatorPassphrase returns the passphrase in the signer's file, and an error if
