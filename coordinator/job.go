@@ -98,7 +98,7 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why
 
 // holdLease calls extend periodically to renew a lease for [leaseTime], until release is
 // called. It skips renewals while this replica is unable to work, so that another can take
-// over. If extend reports that the lease is lost, held is canceled with the cause
+// over. If extend reports that the lease is lost, leaseCtx is canceled with the cause
 // [ErrFenced].
 func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (leaseCtx context.Context, release func()) {
 	leaseCtx, lose := context.WithCancelCause(ctx)

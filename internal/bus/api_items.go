@@ -56,8 +56,8 @@ type Item struct {
 	// Over is true if it is lifted, or if it is a publisher's and an admin has withdrawn
 	// all its files too.
 	Over bool `json:"over,omitzero"`
-	// Holds is true if the item remains valid without the keys in the request, because it
-	// has enough other votes or approvers.
+	// Holds is true if the item remains valid even without the keys in [ItemsRequest].Keys,
+	// because it has enough other votes or approvers.
 	Holds bool `json:"holds,omitzero"`
 }
 

@@ -23,10 +23,9 @@ import (
 const maxUploads = 1 << 30
 
 // sourcesBeside returns the files to upload for the sources of r that have no URL. It looks
-// for them in the directory of the file recipe. It also returns a file that is missing
-// there, because the coordinators may already have it. If a source is the list of the build
-// environment's packages, it adds the archive indexes that the list names, from the
-// directory cache.
+// for them in the directory of the file recipe. A missing file is returned too, because the
+// coordinators may already have it. If a source is the list of the build environment's
+// packages, it adds the archive indexes that the list names, from the directory cache.
 func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error) {
 	if r.Backend == "golang" { // rebuilders download the module from their proxy
 		return nil, nil
@@ -101,7 +100,8 @@ func sourceIn(dir, name string, s attest.Source) (File, error) {
 	return f, nil
 }
 
-// hasFile reports whether a regular file below a directory has the wanted size and digest.
+// hasFile reports whether name is a regular file below dir with the size and digest in
+// want.
 func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// agedProofs returns forgeries by an attacker who has stolen all keys of the first policy,
-// and the cases of [damagedProofs].
+// agedProofs returns test cases with forgeries by an attacker who has stolen all keys of
+// the first policy, and the cases of [damagedProofs]. p.aged makes a case that must verify,
+// and refused turns it into one that must fail.
 //
 // Evidence under a replaced policy can carry an [evidence.Proof] that its decision was
 // logged before the policy's end, which is the log entry of the next policy. p.prove(tb, n)
@@ -143,7 +144,7 @@ func agedChains(tb testing.TB) []Aged {
 }
 
 // agedReuse returns cases for a release under policy 2 that reuses signatures made under
-// policy 1.
+// policy 1. Both must verify after further policy changes.
 func agedReuse(tb testing.TB) []Aged {
 	tb.Helper()
 	w := New(tb, Options{Witnesses: 3, Artifacts: 1})

@@ -104,8 +104,8 @@ func (d *Device) readOperatorFile(ctx context.Context, file string) (current, ne
 }
 
 // verifiedOperatorPassphrase returns the passphrase in the signer's file, and an error if
-// the device rejects it. In that case the running signer may be using another file, and
-// replacing its passphrase would stop it.
+// the device rejects it. After a rejection the passphrase must not be replaced: the running
+// signer may be using another file, and the change would lock it out.
 func (d *Device) verifiedOperatorPassphrase(ctx context.Context) (string, error) {
 	current, err := d.operatorPassphrase(ctx)
 	if err == nil {

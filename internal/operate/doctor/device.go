@@ -18,9 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// pinTimeout bounds the wait for a PIN attempt in progress. The signer keeps a mark file
-// while it tries a PIN, and leaves it if the device refuses the PIN. So the file proves a
-// refusal only after the attempt.
+// pinTimeout bounds the wait for a PIN attempt in progress. The signer creates a mark file
+// before it tries a PIN, and does not remove it if the device refuses the PIN. So the file
+// proves a refusal only after the attempt.
 const pinTimeout = 2 * time.Second
 
 // examineDevice returns findings about the signing device, based on the files of this
@@ -38,6 +38,7 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	if s.Kind() != setup.NetHSM {
 		return slices.Concat(findings, []health.Finding{uncountedFinding(s.Kind())}, health.Attribute(examinePIN(ctx, s.State), health.RoleSigner, p.party))
 	}
+	// Administration of this NetHSM, including its backups, is left to another signer.
 	if !s.Administers() {
 		return findings
 	}

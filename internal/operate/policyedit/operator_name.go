@@ -28,10 +28,10 @@ func SecondLevelLabel(host string) string {
 	return labels[max(0, len(labels)-2)]
 }
 
-// OperatorIn is like [OperatorOf], but returns the [SecondLevelLabel] of host if p already
-// uses that name for the operator of a log or witness whose host has the same OperatorOf.
-// Under a second name, one organization would count as two, and its witness as independent
-// of its own log.
+// OperatorIn is like [OperatorOf], but keeps a name that p already uses: it returns the
+// [SecondLevelLabel] of host if p gives that name to the operator of a log or witness whose
+// host has the same OperatorOf. Under two names, one organization would count as two, and
+// its witness as independent of its own log.
 func OperatorIn(p *policy.Policy, host string) string {
 	domainName := OperatorOf(host)
 	secondLevel := SecondLevelLabel(host)
