@@ -229,6 +229,7 @@ func entriesBefore(r *http.Request, size int64) (int64, error) {
 // chartOfLog shows by how many entries the log grew each day.
 func (b *Board) chartOfLog(ctx context.Context) (Chart, error) {
 	const days = 30
+	// "near" is the series' color, a class of the style sheet.
 	c := Chart{Title: "New entries by day", Series: []ChartSeries{{"entries", "near"}}}
 	last, err := b.reader.LastOfDays(ctx, days+1) // newest first
 	if err != nil {

@@ -100,6 +100,8 @@ func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, note f
 	return t, t.checkRelease()
 }
 
+// checkRelease returns a [*NoReleaseError] if t has resolved to an item other than a
+// release, such as an index or an approval.
 func (t Target) checkRelease() error {
 	if t.Item == nil || t.isRelease {
 		return nil
@@ -334,6 +336,7 @@ func describeMatch(m bus.Match) string {
 		release = fmt.Sprintf("file %v, %s of %s", m.Digest, outputname.Short(m.File), release)
 	case m.By == bus.MatchedOther:
 		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, outputname.Short(m.File), release)
+	// The request has no release, so its own digest stands for the release's id.
 	case m.Release == m.Request:
 		release = fmt.Sprintf("request %s, %s", m.Request.Short(), release)
 	case m.By == bus.MatchedRelease:

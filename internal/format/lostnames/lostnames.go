@@ -1,11 +1,12 @@
-// Package lostnames recovers and stores the restrictions that were in the part of a log
-// that a restore from backup has lost: the names of signed files and Git tags, and
+// Package lostnames recovers and stores what a restore from backup has lost from the log,
+// but what signers must still enforce: the names of signed files and Git tags, and
 // withdrawals.
 //
 // Users already have these files, so their names must not be signed again with different
-// content, and withdrawn files must not be signed. Published evidence and the signers'
-// copies of the ended log still contain both. The coordinator adds them to the next log,
-// where every signer reads them.
+// content, and withdrawn files must not be signed. After such a restore, the admins end the
+// log, and a next log continues it. Published evidence and the signers' copies of the ended
+// log still contain the lost names and withdrawals. The coordinator adds them to the next
+// log, where every signer reads them.
 package lostnames
 
 import (

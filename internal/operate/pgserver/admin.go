@@ -12,19 +12,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Admin is the login of a superuser, or of a role with CREATEROLE and CREATEDB.
+// Admin is the PostgreSQL login of a superuser, or of a role with CREATEROLE and CREATEDB.
 type Admin struct {
 	Address Address
 	CA      []byte // PEM; empty without TLS
 
 	user, password string
-	firstDatabase  string // used for connections that must work before our database exists
+	firstDatabase  string // for connections that must work before reprosign's database exists
 	caFile         string
 }
 
 // adminKeywords are the keywords allowed in an admin's connection string. Other keywords
-// would not be passed on to the processes, which would then connect differently than the
-// admin expects. The last two are accepted but ignored.
+// would not be passed on to the coordinator and the dashboard, which would then connect
+// differently than the admin expects. The last two are accepted but ignored.
 var adminKeywords = []string{"host", "port", "dbname", "user", "password", "sslmode", "sslrootcert", "connect_timeout", "target_session_attrs"}
 
 // ReadAdmin reads a secret file with a connection string, of at most [config.MaxSecret] bytes.

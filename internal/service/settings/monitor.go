@@ -12,9 +12,12 @@ type Monitor struct {
 	Webhook string          `toml:"webhook" path:"input" help:"file with the URL to which alarms are posted"`
 	Metrics string          `toml:"metrics" help:"address for metrics and health checks"`
 	// MaxSerial and HSMCount are the defaults for the logs that do not set their own.
+	// HSMCount lists the URLs of the signers' metrics, separated by commas. The monitor
+	// reads there how many signatures the HSM has counted.
 	MaxSerial int64  `toml:"max_serial" help:"highest expected serial of a policy; 0 means any"`
 	HSMCount  string `toml:"hsm_count" help:"URL of the signer's metrics listener"`
-	Patience  struct {
+	// Patience holds the time limits for raising alarms.
+	Patience struct {
 		Unreachable config.Duration `toml:"unreachable" help:"how long a log may be unreachable"`
 		Evidence    config.Duration `toml:"evidence" help:"how long evidence may be missing after a decision"`
 		HSM         config.Duration `toml:"hsm" help:"how long the HSM may count more signatures than the log"`

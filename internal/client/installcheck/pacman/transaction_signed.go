@@ -19,7 +19,7 @@ import (
 
 // signedWithOurKey returns the packages of x, an unchecked repository, that pacman may have
 // accepted because the key of a checked repository signed them. Their Err is set, so they
-// are refused.
+// are refused. A repository is checked if the user has enabled reprosign's check for it.
 //
 // Arch Linux signs its packages, but not its databases. Any mirror can therefore list a
 // package of its own, and pacman installs that package if any key in its keyring has signed
@@ -53,8 +53,9 @@ func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Inde
 	return packages
 }
 
-// checkSignatures returns an error if the key of an enabled repository may have signed a package. It examines
-// the signature that pacman verifies, which is in the entry or else beside the file.
+// checkSignatures returns an error if the key of a checked repository may have signed the
+// package at path. It examines the signature that pacman verifies, which is in the database
+// entry e or else beside the file.
 func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 	var signature []byte
 	var err error
