@@ -56,11 +56,11 @@ func (b builds) publisherIsOutvoted() bool {
 // come from at least two other parties.
 func (b builds) oneOperatorIsOutvoted() bool {
 	others := b.groups[1:]
-	odd := operatorsOf(others)
-	if len(odd) != 1 || slices.ContainsFunc(others, func(g group) bool { return g.publisher }) {
+	dissenters := operatorsOf(others)
+	if len(dissenters) != 1 || slices.ContainsFunc(others, func(g group) bool { return g.publisher }) {
 		return false
 	}
-	return b.groups[0].without(odd[0]).size() > 1
+	return b.groups[0].without(dissenters[0]).size() > 1
 }
 
 // areTooFew reports whether the builds, which must all differ from each other, are too few
@@ -77,11 +77,11 @@ func (b builds) areTooFew() bool {
 
 func (b builds) describePublisher() string {
 	text := "The rebuilders of " + words.And(b.groups[0].operators) + " built the same files"
-	odd := operatorsOf(b.groups[1:])
+	dissenters := operatorsOf(b.groups[1:])
 	// Published files can be old, and rebuilders that build on the same day would embed the
 	// same date. So in that case their agreement does not prove that the source is
 	// reproducible.
-	if len(odd) == 0 && !b.published {
+	if len(dissenters) == 0 && !b.published {
 		text += ", so the source is reproducible"
 	}
 	if b.published {
@@ -89,17 +89,17 @@ func (b builds) describePublisher() string {
 	} else {
 		text += ". The publisher's machine built something else: " + likelyCauses + "."
 	}
-	if len(odd) > 0 {
-		text += " Other files also came from " + words.And(odd) + "."
+	if len(dissenters) > 0 {
+		text += " Other files also came from " + words.And(dissenters) + "."
 	}
 	return text
 }
 
 func (b builds) describeOperator() string {
-	odd := operatorsOf(b.groups[1:])[0]
-	others := b.groups[0].without(odd).parties()
+	dissenter := operatorsOf(b.groups[1:])[0]
+	others := b.groups[0].without(dissenter).parties()
 	return fmt.Sprintf("The rebuilder of %s differs from all others, because %s built the same files. Its machine built something else: %s.",
-		odd, words.And(others), likelyCauses)
+		dissenter, words.And(others), likelyCauses)
 }
 
 func (b builds) describeSplit() string {
