@@ -14,8 +14,9 @@ type Step struct {
 	Product string // the product that Line installs, if users choose among several; otherwise empty
 }
 
-// Steps labels the last of lines with the products that they install. lines must be
-// [Offer.Install], [Offer.Zypper] or [Offer.OldApt].
+// Steps returns a step for each of lines, which must be [Offer.Install], [Offer.Zypper] or
+// [Offer.OldApt]. If there are several products, the final lines install one each, and
+// their steps name that product.
 func (o Offer) Steps(lines []string) []Step {
 	steps := make([]Step, len(lines))
 	for i, line := range lines {
@@ -47,11 +48,12 @@ func (o Offer) installLines(command string) []string {
 	return lines
 }
 
-// owner returns the only product whose tags build the keyring package. The package has its tag's version, so
-// two products would compete for the same file name, and the lower version could never deliver a key.
+// owner returns the product whose Git tags build the keyring package. Only one product may
+// do so, because the package gets the tag's version: two products would compete for the
+// same file name, and the one with the lower version could never deliver a key.
 //
-// It returns "" if the package is named after no product and at most one product is known. The package may
-// then come from a project that the policy does not name.
+// It returns "" if the package is named after no product and at most one product is known.
+// The package may then come from a project that the policy does not name.
 func (o Offer) owner() string {
 	if o.HasChoice() || slices.Contains(o.Products, o.Source) {
 		return o.Products[0]

@@ -23,8 +23,8 @@ const (
 
 // exemptionOf returns the exemption for the file of an index entry. Failing that, it
 // returns the exemption for the entry's name, if the index's rules allow those and the
-// entry is regular. For an exemption by name, the caller must still compare the entry with
-// the package.
+// entry is well-formed (not Irregular). For an exemption by name, the caller must still
+// compare the entry with the package.
 func (x *source) exemptionOf(e repoindex.Entry) (repoevidence.Exemption, error) {
 	ofFile, fileErr := x.exemption(e.SHA256)
 	if fileErr == nil {

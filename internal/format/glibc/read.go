@@ -27,9 +27,10 @@ const (
 	maxUnpacked = 4 << 30 // bytes of a tarball
 )
 
-// Read returns the needs of files, which are in dir. It reads ELF files, also inside debs
-// and in the program directories of tarballs. For an rpm it reads only the dependencies
-// that the package declares, which rpmbuild computes from such files.
+// Read returns the system libraries that the programs in files require. The files are in
+// dir. It reads ELF files, also inside debs and in the program directories of tarballs. For
+// an rpm it reads only the dependencies that the package declares, which rpmbuild computes
+// from such files.
 //
 // Unpacking is slow, and the programs of a Go release are large and static. So a first pass
 // stops at the first ELF file of each archive. A second pass reads the rest only if the

@@ -17,15 +17,17 @@ const (
 	// file behind, the next probe deletes it.
 	probeName = ".reprosign-probe"
 
-	// manyFiles is the number of files from which listing a bucket is faster than one more request for each file.
+	// manyFiles is the threshold at which listing the whole bucket becomes faster than an
+	// extra request for each file.
 	manyFiles = 32
 )
 
 // rcloneSettings are added to rclone's environment.
 var rcloneSettings = []string{
-	// By default, rclone tries to create the bucket before an upload, and reads each new object by its
-	// version. A key for one bucket may do neither, and Cloudflare's R2 can fail at that read. The store
-	// still checks each upload against its Content-MD5.
+	// By default, rclone tries to create the bucket before an upload, and reads each new
+	// object back by its version. An access key that is limited to one bucket may not
+	// permit either, and Cloudflare's R2 can fail at that read. The store still checks each
+	// upload against its Content-MD5.
 	"RCLONE_S3_NO_CHECK_BUCKET=true",
 	"RCLONE_S3_NO_HEAD=true",
 	// Nobody would see the password prompt for an encrypted configuration.
@@ -67,6 +69,7 @@ func (b *bucket) list(ctx context.Context) (listing, error) {
 		if err := checkName(name); err != nil {
 			return nil, failure.Advise(fmt.Errorf("%s: %w", b.address, err), "delete or rename that file with rclone")
 		}
+		// Unlike a Git branch, a bucket has no blob IDs.
 		files[name] = ""
 	}
 	return files, nil

@@ -20,7 +20,8 @@ import (
 // reproducible source.
 const likelyCauses = "either it has another toolchain, or it is compromised"
 
-// Of returns the diagnosis of c. It returns the zero Diagnosis if no builds differ.
+// Of returns the diagnosis of c. It groups the parties by the files that they built, with
+// the largest group first. It returns the zero Diagnosis if no builds differ.
 func Of(c policy.Case) bus.Diagnosis {
 	b := buildsOf(c)
 	switch {
