@@ -99,7 +99,7 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 		return nil, err
 	}
 	out := make([]coordinator.Case, len(ids))
-	var compared []coordinator.Case
+	var withClaimedFiles []coordinator.Case
 	for i, id := range ids {
 		k := byID[id]
 		if k == nil {
@@ -107,10 +107,10 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 		}
 		out[i] = *k
 		if k.Claim != nil && k.Claim.Files != nil {
-			compared = append(compared, *k)
+			withClaimedFiles = append(withClaimedFiles, *k)
 		}
 	}
-	return out, loadLists(ctx, tx, compared)
+	return out, loadLists(ctx, tx, withClaimedFiles)
 }
 
 // loadLists adds to each case's Sets the missing artifact lists of its votes, including

@@ -195,9 +195,9 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 	}
 	all.Wait()
 	// Store the outcome even if ctx has ended, so that accepted notices are not sent again.
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	storeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	return 0, r.store.Delivered(ending, r.endpoint, r.summarize(ctx, notices, errs, failures))
+	return 0, r.store.Delivered(storeCtx, r.endpoint, r.summarize(ctx, notices, errs, failures))
 }
 
 // summarize converts errs, the result of sending each of notices, into the outcome of a

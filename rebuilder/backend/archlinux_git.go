@@ -92,11 +92,11 @@ func fetchRepository(ctx context.Context, s attest.Source, site *Site) (*gitsour
 	}
 	// The server may be unreachable, or may contradict the pin. Neither shows whether the
 	// source builds, so both are reported as a failed download.
-	why := because(attest.CauseDownload, "let this rebuilder reach the repository; git's message is in its log")
-	why[attest.EnvironmentFound] = "the Git repository " + pin.URL + " could not be downloaded"
+	environment := because(attest.CauseDownload, "let this rebuilder reach the repository; git's message is in its log")
+	environment[attest.EnvironmentFound] = "the Git repository " + pin.URL + " could not be downloaded"
 	if errors.Is(err, gitsource.ErrContradiction) {
-		why = because(attest.CauseDownload, "find out who changed the repository, and submit the package again")
-		why[attest.EnvironmentFound] = err.Error()
+		environment = because(attest.CauseDownload, "find out who changed the repository, and submit the package again")
+		environment[attest.EnvironmentFound] = err.Error()
 	}
-	return nil, &Failure{Outcome: attest.FetchFailed, Err: &explained{fmt.Errorf("source %q: %w", s.Name, err), why}}
+	return nil, &Failure{Outcome: attest.FetchFailed, Err: &explained{fmt.Errorf("source %q: %w", s.Name, err), environment}}
 }

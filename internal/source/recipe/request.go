@@ -94,14 +94,14 @@ func fillFromDSC(r *attest.Request, name string, dsc packaging.SourcePackage) er
 // it returns the architecture that dsc lists, or an error if dsc lists several or a
 // wildcard such as any-arm.
 func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
-	here := attest.Request{Source: dsc.Name, Version: dsc.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
-	if dsc.Check(name, here) == nil {
-		return here.Architecture, nil
+	native := attest.Request{Source: dsc.Name, Version: dsc.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
+	if dsc.Check(name, native) == nil {
+		return native.Architecture, nil
 	}
 	if len(dsc.Architectures) == 1 && !strings.Contains(dsc.Architectures[0], "any") {
 		return dsc.Architectures[0], nil
 	}
-	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); submit it with --arch", name, strings.Join(dsc.Architectures, " "), here.Architecture)
+	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); submit it with --arch", name, strings.Join(dsc.Architectures, " "), native.Architecture)
 }
 
 // localDSC reads the .dsc of r from the directory of recipePath, or from one of its file
