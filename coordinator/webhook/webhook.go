@@ -201,10 +201,10 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 }
 
 // summarize converts errs, the result of sending each of notices, into the outcome of a
-// round, and records it in the log and the metrics. Taken lists the accepted notices, and
-// Aside the failed ones with their retry delays. failures is the number of consecutive
-// failed rounds before this one. A request that was canceled because ctx ended does not
-// count as an attempt.
+// round, and records it in the log and the metrics. In the result, Taken lists the accepted
+// notices, and Aside the failed ones with their retry delays. failures is the number of
+// consecutive failed rounds before this one. A request that was canceled because ctx ended
+// does not count as an attempt.
 func (r *receiver) summarize(ctx context.Context, notices []coordinator.Notice, errs []error, failures int) coordinator.Delivery {
 	d := coordinator.Delivery{Aside: map[int64]time.Duration{}}
 	for i, n := range notices {

@@ -17,7 +17,7 @@ import (
 // repositoriesDir is the directory among the inputs that holds the Git repositories that a
 // PKGBUILD needs. The recipe names each with a pin: a small source file REPOSITORY.git.refs
 // that has the repository's URL and fixes its content. Each repository is stored under the
-// name of its pin. No source can be named like this directory.
+// name of its pin. The leading dot prevents a collision with a source's name.
 const repositoriesDir = ".repositories"
 
 // isPin reports whether s is a pin: a source that names a Git repository for the rebuilder
@@ -91,7 +91,8 @@ func fetchRepository(ctx context.Context, s attest.Source, site *Site) (*gitsour
 		return mirror, nil
 	}
 	// The server may be unreachable, or may contradict the pin. Neither shows whether the
-	// source builds, so both are reported as a failed download.
+	// source builds, so both are reported as a failed download. environment holds the
+	// explanation for the rebuilder's public statement.
 	environment := because(attest.CauseDownload, "let this rebuilder reach the repository; git's message is in its log")
 	environment[attest.EnvironmentFound] = "the Git repository " + pin.URL + " could not be downloaded"
 	if errors.Is(err, gitsource.ErrContradiction) {

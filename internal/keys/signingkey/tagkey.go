@@ -17,7 +17,8 @@ type TagKey struct {
 	Rule  *policy.TagRule // the rule that lists Key; it points into the policy
 }
 
-// TagKeys returns the copies of the certificate whose signing key has this fingerprint.
+// TagKeys returns the tag keys in p that are copies of the certificate whose signing key
+// has the given fingerprint.
 func TagKeys(p *policy.Policy, fingerprint string) []TagKey {
 	var copies []TagKey
 	for i := range p.Suites {

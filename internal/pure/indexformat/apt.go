@@ -14,7 +14,7 @@ import (
 // apt is the format of a Release file and the package lists that it names.
 var apt = Format{
 	Name:              policy.IndexApt,
-	MaxSize:           4 << 20, // repoindex.MaxRelease
+	MaxSize:           4 << 20, // the same as repoindex.MaxRelease
 	ManyArchitectures: true,
 	ManyVersions:      true,
 
@@ -49,8 +49,8 @@ var apt = Format{
 const releaseFile = "Release"
 
 // besideRelease returns a function that maps the path of a Release file to the path of the
-// signature file name beside it. The signature gets the Release file's suffix, because all
-// names end in .new while reprepro gets an index signed.
+// signature file called name beside it. A suffix is carried over, so Release.new gives
+// InRelease.new: reprepro uses such names while it gets an index signed.
 func besideRelease(name string) func(index string) string {
 	return func(index string) string {
 		dir, base := path.Split(index)
@@ -58,8 +58,8 @@ func besideRelease(name string) func(index string) string {
 	}
 }
 
-// identifyDeb implements [Format.Identify] for apt. A file name has the version without its
-// epoch.
+// identifyDeb implements [Format.Identify] for apt. The file name of a .deb has the version
+// without its epoch.
 func identifyDeb(name, version, architecture string) (knownAs, filePrefix string) {
 	if _, rest, hasEpoch := strings.Cut(version, ":"); hasEpoch {
 		version = rest
