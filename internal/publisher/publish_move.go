@@ -119,11 +119,11 @@ func (m *migration) leftOut() ([]repoindex.Entry, error) {
 	if p.Restore { // The migration was already signed, and only its upload has failed.
 		return nil, nil
 	}
-	keep, err := Publication{Keep: m.keep()}.parseFields(m.run.format)
+	keepFields, err := Publication{Keep: m.keep()}.parseFields(m.run.format)
 	if err != nil {
 		return nil, err
 	}
-	return repository.NotReplacedBy(policy.IndexApt, m.old.Packages, keep, p.Add)
+	return repository.NotReplacedBy(policy.IndexApt, m.old.Packages, keepFields, p.Add)
 }
 
 // losses describes each way in which the Release file next would break the clients of the
