@@ -15,6 +15,8 @@ import (
 // hasOtherSHA512 is true if the entry's SHA-512 differs from the decision's, so that a
 // client which checks only the SHA-512 would install a file that was not decided.
 func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 bool) {
+	// p.irregular is the reason why no decision can vouch for p as it is listed, if there
+	// is one.
 	if p.irregular != "" {
 		return p.irregular, false
 	}

@@ -32,9 +32,10 @@ type migration struct {
 
 // findMigration returns a migration if the directory has another tool's index under the
 // name that the run publishes, and nil otherwise. To prevent replacing that index by
-// accident, it refuses the run unless the user has set the field Components, as the advised
-// command does, or has passed --restore. It always refuses on a remote, or if the old index
-// has several components.
+// accident, it refuses the run unless the user has set the field Components, as the command
+// from [migration.advise] does, or has passed --restore. It always refuses if the
+// repository is remote (in a bucket or a Git branch), or if the old index has several
+// components.
 func (run *publishRun) findMigration(ctx context.Context) (*migration, error) {
 	old, err := run.repo.Predecessor()
 	if err != nil || old == nil {

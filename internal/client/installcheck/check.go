@@ -18,7 +18,7 @@ import (
 type Verdict struct {
 	Package *Package
 	// Repository is the name of the enabled repository that lists or allows the package, or
-	// "".
+	// "". A repository is enabled if the user has turned on the check for it.
 	Repository string
 
 	// Exactly one of these four is set. Rebuilt is set if the package has valid evidence,
@@ -93,6 +93,8 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 		return nil, nil // the transaction has nothing to check
 	}
 	locked, err := m.lock(ctx)
+	// ExcuseRemoval lets a removal go ahead despite the error, because users remove
+	// packages to repair such a machine.
 	if IsDiskFault(err) {
 		return nil, ExcuseRemoval(t, err)
 	}
@@ -104,7 +106,9 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 		return nil, ExcuseRemoval(t, err)
 	}
 
-	// All indexes must verify, because a forged index can influence a transaction that takes no file from it.
+	// The survey classifies the indexes that the package manager has downloaded. Each index
+	// that may be signed with an enabled repository's key must verify, because a forged
+	// index can influence a transaction that takes no file from it.
 	s := newSurvey(t, enabled)
 	defer s.saveKeys()
 	refusals := s.verifyIndexes(ctx)
@@ -125,6 +129,7 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 }
 
 func (m *Machine) begin(ctx context.Context, manager policy.IndexFormat, input io.Reader) (Transaction, error) {
+	// waitForManager returns at once. It sets a timeout for the package manager's programs.
 	ctx, done := m.waitForManager(ctx, manager)
 	defer done()
 	return m.Managers[manager].Begin(ctx, input)

@@ -2,21 +2,22 @@ package goreleaser
 
 import _ "embed"
 
-// nfpm is locked in a separate Go module, so that the project's own dependencies do not
-// change.
+// nfpm is the tool that makes packages such as debs and rpms. It is pinned in a separate Go
+// module, so that the project's own dependencies do not change.
 const (
 	nfpmDir     = "tools/nfpm"
 	nfpmPackage = "github.com/goreleaser/nfpm/v2/cmd/nfpm"
 
-	// NfpmLock is among [Release.Locks] if the release has packages.
+	// NfpmLock is among [Release.Locks] if the build runs nfpm.
 	NfpmLock = nfpmDir + "/go.sum"
 	// NfpmLockCommand writes [NfpmLock]. It can be repeated after a failed download.
 	NfpmLockCommand = "mkdir -p " + nfpmDir + " && (cd " + nfpmDir + " && (test -f go.mod || go mod init nfpm) && " +
 		"go mod edit -go=1.23.0 && go get " + nfpmPackage + "@v2.41.3 toolchain@none)"
 )
 
-// buildNfpm compiles nfpm without optimization, because compiling takes far longer than nfpm runs. The
-// standard library keeps the usual flags, so that a first target for this machine finds it in go's cache.
+// buildNfpm is the shell command that compiles nfpm. It turns optimization off, because
+// compiling takes far longer than nfpm runs. The standard library keeps the usual flags, so
+// that the project's own build for this machine's platform finds it in Go's build cache.
 const buildNfpm = `GOWORK=off GOFLAGS= go build -C ` + nfpmDir + ` -trimpath -gcflags 'all=-N -l -dwarf=false' -gcflags std= \
     -ldflags -s -o "$out/.nfpm" ` + nfpmPackage
 
