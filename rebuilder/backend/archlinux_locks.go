@@ -93,7 +93,7 @@ func searchRepository(ctx context.Context, sources *pkglocks.Sources, job Job, p
 // than those of the file system are blamed on the recipe.
 func searchFile(ctx context.Context, sources *pkglocks.Sources, site *Site, s attest.Source) error {
 	err := sources.AddFile(ctx, s.Name, filepath.Join(site.In, s.Name))
-	if _, onDisk := errors.AsType[*fs.PathError](err); onDisk || err == nil {
+	if _, isDiskError := errors.AsType[*fs.PathError](err); isDiskError || err == nil {
 		return err
 	}
 	return refuse("%w", err)

@@ -229,8 +229,8 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 // conclude records the outcome of a try of the PIN with the guard. It returns failed, the
 // error of the command, converted to an error of package key where it recognizes the cause.
 // An error from the guard takes precedence.
-func (r *request) conclude(ctx context.Context, failed error) (err error) {
-	outcome := r.outcome(failed)
+func (r *request) conclude(ctx context.Context, commandErr error) (err error) {
+	outcome := r.outcome(commandErr)
 	if r.try != nil && outcome == pin.Accepted {
 		r.device.pinAccepted.Store(true)
 	}
@@ -242,32 +242,32 @@ func (r *request) conclude(ctx context.Context, failed error) (err error) {
 	if r.try != nil {
 		if err := r.try.End(outcome); err != nil {
 			if outcome == pin.Unknown {
-				err = fmt.Errorf("%w (%s)", err, failed.Error())
+				err = fmt.Errorf("%w (%s)", err, commandErr.Error())
 			}
 			return classifyGuardError(err)
 		}
 	}
-	switch agentErr := agentErrorIn(failed); {
+	switch agentErr := agentErrorIn(commandErr); {
 	case agentErr.code == codePINBlocked:
 		return errBlocked
 	case agentErr.source == sourcePinentry, len(r.secret) == 0 && agentErr.is(codeNoPinentry, codePinentry, codeCancelled, codeNoPassphrase):
-		return fmt.Errorf("%w: %w; write it to the file of gpg_agent.pin (init: --hsm-pin), or sign once with gpg so that the agent has it (%w)", key.ErrLocked, errNeedsPIN, failed)
+		return fmt.Errorf("%w: %w; write it to the file of gpg_agent.pin (init: --hsm-pin), or sign once with gpg so that the agent has it (%w)", key.ErrLocked, errNeedsPIN, commandErr)
 	case r.storage.token && agentErr.is(codeTimeout, codeBadPIN, codeConditions):
-		return fmt.Errorf("%w: %w (%w)", key.ErrUnavailable, errNoTouch, failed)
+		return fmt.Errorf("%w: %w (%w)", key.ErrUnavailable, errNoTouch, commandErr)
 	case r.storage.token && agentErr.code != 0:
-		return fmt.Errorf("%w: the card did not sign; it may have been pulled out; check it with gpg --card-status (%w)", key.ErrUnavailable, failed)
+		return fmt.Errorf("%w: the card did not sign; it may have been pulled out; check it with gpg --card-status (%w)", key.ErrUnavailable, commandErr)
 	default:
-		return failed
+		return commandErr
 	}
 }
 
 // outcome infers from failed, the error of the command, whether the agent or the card
 // accepted the PIN, refused it, or did not check it.
-func (r *request) outcome(failed error) pin.Outcome {
-	agentErr := agentErrorIn(failed)
+func (r *request) outcome(commandErr error) pin.Outcome {
+	agentErr := agentErrorIn(commandErr)
 	wrong := agentErr.is(codeBadPassphrase, codeBadPIN)
 	switch {
-	case failed == nil:
+	case commandErr == nil:
 		return pin.Accepted
 	// The agent did not request the configured PIN.
 	case r.try == nil && len(r.secret) > 0:

@@ -17,7 +17,7 @@ const neverIntroduces = ":3:"
 // users as an ordinary upgrade. pacman accepts each key that it trusts for all
 // repositories, so each purpose (the files of one suite, or one index) has a package of its
 // own.
-func (p *packages) addPacman(to *collection, v version) {
+func (p *packages) addPacman(out *collection, v version) {
 	for _, r := range p.history.keyrings() {
 		if !p.isForPacman(r.purpose) {
 			continue
@@ -35,10 +35,10 @@ func (p *packages) addPacman(to *collection, v version) {
 			{name + "-revoked", fingerprintLines(disabled, "")},
 		}}
 		dir := "pacman/" + name + "-keyring/"
-		to.render(dir+"PKGBUILD", "PKGBUILD", data)
-		to.render(dir+name+"-keyring.install", "install", data)
+		out.render(dir+"PKGBUILD", "PKGBUILD", data)
+		out.render(dir+name+"-keyring.install", "install", data)
 		for _, f := range data.Files {
-			to.add(dir+f.Name, f.Data)
+			out.add(dir+f.Name, f.Data)
 		}
 	}
 }
@@ -58,16 +58,16 @@ func (p *packages) pacmanKeys(r keyring) joined {
 // isForPacman reports whether any policy has used the purpose for pacman's packages or
 // databases. If the purpose has ended, its keyring package is still needed to disable its
 // keys.
-func (p *packages) isForPacman(of purpose) bool {
+func (p *packages) isForPacman(wanted purpose) bool {
 	return slices.ContainsFunc(p.policies, func(v *policy.Version) bool {
-		suite, err := v.Suite(of.suite)
+		suite, err := v.Suite(wanted.suite)
 		if err != nil {
 			return false
 		}
-		if of.index == "" {
+		if wanted.index == "" {
 			return slices.Contains(suite.Kinds, packaging.Pacman)
 		}
-		return slices.ContainsFunc(suite.Indexes, func(x policy.Index) bool { return x.Name == of.index && x.Format == policy.IndexPacman })
+		return slices.ContainsFunc(suite.Indexes, func(x policy.Index) bool { return x.Name == wanted.index && x.Format == policy.IndexPacman })
 	})
 }
 

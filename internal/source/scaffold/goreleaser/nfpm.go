@@ -133,12 +133,12 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	// No file name contains a slash, so it can mark where the template uses nfpm's
 	// conventional name.
 	const conventional = "/"
-	kind := packageEndings[format]
+	extension := packageEndings[format]
 	setting := cmp.Or(n.Get("overrides").Get(format).Get("file_name_template"), n.Get("file_name_template"))
-	name := s.with(fields{"Format": format, "ConventionalFileName": conventional, "ConventionalExtension": "." + kind}).
+	name := s.with(fields{"Format": format, "ConventionalFileName": conventional, "ConventionalExtension": "." + extension}).
 		textOr(setting, "{{.PackageName}}"+platformSuffix)
-	file := strings.TrimSuffix(name, "."+kind) + "." + kind
-	sample := tagpackage.Package{Kind: kind, Name: s.fields["PackageName"], Version: s.sampleVersion(), Architecture: arch}
+	file := strings.TrimSuffix(name, "."+extension) + "." + extension
+	sample := tagpackage.Package{Kind: extension, Name: s.fields["PackageName"], Version: s.sampleVersion(), Architecture: arch}
 	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
 	case name == conventional:
 	// A deb, rpm or Arch package is signed only if its file name matches its name, version
