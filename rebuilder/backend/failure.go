@@ -26,9 +26,9 @@ func (f *Failure) Error() string { return f.Err.Error() }
 // Unwrap implements errors.Unwrap.
 func (f *Failure) Unwrap() error { return f.Err }
 
-// explained is an error with entries that explain it, for the statement's environment. That
-// is a public map of strings, which otherwise describes the machine. The keys are constants
-// of package attest, and include [attest.EnvironmentCause].
+// explained is an error with entries that explain it. They are added to the statement's
+// environment, a public map of strings that otherwise describes the machine. The keys are
+// constants of package attest, and include [attest.EnvironmentCause].
 type explained struct {
 	error
 	environment map[string]string

@@ -37,6 +37,7 @@ var (
 // agentKey is one key of the agent.
 type agentKey struct {
 	device *Device
+	// keygrip, the agent's ID of the key
 	grip   string
 	public crypto.PublicKey
 }
@@ -137,6 +138,8 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 	defer time.AfterFunc(min(waitNoticeDelay, r.device.config.Patience/2), func() { r.device.config.Waiting(reason) }).Stop()
 	answer, err := r.command(ctx, "PKSIGN")
 	err = r.conclude(ctx, err)
+	// Only a card's signing slot counts its signatures. Record when that count may have
+	// risen without a signature being returned.
 	if r.storage.counts && mayHaveSigned(err) {
 		r.device.unanswered.Inc()
 	}
@@ -226,9 +229,9 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 	return r.secret, nil
 }
 
-// conclude records the outcome of a try of the PIN with the guard. It returns failed, the
-// error of the command, converted to an error of package key where it recognizes the cause.
-// An error from the guard takes precedence.
+// conclude records the outcome of a try of the PIN with the guard. It returns commandErr,
+// converted to an error of package key where it recognizes the cause. An error from the
+// guard takes precedence.
 func (r *request) conclude(ctx context.Context, commandErr error) (err error) {
 	outcome := r.outcome(commandErr)
 	if r.try != nil && outcome == pin.Accepted {
@@ -261,8 +264,8 @@ func (r *request) conclude(ctx context.Context, commandErr error) (err error) {
 	}
 }
 
-// outcome infers from failed, the error of the command, whether the agent or the card
-// accepted the PIN, refused it, or did not check it.
+// outcome infers from commandErr whether the agent or the card accepted the PIN, refused
+// it, or did not check it.
 func (r *request) outcome(commandErr error) pin.Outcome {
 	agentErr := agentErrorIn(commandErr)
 	wrong := agentErr.is(codeBadPassphrase, codeBadPIN)

@@ -39,8 +39,8 @@ func (o Options) checkSourceOptions() error {
 // prepareDebian makes the recipe for a .dsc or a .buildinfo as submit does.
 func (m *machine) prepareDebian(ctx context.Context) (*job, error) {
 	plan := m.planDSC
-	// Among the names that IsDebianSource accepts, only that of a .buildinfo is a target in
-	// an archive.
+	// Of the names that IsDebianSource accepts, formats.IsTarget is true only for a
+	// .buildinfo.
 	if formats.IsTarget(m.DebianSource) {
 		plan = m.planBuildinfo
 	}

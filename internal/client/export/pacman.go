@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// neverIntroduces is the owner trust of a key in a -trusted file. pacman-key signs the key, so its
-// signatures count. But keys that it certifies must not become valid through it.
+// neverIntroduces is the suffix of a key's line in pacman's -trusted file, and sets GnuPG's
+// owner trust to "never". pacman-key signs the key, so its signatures count. But keys that
+// it certifies must not become valid through it.
 const neverIntroduces = ":3:"
 
 // addPacman adds the sources of the keyring packages for pacman, which bring new keys to

@@ -91,8 +91,8 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, 
 	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs, formats)...)
 	p.add(packaging, b)
 	for _, format := range formats {
-		// Add an empty block too. The targets' blocks are later merged by position, so a
-		// skipped format must not shift the others.
+		// Add the block even if it is empty. The targets' blocks are later merged by
+		// position, so a skipped format must not shift the others.
 		p.add(packaging, s.packageCommand(n, p.target, format, arch))
 	}
 }
