@@ -68,16 +68,16 @@ func (a *Agent) watchLog(ctx context.Context) error {
 // resumeLogReader returns a reader at the stored position, or at the newest entry if none
 // is stored.
 func (a *Agent) resumeLogReader(ctx context.Context) (*logReader, error) {
-	kept, err := a.Spool.logPosition()
+	stored, err := a.Spool.logPosition()
 	if errors.Is(err, fs.ErrNotExist) {
 		return a.startLogReader(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	a.metrics.read.Set(float64(kept.Size))
-	r := &logReader{agent: a, position: kept}
-	r.tree, err = resumeRange(kept.Size, kept.Edge)
+	a.metrics.read.Set(float64(stored.Size))
+	r := &logReader{agent: a, position: stored}
+	r.tree, err = resumeRange(stored.Size, stored.Edge)
 	return r, err
 }
 

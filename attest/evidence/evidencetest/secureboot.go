@@ -25,16 +25,16 @@ func SecureBoot(tb testing.TB, number int) (*authenticode.Certificate, *SecureBo
 	if err != nil {
 		tb.Fatal(err)
 	}
-	public, rest := pem.Decode(data)
-	private, _ := pem.Decode(rest)
-	certificate, err := authenticode.ParseCertificate(public.Bytes)
+	certificatePEM, rest := pem.Decode(data)
+	keyPEM, _ := pem.Decode(rest)
+	certificate, err := authenticode.ParseCertificate(certificatePEM.Bytes)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	// Parse the PKCS #1 key by hand. Packages under attest must not import crypto/x509,
 	// because it depends on net.
 	var pkcs1 struct{ Version, N, E, D, P, Q *big.Int }
-	if _, err := asn1.Unmarshal(private.Bytes, &pkcs1); err != nil {
+	if _, err := asn1.Unmarshal(keyPEM.Bytes, &pkcs1); err != nil {
 		tb.Fatal(err)
 	}
 	key := &rsa.PrivateKey{PublicKey: *certificate.PublicKey(), D: pkcs1.D, Primes: []*big.Int{pkcs1.P, pkcs1.Q}}

@@ -391,12 +391,12 @@ func namesOfEntries(dir string) []string {
 // Find returns the indexes of the format kind that this package has written in dir:
 // published, pending, or in a downloaded copy. It takes no lock.
 func Find(dir string, kind policy.IndexFormat) []Found {
-	example, err := locate(dir, kind, "any")
+	layout, err := locate(dir, kind, "any")
 	if err != nil {
 		return nil // none can have been written
 	}
 	var all []Found
-	for _, name := range example.writer.namesIn(filepath.Dir(example.indexes)) {
+	for _, name := range layout.writer.namesIn(filepath.Dir(layout.indexes)) {
 		if slices.ContainsFunc(all, func(f Found) bool { return f.Name == name }) {
 			continue
 		}
