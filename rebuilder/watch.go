@@ -35,9 +35,9 @@ func (a *Agent) reportInvalidEntry(ctx context.Context, format string, args ...a
 
 // logReader follows the log for an agent (the rebuilder's process), which looks for
 // decisions that omit its statements, and for its own complaints about them. It handles
-// entries as they arrive, and verifies them once they reach the size of a checkpoint, the
-// log's signed size and root hash. Only then does it store its position on disk, in the
-// spool, so that unverified entries are read again after a restart.
+// entries as they arrive, and verifies them once it has read as many as a checkpoint (the
+// log's signed size and root hash) covers. Only then does it store its position on disk, in
+// the spool, so that unverified entries are read again after a restart.
 type logReader struct {
 	agent *Agent
 	// position is the last verified position.
@@ -50,6 +50,7 @@ type logReader struct {
 // watchLog follows the log until an error occurs. It continues at the stored position, or
 // starts at the newest entry if there is none.
 func (a *Agent) watchLog(ctx context.Context) error {
+	// Send the stored checkpoint in the background, and stop that on return.
 	defer a.sendCheckpoint(ctx)()
 	err := func() error {
 		r, err := a.resumeLogReader(ctx)

@@ -22,8 +22,8 @@ const (
 	RPMHeaderAt    = 5
 )
 
-// allowDerived makes s allow all three kinds of derived value, with certificate 0 of
-// [SecureBoot]. s must have an index.
+// allowDerived makes s allow all three kinds of derived value, and names the first of the
+// two [SecureBoot] certificates. s must have an index.
 func allowDerived(tb testing.TB, s *policy.Suite) {
 	tb.Helper()
 	certificate, _ := SecureBoot(tb, 0)

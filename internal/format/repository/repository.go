@@ -43,7 +43,7 @@ var ErrInUse = errors.New("the repository is being written by another process")
 // ErrDamaged means that the published index of a repository cannot be read.
 var ErrDamaged = errors.New("its index is damaged")
 
-// Entries of the directory of indexes, besides the numbered directories.
+// Names in the directory of indexes (Repository.indexes), besides the numbered directories.
 const (
 	currentLink = "current" // symlink to the published index
 	draftDir    = "draft"   // changes that have not left this process
@@ -61,7 +61,7 @@ type Repository struct {
 	lock    *indexLock
 	cache   *Cache
 
-	toRestore bool // see [OpenToRestore]
+	toRestore bool // a damaged index counts as missing; see [OpenToRestore]
 	warnings  []string
 
 	base string // path of the index that the next one continues
@@ -120,8 +120,8 @@ type writer interface {
 	namesIn(dir string) []string
 	// neighbours returns the paths of all indexes of the format that clients can get from a directory.
 	neighbours(dir string) ([]string, error)
-	// describe reads the metadata of a package. ending is the one of the format's [Endings]
-	// that its file name has.
+	// describe reads the metadata of a package. ending is the extension of its file name,
+	// one of the format's [Endings].
 	describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error)
 	// findFaults returns the fields of a package that clients would reject.
 	findFaults(f *os.File) ([]readable.Fault, error)
@@ -233,6 +233,7 @@ var layouts = map[policy.IndexFormat]func(dir, name string) (indexes string, w w
 	policy.IndexRPM:    func(dir, _ string) (string, writer) { return filepath.Join(dir, ".rpm", Repodata), rpm{} },
 }
 
+// locate returns a repository with its paths and format set, without locking or reading it.
 func locate(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
 	format, err := indexformat.Lookup(kind)
 	if err != nil {
@@ -374,7 +375,8 @@ type Found struct {
 	Note    []byte // the note that [Repository.Keep] stored with a pending index, or nil
 }
 
-// namesOfEntries is [writer.namesIn] for the formats whose indexes are named after a file or a directory.
+// namesOfEntries is [writer.namesIn] for apt and pacman. It returns the names in dir
+// without a leading dot. From the name of a visible file it removes ".db".
 func namesOfEntries(dir string) []string {
 	var names []string
 	entries, _ := os.ReadDir(dir) // a new repository has none
@@ -401,7 +403,7 @@ func Find(dir string, kind policy.IndexFormat) []Found {
 			continue
 		}
 		r, _ := locate(dir, kind, name) // the format is known
-		// err is nil if an index is pending.
+		// readChange succeeds only if an index is pending.
 		c, err := r.readChange()
 		if r.publishedNumber() > 0 {
 			all = append(all, Found{name, r.Current(), c.Note})

@@ -116,15 +116,15 @@ func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) (
 		manifest["version"] = p.version
 		manifest["dist"] = map[string]string{"tarball": p.url, "integrity": p.digest.integrity()}
 		versions[p.version] = manifest
-		// package.json was read only if the lock file lacks it. If it was not read, a later
-		// entry of this version may still need it.
+		// m.manifest has read package.json only if the lock file lacks its content.
+		// Otherwise a later entry of this version may still need it.
 		hasManifest[p.version] = p.lacksManifest
 	}
 	return json.Marshal(map[string]any{"name": packages[0].name, "versions": versions}, json.Deterministic(true))
 }
 
-// manifest returns the members of p's package.json, or an empty map if p.lacksManifest is
-// false.
+// manifest returns the members of p's package.json. It returns an empty map if the lock
+// file already has them (p.lacksManifest is false).
 func (m *manifestReader) manifest(p npmPackage) (map[string]any, error) {
 	manifest := map[string]any{}
 	if !p.lacksManifest {
