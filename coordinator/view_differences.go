@@ -20,6 +20,8 @@ import (
 type BuildView struct {
 	Rebuilder string
 	Operator  string
+	// View classifies the build, for example as agreeing with the others or differing from
+	// them.
 	View      policy.View
 	Statement attest.Digest
 	Rebuild   attest.Rebuild
@@ -31,7 +33,7 @@ type ComparisonView struct {
 	Number        int
 	Name          string // of the artifact
 	First, Second attest.Digest
-	MadeBy        string           // the rebuilder that leased it last
+	MadeBy        string           // the rebuilder that was last assigned to make it
 	Outcome       string           // as in [bus.ComparisonResult]; empty until it is made
 	Size          int64            // of the text
 	Head          []byte           // the beginning of the text

@@ -27,6 +27,8 @@ const (
 // so it can distinguish an unresponsive server from a slow statement. It retires a server
 // (closes its connections and stops dialing it) only after it has found another, so a
 // single server may be arbitrarily slow.
+//
+// A read-only pool is called a reader below, and any other pool a writer.
 type watch struct {
 	config   *pgconn.Config
 	settings settings

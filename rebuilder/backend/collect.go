@@ -27,9 +27,10 @@ const (
 )
 
 // Collect determines the kind of each file in dir, the output directory of a build, and
-// hashes it. It returns the artifacts, sorted by name, and the SHA-512 state of each.
-// Unless keep is empty, it copies each file to that directory while it hashes it. The
-// build's processes must have ended.
+// hashes it. It returns the artifacts, sorted by name, and the internal state of SHA-512
+// after each, with which the signer can sign a file without having it. Unless keep is
+// empty, Collect copies each file to that directory while it hashes it. The build's
+// processes must have ended.
 //
 // Everything in dir must be a regular file with a valid artifact name. A symlink, a device
 // or a directory is refused, because rebuilders could interpret it differently.

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/pgserver"
 )
 
-// passfile is the name of the file, and of the credential, with a process's password for the database.
+// passfile is the name of the file, and of the systemd credential, with a process's
+// password for the database.
 const passfile = "pgpass"
 
 // databaseAccess is what the coordinator and the dashboard need to use a separate
@@ -121,8 +122,8 @@ func (p Place) FindDatabase(ctx context.Context, admin pgserver.Admin) (_ pgserv
 	return admin.Coordinator(passwords), use, err
 }
 
-// switchDatabase rewrites the passfiles, settings and answers of p for the database d, and
-// removes the systemd drop-ins of a private database.
+// switchDatabase rewrites the passfiles, the settings and the stored [Answers] of p for the
+// database d, and removes the systemd drop-ins of a private database.
 func (p Place) switchDatabase(ctx context.Context, d databaseAccess) error {
 	files, err := contentsOf(ctx, d.files(p))
 	if err != nil {
