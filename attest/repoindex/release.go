@@ -119,20 +119,20 @@ func releaseOf(p *Paragraph) (*Release, error) {
 	}
 	times := map[string]*time.Time{"date": &r.Date, "valid-until": &r.ValidUntil}
 	for _, f := range p.fields {
-		to := values[f.name]
-		if to == nil {
+		target := values[f.name]
+		if target == nil {
 			continue
 		}
 		value, err := p.oneLineValue(f, maxReleaseValue)
 		if err != nil {
 			return nil, err
 		}
-		*to = string(value)
-		toTime := times[f.name]
-		if toTime == nil || len(value) == 0 {
+		*target = string(value)
+		timeTarget := times[f.name]
+		if timeTarget == nil || len(value) == 0 {
 			continue
 		}
-		*toTime, err = parseTime(*to)
+		*timeTarget, err = parseTime(*target)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", f.line, err)
 		}

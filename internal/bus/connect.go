@@ -227,7 +227,7 @@ func (c *Conn) options() []nats.Option {
 
 // dial makes the initial connection, and retries as [Connect] describes. public is the
 // party's public nkey, for messages.
-func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []nats.Option) error {
+func (c *Conn) dial(ctx context.Context, cfg Config, publicKey string, options []nats.Option) error {
 	addresses := cfg.URL
 	loggedUnreachable := false
 	loggedNotAdded := false
@@ -241,7 +241,7 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 		if errors.Is(err, ErrNotAdded) && cfg.Connecting != nil {
 			cfg.Connecting(c.notAddedError())
 			if !loggedNotAdded {
-				c.log.WarnContext(ctx, "waiting to be added", slog.Any("reason", c.notAddedError()), slog.String("nkey", public))
+				c.log.WarnContext(ctx, "waiting to be added", slog.Any("reason", c.notAddedError()), slog.String("nkey", publicKey))
 				loggedNotAdded = true
 			}
 			if err := retry.Sleep(ctx, admissionWait); err != nil {
@@ -250,7 +250,7 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 			continue
 		}
 		if errors.Is(err, ErrNotAdded) {
-			return wrapf(err, KindDenied, "the keys of %s may have been replaced or removed, or are not added yet: NATS at %s does not know the nkey %s", c.id, addresses, public)
+			return wrapf(err, KindDenied, "the keys of %s may have been replaced or removed, or are not added yet: NATS at %s does not know the nkey %s", c.id, addresses, publicKey)
 		}
 		if cfg.Once && errors.Is(err, sshagent.ErrUnavailable) {
 			return fmt.Errorf("signing in to NATS with %s: %w", cfg.SeedFile, err) // the server is there

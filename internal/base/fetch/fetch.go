@@ -150,8 +150,8 @@ func URLs(mirrors []string, path string) []string {
 }
 
 // Redacted returns a URL for messages: without user, password and query, which may hold secrets.
-func Redacted(from string) string {
-	u, err := url.Parse(from)
+func Redacted(rawURL string) string {
+	u, err := url.Parse(rawURL)
 	if err != nil || u.Opaque != "" {
 		return "(invalid URL)"
 	}
@@ -160,8 +160,8 @@ func Redacted(from string) string {
 	return u.String()
 }
 
-func hostOf(from string) string {
-	u, err := url.Parse(from)
+func hostOf(rawURL string) string {
+	u, err := url.Parse(rawURL)
 	if err != nil {
 		return ""
 	}

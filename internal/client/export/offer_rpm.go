@@ -120,11 +120,11 @@ func (o Offer) removeKeysLines(primaries []string) []string {
 		"/var/cache/zypp/solv/" + o.stem,
 	}
 	// The version of a key in rpm's database is the fingerprint, or before rpm 6 its last eight digits.
-	var endings []string
+	var shortIDs []string
 	for _, fingerprint := range primaries {
-		endings = appendOnce(endings, strings.ToLower(fingerprint[len(fingerprint)-8:]))
+		shortIDs = appendOnce(shortIDs, strings.ToLower(fingerprint[len(fingerprint)-8:]))
 	}
-	imported := fmt.Sprintf("$(rpm -q gpg-pubkey | grep -E '(%s)-')", strings.Join(endings, "|"))
+	imported := fmt.Sprintf("$(rpm -q gpg-pubkey | grep -E '(%s)-')", strings.Join(shortIDs, "|"))
 	return []string{
 		"rm -rf " + strings.Join(files, " "),
 		"for key in " + imported + `; do rpm -e --allmatches "$key"; done`,
