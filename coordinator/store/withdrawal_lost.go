@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
-// lockStoppedBy locks and returns the releases that lost withdrawals are about: the
-// attempts at their requests, and the releases that have one of their files. A lost
-// withdrawal is the record of a withdrawal that was missing from a restored backup.
+// lockStoppedBy locks and returns the releases that lost withdrawals affect: the attempts
+// at their requests, and the releases that have one of their files. A withdrawal is lost if
+// the database was restored from a backup that lacks it.
 func lockStoppedBy(ctx context.Context, tx pgx.Tx, withdrawals []attest.LostWithdrawal) ([]attest.Digest, error) {
 	var requests, files []attest.Digest
 	for _, w := range withdrawals {
@@ -46,7 +46,8 @@ func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) err
 		VALUES ($1::bytea, $2, COALESCE($3::bytea[], '{}'), $4::bytea, $5::bytea, $6, $7) ON CONFLICT DO NOTHING`,
 		id[:], item, column(w.Files), w.Statement[:], request, lostnames.Reason(w), leaf)
 	if !w.OnlyRelease {
-		// If the coordinator has logged the withdrawal itself again, some files have their rows already.
+		// Some files already have their rows if the coordinator has logged the original
+		// withdrawal again.
 		exec(b, `
 			INSERT INTO withdrawn_files (sha256, withdrawal, role, author)
 			SELECT sha256, $1::bytea, $2, $3

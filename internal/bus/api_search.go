@@ -10,7 +10,8 @@ import (
 type Found struct {
 	Matches []Match `json:"matches,omitzero"` // queued requests first, then releases, then requests that ended without a release
 	More    bool    `json:"more,omitzero"`    // there may be matches that are not listed
-	// Notes say which parts of a package URL excluded releases, or could not be checked.
+	// Notes say which parts of a searched package URL (purl) excluded releases, or could
+	// not be checked.
 	Notes []string `json:"notes,omitzero"`
 }
 

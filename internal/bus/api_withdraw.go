@@ -51,9 +51,13 @@ type WithdrawAPI interface {
 	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *Error)
 }
 
-// Dispatch calls the method of api that matches q. Several operations share the subject of
-// withdrawals: q.Approval is an approval by the admins (see [Conn.SubmitApproval]), and
-// q.Approved is a request to sign an approved file or tag.
+// Dispatch calls the method of api that matches q. Several operations share the NATS
+// subject of withdrawals:
+//
+//   - q.Approval is an approval by the admins; see [Conn.SubmitApproval].
+//   - q.Approved is a request to sign an approved file or tag.
+//   - q.Lost asks what a restore from backup has lost about a digest.
+//   - q.About asks for the [Withdrawable] of a digest.
 func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r WithdrawReply) {
 	switch {
 	case q.Approved != nil && countTrue(q.Withdrawal != nil, q.Approval != nil, !q.About.IsZero()) > 0:

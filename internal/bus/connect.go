@@ -88,8 +88,9 @@ type Conn struct {
 	retries retryPolicy
 	nc      *nats.Conn
 	js      jetstream.JetStream
-	links   linkDialer
-	down    atomic.Pointer[error] // why there is no connection; points to nil while there is one
+	// makes the network connections, and tracks the newest
+	links linkDialer
+	down  atomic.Pointer[error] // why there is no connection; points to nil while there is one
 	// prober checks individual servers, denials routes permission violations to the waiting
 	// calls, and replica tracks this process's health for failover.
 	prober    prober
@@ -97,11 +98,14 @@ type Conn struct {
 	replica   *replica
 	detour    atomic.Pointer[detour] // where to send requests after a failover; one suffices, as a party calls either coordinators or signers
 	exchanges atomic.Int64           // number of requests in flight
-	window    *window
-	metrics   *metrics
-	closed    chan struct{}
-	once      sync.Once
-	events    atomic.Pointer[jetstream.StreamConfig] // configuration of the events stream, as set by EnsureStreams
+	// limits the bytes of file pieces in flight
+	window  *window
+	metrics *metrics
+	// closed when the connection has ended
+	closed chan struct{}
+	// guards Close
+	once   sync.Once
+	events atomic.Pointer[jetstream.StreamConfig] // configuration of the events stream, as set by EnsureStreams
 }
 
 // Connect connects to the bus and authenticates with the party's nkey. While the server is
@@ -130,7 +134,9 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c.setDown(errNotConnected)
 	options := append(c.options(), nats.Nkey(seed.Public(), c.nonceSigner(seed)))
-	if c.id.isOutside() && c.id.Role != RoleBus { // only parties on other networks use a proxy; a coordinator's proxy is for witnesses and webhooks
+	// Only parties outside the coordinators' network use a proxy. A coordinator's proxy is
+	// for witnesses and webhooks.
+	if c.id.isOutside() && c.id.Role != RoleBus {
 		options = append(options, proxyOptions(cfg.URL)...)
 	}
 	if cfg.CAFile != "" {
@@ -139,7 +145,8 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if strings.Contains(cfg.URL, ",") {
 		options = append(options, nats.Timeout(failoverTimeout))
 	}
-	if c.id.Role == RoleBus { // only its own server knows its key
+	// The host of a NATS server must stay with that server, because no other knows its key.
+	if c.id.Role == RoleBus {
 		options = append(options, nats.IgnoreDiscoveredServers())
 	}
 	if c.id.isOutside() { // allow time for slow uploads; coordinators and signers are near the bus, and must fail over quickly
@@ -225,7 +232,7 @@ func (c *Conn) options() []nats.Option {
 	}
 }
 
-// dial makes the initial connection, and retries as [Connect] describes. public is the
+// dial makes the initial connection, and retries as [Connect] describes. publicKey is the
 // party's public nkey, for messages.
 func (c *Conn) dial(ctx context.Context, cfg Config, publicKey string, options []nats.Option) error {
 	addresses := cfg.URL

@@ -18,7 +18,8 @@ const rpmKeysDir = "/etc/pki/rpm-gpg/"
 // zypper.
 func (o Offer) IsRPM() bool { return o.Format == policy.IndexRPM }
 
-// indexForDNF matches the ID of an index that is named like the packages of Fedora or RHEL, such as rpms.fc41 or rpms.el9.
+// indexForDNF matches the ID of an index whose name shows that it is for Fedora or RHEL,
+// such as rpms.fc41 or rpms.el9.
 var indexForDNF = regexp.MustCompile(`\.(el|epel|rhel|fc|fedora)-?\d*$`)
 
 // IsForSUSE reports whether the page offers the repository to the users of zypper.
@@ -39,7 +40,7 @@ func (o Offer) InstalledKeyFile() string { return rpmKeysDir + o.KeyFile() }
 func (p *packages) completeForRPM(o Offer, downloads string) Offer {
 	indexKeys, packageKeys := p.rpmKeyrings(o.Repository)
 	o.Keys = p.keysForRPM(o.Keys, packageKeys)
-	// The own keys are those with which the admins have signed packages without reprosign.
+	// OwnKeys are the keys with which the admins have signed packages without reprosign.
 	o.OwnKeys = p.ownRPMKeys.fingerprints
 	everUsed := slices.Concat(p.primaryKeys(append(packageKeys, indexKeys)), p.ownRPMKeys.fingerprints, p.ownRPMKeys.revoked)
 	o.ForgetKeys = o.removeKeysLines(everUsed)
@@ -110,7 +111,8 @@ func (k *keys) primaryKeys(rings []keyring) []string {
 // machine has them in three places: the key file, rpm's database, and a keyring in dnf's cache of the
 // repository. The lines also remove the cached index, which a thief may have signed.
 func (o Offer) removeKeysLines(primaries []string) []string {
-	// dnf appends 16 hexadecimal digits to the name of a repository. dnf clean all leaves the keyring there.
+	// dnf appends 16 hexadecimal digits to the name of a repository. The command "dnf clean
+	// all" would leave the keyring in that directory.
 	dnfCache := o.stem + "-" + strings.Repeat("?", 16)
 	files := []string{
 		o.InstalledKeyFile(),
@@ -137,8 +139,9 @@ func (p *packages) addRPMFiles(to *collection, dir string, o Offer) {
 	to.render(dir+o.RepoFile(), "repo", o)
 }
 
-// rpmKeyFile returns the content of [Offer.KeyFile]. An armor header in its first block states the version
-// of the keys, so that an older keyring package does not replace the file.
+// rpmKeyFile returns the content of [Offer.KeyFile]. It includes the subkeys that no policy
+// names. An armor header in its first block states the version of the keys, so that an
+// older keyring package does not replace the file.
 func (p *packages) rpmKeyFile(o Offer) []byte {
 	blocks := append(p.keyringWithUnnamed(o.Keys).armored(), p.ownRPMKeys.armored...)
 	header := "\nComment: Keys: " + p.version.String() + "\n"
