@@ -140,16 +140,16 @@ func (u *update) verify(f *evidencefile.File, files []attest.Digest) (verifiedEv
 // forEachConcurrently calls do for each of items, with at most maxConcurrent calls at a
 // time. It stops at the first error, and reports its progress under the label what.
 func forEachConcurrently[T any](ctx context.Context, u *update, what string, items []T, do func(context.Context, T) error) error {
-	all, within := errgroup.WithContext(ctx)
-	all.SetLimit(maxConcurrent)
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrent)
 	for i, item := range items {
-		if within.Err() != nil {
+		if groupCtx.Err() != nil {
 			break
 		}
 		u.reportProgress(what, i, len(items))
-		all.Go(func() error { return do(within, item) })
+		group.Go(func() error { return do(groupCtx, item) })
 	}
-	if err := all.Wait(); err != nil {
+	if err := group.Wait(); err != nil {
 		return err
 	}
 	return ctx.Err()
