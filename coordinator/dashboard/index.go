@@ -33,6 +33,8 @@ type Indexes struct {
 	// or lists withdrawn packages.
 	Attention []Notice `json:"attention,omitempty"`
 
+	// NameExemptions apply to all versions of a package, whereas Exemptions apply to single
+	// files.
 	NameExemptions []coordinator.NameExemption `json:"nameExemptions,omitempty"`
 
 	// ExemptButReproduced lists the exempt packages whose newest version is signed and
@@ -67,9 +69,9 @@ func (p repositoriesPage) IsReproduced(v coordinator.IndexView) bool {
 	return p.policies.provesReproduced(v)
 }
 
-// Looks returns the labels for the index version v: its state and, if v is the last signed
-// version, the faults that the health findings report. With a fault, the state is not shown
-// in green.
+// Looks returns the labels for the index version v, each with an icon, a text and a color
+// tone. They show its state and, if v is the last signed version, the faults that the
+// health findings report. With a fault, the state is not shown in green.
 func (p repositoriesPage) Looks(v coordinator.IndexView) []look {
 	state := lookOfIndex(v.State)
 	if !p.Decisions.isLastSigned(v) {

@@ -17,6 +17,8 @@ func ApprovedAgeds(tb testing.TB) []Aged {
 	return cached("approved aged", func() []Aged {
 		p := newPast(tb, Options{Approvals: true}, replaceKeys(approverKeys(0, 1)))
 		p.forge(tb)
+		// The proof is honest: the argument 1 selects the policy that really replaced the
+		// first one.
 		forged := p.aged("forged after the end", p.prove(tb, 1), p.trustWithHistory()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3")
 		return append(agedByChanges(tb, approvedChanges()), forged, lateWithoutAWitness(tb))
 	})

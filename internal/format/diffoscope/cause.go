@@ -57,6 +57,9 @@ func CauseOf(text []byte, o Options) Cause {
 	var found []Kind
 	var others []string
 	only := !r.incomplete
+	// Besides the recognized kinds in f.examples, a file can have changed code or data
+	// (f.unclear), changed section addresses (f.moved), or a difference of no known kind
+	// (f.other).
 	for _, f := range r.files {
 		if len(f.examples) > 1 || f.unclear || f.other || f.moved {
 			delete(f.examples, BuildID) // the build id is a digest of the rest of the file

@@ -38,8 +38,9 @@ func idsOf(info fs.FileInfo) (uid, gid uint32) {
 	return stat.Uid, stat.Gid
 }
 
-// remove deletes the file name from dir. It checks that the opened directory belongs to a,
-// so a symlink in the path cannot redirect the deletion to another user's directory.
+// remove deletes the file name from dir. It checks that the account owns the opened
+// directory, so a symlink in the path cannot redirect the deletion to another user's
+// directory.
 func (a account) remove(dir, name string) error {
 	root, err := os.OpenRoot(dir + "/")
 	if err != nil {

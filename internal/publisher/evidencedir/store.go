@@ -30,6 +30,8 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	var found verifiedEvidence
 	var f *evidencefile.File
 	var verified []byte
+	// Prove runs this check. If the check needs it, Prove adds the proof that the decision
+	// was logged before its policy ended.
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
 		f, verified, err = withShortProof(data)
 		if err == nil {
@@ -57,10 +59,13 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	return nil
 }
 
-// writeForClients calls [directory.write] for the evidence f, whose encoding is data. If f
-// has rpm signatures in the short form, only these rpm packages get f in full. The other
-// files get it without these signatures, because older install-time checks reject that
-// form.
+// writeForClients writes f, whose encoding is data, as the evidence of files. siblings are
+// all files that f is about.
+//
+// f may have short rpm signatures, which have fewer notations so that old versions of rpm
+// accept them. Older install-time checks reject evidence that contains one. So only the rpm
+// packages with such a signature get f in full, and the other files get it without these
+// signatures.
 func (u *update) writeForClients(f *evidencefile.File, data []byte, files, siblings []attest.Digest) error {
 	if f.Release == nil {
 		return u.dir.write(data, files, siblings)
