@@ -45,7 +45,7 @@ type concerns struct {
 
 func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 	return b.concernsCache.get(ctx, func(ctx context.Context) (*concerns, error) {
-		rules, err := b.policies.newest(ctx)
+		newest, err := b.policies.newest(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -54,7 +54,7 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 			return nil, err
 		}
 		c, now := &concerns{}, attest.At(time.Now())
-		if c.stuck, err = coordinator.FindStuck(ctx, b.reader, rules, work, now); err != nil {
+		if c.stuck, err = coordinator.FindStuck(ctx, b.reader, newest, work, now); err != nil {
 			return nil, err
 		}
 		if c.due, err = b.reader.NextDeadlines(ctx, mostNotices); err != nil {
@@ -66,7 +66,7 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 		if c.dissent, err = b.readDissent(ctx); err != nil {
 			return nil, err
 		}
-		c.witnesses, err = b.witnessRecords(ctx, rules.Witnesses)
+		c.witnesses, err = b.witnessRecords(ctx, newest.Witnesses)
 		return c, err
 	})
 }
@@ -221,7 +221,7 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 // accepted although some rebuilders built other files. It leaves out the releases that late
 // mentions, which have a notice already. It is needed because older coordinators record
 // only late votes as dissent.
-func dissentNotices(o *overview, late lateDissent, now attest.Time) []Notice {
+func dissentNotices(o *overview, recorded lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {
 		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticeWindow) <= now {
@@ -239,7 +239,7 @@ func dissentNotices(o *overview, late lateDissent, now attest.Time) []Notice {
 				dissenters = append(dissenters, machine)
 			}
 		}
-		if len(dissenters) > 0 && !late.mentions(r.Release) && len(notices) < mostNotices {
+		if len(dissenters) > 0 && !recorded.mentions(r.Release) && len(notices) < mostNotices {
 			text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files.", r.Source, r.Version, r.Architecture, strings.Join(dissenters, ", "))
 			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
 		}

@@ -48,8 +48,8 @@ func (r *rollback) arguments() []string {
 
 // argumentsWith returns r.Packages without old, followed by replacement. "NAME=" counts as
 // "NAME".
-func (r *rollback) argumentsWith(old, replacement string) []string {
-	others := slices.DeleteFunc(slices.Clone(r.Packages), func(argument string) bool { return strings.TrimSuffix(argument, "=") == old })
+func (r *rollback) argumentsWith(name, replacement string) []string {
+	others := slices.DeleteFunc(slices.Clone(r.Packages), func(argument string) bool { return strings.TrimSuffix(argument, "=") == name })
 	return append(others, replacement)
 }
 
