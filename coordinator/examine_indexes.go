@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// searchWait is how long one examination waits for the goroutines that read the package
-// lists of signed indexes. One that takes longer continues, and a later examination reports
-// its result.
+// searchWait is how long one examination waits for the background searches through the
+// package lists of signed indexes. A search that takes longer continues, and a later
+// examination reports its result.
 const searchWait = time.Second
 
 // examineIndexes reports on the last signed version of each index: when it expires, whether

@@ -111,9 +111,9 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 	return notices, nil
 }
 
-// unsignedNotice says why the release of s was not signed. If published lists the release
-// as refused, which means that it is later than the published version and ended unsigned,
-// the notice also names the published version, if there is one.
+// unsignedNotice says why the release of s was not signed. A release is "refused" if it is
+// later than the published version and ended unsigned. If published marks it so, the notice
+// also names the published version, if there is one.
 func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published []standing.PublishedVersion) Notice {
 	var entry standing.PublishedVersion
 	for _, v := range published {
@@ -218,9 +218,9 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 }
 
 // dissentNotices returns up to mostNotices notices for recent releases in o that were
-// accepted although some rebuilders built other files. It leaves out the releases that late
-// mentions, which have a notice already. It is needed because older coordinators record
-// only late votes as dissent.
+// accepted although some rebuilders built other files. It leaves out the releases in
+// recorded, which have a notice already. recorded can be incomplete, because older
+// coordinators record only late votes as dissent.
 func dissentNotices(o *overview, recorded lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {

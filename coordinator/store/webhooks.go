@@ -13,10 +13,10 @@ import (
 
 var _ coordinator.WebhookStore = (*Writer)(nil)
 
-// KeepWebhook registers or renews a webhook receiver for suites, or for all suites if there
-// are none. Triggers then queue notices for it, which are messages about events such as a
-// signed release. KeepWebhook also deletes every receiver's notices that are older than
-// [coordinator.WebhookPatience], and returns their number as lost.
+// KeepWebhook registers or renews a webhook receiver for suites, or for all suites if that
+// list is empty. Database triggers then queue notices for it, which are messages about
+// events such as a signed release. KeepWebhook also deletes every receiver's notices that
+// are older than [coordinator.WebhookPatience], and returns their number as lost.
 func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error) {
 	if suites == nil {
 		suites = []string{}
@@ -39,6 +39,7 @@ func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []stri
 // returns at most one notice. If the receiver has notices, but they are not due or it is
 // already leased, wait is the time until the next call can succeed.
 func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []coordinator.Notice, failures int, wait time.Duration, err error) {
+	// The function's boolean result says whether it has found notices to deliver.
 	err = w.txConfirmed(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) (bool, error) {
 		notices, wait = nil, 0
 		err := tx.QueryRow(ctx, `

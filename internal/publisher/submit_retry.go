@@ -170,8 +170,9 @@ func (o openedRelease) retryRequest(key attest.SigningKey) (attest.Request, erro
 // the queries to a dishonest coordinator that claims to know every request.
 const maxRetries = 100
 
-// unusedInputs returns the first value of [inputsOfTries] with which q is a new request, or
-// a request whose release is still open.
+// unusedInputs returns a digest for q.Inputs that makes q a new request, or a request whose
+// release is still open. It takes the first such value from the fixed sequence of
+// [inputsOfTries].
 func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Digest, error) {
 	for _, inputs := range inputsOfTries(q.Inputs, maxRetries) {
 		q.Inputs = inputs

@@ -16,8 +16,8 @@ import (
 // suggests to the user.
 const unknownDir = "REPOSITORY"
 
-// remoteAdvice follows a suggested command with --dir if the user has not specified the
-// repository.
+// remoteAdvice is printed after a suggested command that has --dir, in case the repository
+// is a remote instead.
 const remoteAdvice = "for a bucket or a branch, pass --remote REMOTE in place of --dir"
 
 // argumentFor returns the argument SOURCE=VERSION that names the release of f as bad.
@@ -25,7 +25,7 @@ func argumentFor(f offer.File) string { return words.Plain(f.Source + "=" + f.So
 
 // arguments returns the arguments for a command that continues this rollback. They name the
 // bad versions explicitly, so that the command cannot start a further rollback. If the plan
-// has no bad release, they are r.Packages.
+// has no bad release, it returns the user's original arguments.
 func (r *rollback) arguments() []string {
 	var arguments []string
 	var releases []offer.Release
@@ -46,8 +46,8 @@ func (r *rollback) arguments() []string {
 	return append(arguments, r.given...)
 }
 
-// argumentsWith returns r.Packages without old, followed by replacement. "NAME=" counts as
-// "NAME".
+// argumentsWith returns the user's arguments without the package name, written as NAME or
+// NAME=, followed by replacement.
 func (r *rollback) argumentsWith(name, replacement string) []string {
 	others := slices.DeleteFunc(slices.Clone(r.Packages), func(argument string) bool { return strings.TrimSuffix(argument, "=") == name })
 	return append(others, replacement)
@@ -136,7 +136,7 @@ func (x *indexRollback) exemptCommand(files []offer.File) string {
 // directory may be a mere copy, so nothing is published there unless the user names it.
 func findRepository(index publisher.IndexTarget) string {
 	candidates := []string{"."}
-	entries, _ := os.ReadDir(".") // Without them, the hint has a placeholder.
+	entries, _ := os.ReadDir(".") // On an error, only the working directory is tried.
 	for _, e := range entries {
 		// In a command, such a name would be read as a flag.
 		if !strings.HasPrefix(e.Name(), "-") {
