@@ -32,15 +32,15 @@ func OpenReader(ctx context.Context, dsn string) (*Reader, error) {
 	return openReader(ctx, dsn, readerTimeouts)
 }
 
-func openReader(ctx context.Context, dsn string, p timeouts) (*Reader, error) {
+func openReader(ctx context.Context, dsn string, limits timeouts) (*Reader, error) {
 	pool, watch, err := openWatched(ctx, dsn, settings{
 		role: readerRole, searchPath: publicSchema, name: "reprosign-reader",
-		connections: readerConnections, timeouts: p, readOnly: true,
+		connections: readerConnections, timeouts: limits, readOnly: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{pool: pool, watch: watch, timeouts: p}, nil
+	return &Reader{pool: pool, watch: watch, timeouts: limits}, nil
 }
 
 // Close closes all connections. It waits until those in use are released.

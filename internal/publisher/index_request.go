@@ -34,11 +34,11 @@ type indexRequest struct {
 }
 
 func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
-	sealed, err := x.request(c.Name, as).Seal(c.Key)
+	envelope, err := x.request(c.Name, as).Seal(c.Key)
 	if err != nil {
 		return nil, err
 	}
-	return &indexRequest{Client: c, index: x, indexName: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed}}, nil
+	return &indexRequest{Client: c, index: x, indexName: as, digest: envelope.Digest(), submission: bus.IndexSubmission{Request: envelope}}, nil
 }
 
 // forFile returns the request for another file of the same index and repository. It does
@@ -187,11 +187,11 @@ func refusesPackages(s *bus.IndexStatus) bool {
 // await waits until the request is signed or refused. For a refusal it returns the status
 // and an error that wraps [ErrRefused]. At the deadline it returns [ErrPending].
 func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
-	within, cancel := context.WithDeadline(ctx, q.Deadline)
+	deadlineCtx, cancel := context.WithDeadline(ctx, q.Deadline)
 	defer cancel()
-	answer, err := q.Conn.AwaitIndex(within, q.digest)
+	answer, err := q.Conn.AwaitIndex(deadlineCtx, q.digest)
 	status := &answer
-	if err != nil && within.Err() != nil && ctx.Err() == nil {
+	if err != nil && deadlineCtx.Err() != nil && ctx.Err() == nil {
 		status, err = q.status(ctx) // The deadline has passed; get the reason for the wait.
 	}
 	switch {

@@ -171,10 +171,10 @@ func (x *indexRollback) findRemovable() []offer.File {
 		return withdrawn
 	}
 	for _, s := range x.facts.Spans {
-		hides := func(f offer.File) bool {
+		fallsBackToSpan := func(f offer.File) bool {
 			return f.Name == s.Name && f.Architecture != s.Architecture && x.format.ShareClients(f.Architecture, s.Architecture)
 		}
-		if s.IsListed() && !slices.Contains(withdrawn, s.File) && slices.ContainsFunc(withdrawn, hides) {
+		if s.IsListed() && !slices.Contains(withdrawn, s.File) && slices.ContainsFunc(withdrawn, fallsBackToSpan) {
 			return nil
 		}
 	}

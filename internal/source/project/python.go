@@ -161,23 +161,23 @@ func explainTOML(err error) error {
 // requiredBySetup returns the build requirements in setup.cfg and setup.py, which
 // setuptools would download before it builds.
 func requiredBySetup(setupCfg, setupPy string) []string {
-	var requires []string
+	var requirements []string
 	for line := range strings.Lines(iniValue(setupCfg, "options", "setup_requires")) {
 		line, _, _ = strings.Cut(line, " #")
-		requires = append(requires, strings.TrimSpace(line))
+		requirements = append(requirements, strings.TrimSpace(line))
 	}
 	if m := setupRequires.FindStringSubmatch(setupPy); m != nil {
 		for _, quoted := range quotedOrComment.FindAllStringSubmatch(m[1], -1) {
-			requires = append(requires, cmp.Or(quoted[1], quoted[2]))
+			requirements = append(requirements, cmp.Or(quoted[1], quoted[2]))
 		}
 	}
 	if setupPBR.MatchString(setupPy) {
-		requires = append(requires, "pbr")
+		requirements = append(requirements, "pbr")
 	}
 	if setupSCM.MatchString(setupPy) {
-		requires = append(requires, "setuptools-scm")
+		requirements = append(requirements, "setuptools-scm")
 	}
-	return slices.DeleteFunc(requires, func(r string) bool { return r == "" })
+	return slices.DeleteFunc(requirements, func(r string) bool { return r == "" })
 }
 
 // iniValue returns the value of key in section of file, the text of an INI file such as
