@@ -186,7 +186,7 @@ func (r *Reader) queryDigest(ctx context.Context, what, sql string, args ...any)
 	return d, wrap(what, err)
 }
 
-// Evidence returns a signed release's bundle.
+// Evidence returns the evidence bundle of a signed release.
 func (r *Reader) Evidence(ctx context.Context, release attest.Digest) ([]byte, error) {
 	return r.queryBytes(ctx, "reading the evidence of release "+release.Short(), `SELECT bundle FROM evidence WHERE release = $1`, release[:])
 }

@@ -180,6 +180,8 @@ func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.Ind
 	}
 }
 
+// refusesPackages reports whether s has a verdict that refuses some packages of the index.
+// s may be nil.
 func refusesPackages(s *bus.IndexStatus) bool {
 	return s != nil && s.Verdict != nil && s.Verdict.Refused > 0
 }

@@ -110,6 +110,7 @@ type Options struct {
 	Only  []Status // if not empty, list only packages with these statuses
 }
 
+// lists reports whether p belongs in [Report].Packages.
 func (o Options) lists(p Package) bool {
 	if len(o.Only) > 0 {
 		return slices.Contains(o.Only, p.Status)
@@ -176,6 +177,7 @@ func (p *Package) applyEntry(e exportEntry) {
 	}
 }
 
+// report counts packages by their results, and lists those that o selects.
 func report(packages []Package, export Export, o Options) Report {
 	r := Report{Installed: len(packages), Counts: map[Status]int{Signed: 0, Differs: 0, NotRebuilt: 0}, Insecure: map[Status]int{}, Unrelated: true}
 	r.Comparisons = map[standing.Comparison]int{}

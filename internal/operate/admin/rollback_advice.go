@@ -165,8 +165,8 @@ func (x *indexRollback) findRemovable() []offer.File {
 	withdrawn := slices.DeleteFunc(slices.Clone(x.plan.Leaving), func(f offer.File) bool {
 		return !slices.Contains(x.plan.Bad, f) && x.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
 	})
-	// With keep_exempted, a version that an admin has withdrawn does not block the lower
-	// versions that are still listed.
+	// With the index setting keep_exempted, a version that an admin has withdrawn does not
+	// block the lower versions that are still listed.
 	if len(x.plan.Returning) == 0 && x.index.Index.KeepExempted {
 		return withdrawn
 	}
@@ -181,10 +181,11 @@ func (x *indexRollback) findRemovable() []offer.File {
 	return withdrawn
 }
 
-// adviseOnOutdated adds advice to refusal for the case that the directory lacks the last
-// signed index. The plan is based on that index, whose last release may be the fix for the
-// version that the directory offers. So if the directory offers a lower version, the advice
-// has a command for each of the two.
+// adviseOnOutdated adds advice to refusal, an error that says that the directory lacks the
+// last signed index. The plan is based on that index, so it treats that index's last
+// release as bad. But that release may be the fix for the version that the directory
+// offers. So if the directory offers a lower version, the advice has a rollback command for
+// each of the two versions.
 func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 	if r.Remote != "" || errors.Is(refusal, publisher.ErrWrongPlace) {
 		return refusal
@@ -223,7 +224,8 @@ func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
 }
 
 // adviseOnRefusal adds advice to err for the case that the signer would refuse some indexes
-// of the plan. The command for all indexes is printed first.
+// of the plan. The command for all indexes is printed first, and then any for the indexes
+// that would pass alone.
 func (r *rollback) adviseOnRefusal(ctx context.Context, err error, refused []*publisher.IndexResult) error {
 	var others []string
 	for _, result := range refused {

@@ -19,7 +19,7 @@ import (
 var ErrNoCluster = errors.New("no PostgreSQL cluster")
 
 // Cluster gives a maintenance command, such as a backup, access to a private PostgreSQL
-// cluster, which a coordinator runs itself. It works whether or not the coordinator is
+// cluster: one that a coordinator runs itself. It works whether or not the coordinator is
 // running. If the caller is root, PostgreSQL's programs run as the owner of the cluster.
 type Cluster struct {
 	p *Postgres
@@ -126,7 +126,7 @@ func (c *Cluster) Close() error {
 	return c.p.Stop()
 }
 
-// Run runs a client program, such as psql, as the superuser of a database.
+// Run runs a client program, such as psql, connected to the database db as the superuser.
 func (c *Cluster) Run(ctx context.Context, db string, in io.Reader, out io.Writer, program string, args ...string) error {
 	path := filepath.Join(filepath.Dir(c.p.programs.psql), program)
 	cmd := exec.CommandContext(ctx, path, append(args, "--dbname", c.p.DSN(db, superuser))...)

@@ -93,6 +93,8 @@ var (
 	setupExtension  = regexp.MustCompile(`\b(ext_modules|cffi_modules)\b`)
 )
 
+// parsePython returns the metadata in the contents of the three files, or nil if they
+// describe no Python package.
 func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error) {
 	t, err := parsePyproject(pyprojectTOML)
 	if err != nil {
