@@ -129,6 +129,7 @@ func (x Explained) whyPending(name string, pair []bus.FileVersion) (reason strin
 		case f.Stored:
 		case f.Dropped:
 			return prefix + "It was removed to make room for newer files.", false
+		// The upload is assigned and still expected, or may be assigned soon.
 		case f.Requested && f.Idle < uploadWait, f.Problem == "" && f.Idle < requestWait:
 			waiting = "Waiting for a rebuilder to upload " + which + " of " + outputname.Short(name) + "."
 		case f.Problem != "":

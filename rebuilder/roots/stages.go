@@ -14,7 +14,7 @@ import (
 )
 
 // relations holds a package's dependencies and the names that it provides. Versions are
-// left out, because the list has already chosen them.
+// left out, because the build environment's package list has already chosen them.
 type relations struct {
 	needs    []string // dependencies, including all alternatives
 	provides []string
@@ -23,9 +23,9 @@ type relations struct {
 	essential, required bool
 }
 
-// stages splits the list into groups of packages that are installed in order. Each stage
-// but the last produces a base: a cached root directory on which the next stage is
-// installed, and which other lists can share. Only the last stage can be empty.
+// stages splits the build environment's package list into groups that are installed in
+// order. Each stage but the last produces a base: a cached root directory on which the next
+// stage is installed, and which other lists can share. Only the last stage can be empty.
 //
 // The stages depend on the list alone, and no rebuilder merges or skips them. So a root
 // directory is the same regardless of which bases a rebuilder had cached.

@@ -18,12 +18,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// knownArchitectures are the architectures of Debian, of its ports and of Ubuntu. Every index has a
-// list for each of them.
+// knownArchitectures are the architectures of Debian, of its ports and of Ubuntu. Every
+// index has a list for each of them.
 //
-// Mirror tools copy only the lists of the architectures that they are asked for. So, as in Debian's
-// archive, each list also has the packages for all architectures, and the Release file tells apt not to
-// ask for binary-all. A machine therefore gets these packages only if its architecture has a list.
+// Mirror tools copy only the lists of the architectures that they are asked for. So, as in
+// Debian's archive, each list also has the architecture-independent packages, and the
+// Release file tells apt not to ask for binary-all. A machine therefore gets these packages
+// only if its architecture has a list.
 var knownArchitectures = []string{
 	"alpha", "amd64", "arm64", "armel", "armhf", "hppa", "hurd-amd64", "hurd-i386", "i386", "ia64", "loong64",
 	"m68k", "mips64el", "mipsel", "powerpc", "ppc64", "ppc64el", "riscv64", "s390x", "sh4", "sparc64", "x32",

@@ -13,6 +13,8 @@ import (
 // keptFile is a file of a backup that can cause a program to run, perhaps as root. It is
 // kept in memory so that it can be checked and shown before the restore.
 type keptFile struct {
+	// area is the part of the backup, such as unitsArea for systemd drop-ins, and path is
+	// relative to it.
 	area, path string
 	executable bool
 	text       []byte // of drop-ins and settings only

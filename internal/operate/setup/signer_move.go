@@ -20,8 +20,8 @@ import (
 )
 
 // A signer moves to another machine in three steps, so that no mistake loses the only copy
-// of a secret: it puts all its secrets into an invitation for its successor, the admins
-// replace it in the policy, and then it is removed.
+// of a secret: it puts all its secrets into an invitation (the file with which its
+// successor joins), the admins replace it in the policy, and then it is removed.
 
 // handedOverFile returns the file that stores the [signerSecrets.digest] of the last
 // invitation for a move.
