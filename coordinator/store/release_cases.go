@@ -122,6 +122,7 @@ func loadLists(ctx context.Context, tx pgx.Tx, cases []coordinator.Case) error {
 		for _, v := range slices.Concat(l.Votes, l.Late) {
 			_, loaded := l.Sets[v.Set]
 			if _, known := lists[v.Set]; !loaded && !known && !v.Set.IsZero() {
+				// The nil entry keeps the digest from being added to sets twice.
 				lists[v.Set], sets = nil, append(sets, v.Set[:])
 			}
 		}
