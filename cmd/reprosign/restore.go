@@ -307,18 +307,18 @@ func (a *app) listRevocations(r backup.Restored) {
 
 // startRestored starts the restored systemd services, or prints how to start an
 // installation in a directory.
-func (a *app) startRestored(ctx context.Context, in backup.Restored) error {
-	if in.FromInit() && !in.HasAddress(ctx) {
-		a.Warnf("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", in.Address, dirFlag(in.Place))
+func (a *app) startRestored(ctx context.Context, restored backup.Restored) error {
+	if restored.FromInit() && !restored.HasAddress(ctx) {
+		a.Warnf("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", restored.Address, dirFlag(restored.Place))
 	}
-	if newest, err := in.DefaultData().HSMBackups.Newest(); err == nil && in.Device() != "" {
+	if newest, err := restored.DefaultData().HSMBackups.Newest(); err == nil && restored.Device() != "" {
 		a.Hintf("if the HSM is lost too, reprosign hsm restore restores its backup of %s to a new device", newest.Time.Format(time.RFC3339))
 	}
-	if in.System() {
-		return a.installer(hsmFlags{}).Start(ctx, in.Units)
+	if restored.System() {
+		return a.installer(hsmFlags{}).Start(ctx, restored.Units)
 	}
-	if osfile.Exists(in.Public(setup.ProcessesFile)) {
-		a.Hintf("start it: reprosign run %s", shellPath(in.Dir))
+	if osfile.Exists(restored.Public(setup.ProcessesFile)) {
+		a.Hintf("start it: reprosign run %s", shellPath(restored.Dir))
 	}
 	return nil
 }

@@ -21,31 +21,31 @@ func (p *packages) addDebian(to *collection, v version) {
 		Serial       uint64
 	}{source, p.policy.Log.Origin, source.Changed.Format(time.RFC1123Z), p.policy.Serial}
 
-	var c collection
+	var contents collection
 	for _, name := range []string{"changelog", "control", "rules"} {
-		c.render("debian/"+name, name, data)
+		contents.render("debian/"+name, name, data)
 	}
-	c.add("debian/source/format", []byte("3.0 (native)\n"))
-	c.encode("usr/share/"+source.Name+"/"+trustFile, p.trust.Encode)
+	contents.add("debian/source/format", []byte("3.0 (native)\n"))
+	contents.encode("usr/share/"+source.Name+"/"+trustFile, p.trust.Encode)
 	// Add the maintainer scripts, which update the key files that users have installed by
 	// hand.
-	p.addTakeover(&c, p.name, "debian/", "usr/share/"+source.Name+"/")
+	p.addTakeover(&contents, p.name, "debian/", "usr/share/"+source.Name+"/")
 	for _, r := range p.history.keyrings() {
 		if len(r.current) > 0 {
-			c.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.keyringOf(r.current).binary())
+			contents.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.keyringOf(r.current).binary())
 		}
 		if retired := p.keyringOf(r.retired).binary(); len(retired) > 0 {
-			c.add("usr/share/"+source.Name+"/retired/"+r.name()+".pgp", retired)
+			contents.add("usr/share/"+source.Name+"/retired/"+r.name()+".pgp", retired)
 		}
 	}
-	for _, f := range c.files {
+	for _, f := range contents.files {
 		mode := int64(0o644)
 		if f.Name == "debian/rules" {
 			mode = 0o755
 		}
 		source.Files = append(source.Files, debsource.File{Name: f.Name, Mode: mode, Text: string(f.Data)})
 	}
-	to.fail(c.err)
+	to.fail(contents.err)
 	to.encode("debian/"+source.ArchiveName(), source.Archive)
 	to.encode("debian/"+source.DSCName(), source.DSC)
 }

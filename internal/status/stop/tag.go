@@ -40,26 +40,26 @@ func CheckTag(log *translog.Follower, id attest.Digest, revoked func(certificate
 		return fmt.Errorf("release %s is not in the log", id.Short())
 	}
 	newest := log.InForce()
-	then, err := r.Policy.Suite(r.Suite)
+	oldSuite, err := r.Policy.Suite(r.Suite)
 	if err != nil {
 		return err
 	}
-	now, err := newest.Suite(r.Suite)
+	newSuite, err := newest.Suite(r.Suite)
 	if err != nil {
 		return fmt.Errorf("policy %d: %w", newest.Serial, err)
 	}
-	if err := checkSameRule(r.Source, then, now); err != nil {
+	if err := checkSameRule(r.Source, oldSuite, newSuite); err != nil {
 		return fmt.Errorf("policy %d: %w", newest.Serial, err)
 	}
-	return checkApprovedTag(log, r, then.TagKeys(r.Source), revoked)
+	return checkApprovedTag(log, r, oldSuite.TagKeys(r.Source), revoked)
 }
 
 // checkSameRule refuses a source if the rebuilders checked its tag under a rule that the admins have since
 // tightened. The votes do not say which key signed the tag, so every earlier key must still be trusted.
-func checkSameRule(source string, then, now *policy.Suite) error {
-	before := then.TagKeys(source)
-	after := now.TagKeys(source)
-	if len(before) == 0 && (len(after) > 0 || now.SignedTagsOnly) {
+func checkSameRule(source string, oldSuite, newSuite *policy.Suite) error {
+	before := oldSuite.TagKeys(source)
+	after := newSuite.TagKeys(source)
+	if len(before) == 0 && (len(after) > 0 || newSuite.SignedTagsOnly) {
 		return fmt.Errorf("source %s now requires a signed tag, which nobody has checked; submit a tag that a key of the policy has signed", source)
 	}
 	if slices.EqualFunc(before, after, policy.TagKey.Equal) {

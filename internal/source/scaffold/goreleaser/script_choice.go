@@ -150,11 +150,11 @@ func (l *loop) variableFor(v values, name string) string {
 	k, cases := keyFor(v)
 	c := choice{key: k, cases: cases, fallback: l.t.placeholder(string(k), "")}
 	count := map[string]int{}
-	for when, text := range cases {
-		if text == when {
-			cases[when] = c.fallback
+	for keyValue, text := range cases {
+		if text == keyValue {
+			cases[keyValue] = c.fallback
 		}
-		count[cases[when]]++
+		count[cases[keyValue]]++
 	}
 	if name == "" {
 		count[c.fallback]++ // a renamed system or architecture reads best as an exception
@@ -185,15 +185,15 @@ func (l *loop) assignments() []string {
 	special := map[key]map[string][]string{byOS: {}, byArch: {}, byTarget: {}}
 	for _, c := range l.choices {
 		fallbacks = append(fallbacks, l.t.quote(c.name+"="+c.fallback))
-		for when, text := range c.cases {
-			special[c.key][when] = append(special[c.key][when], l.t.quote(c.name+"="+text))
+		for keyValue, text := range c.cases {
+			special[c.key][keyValue] = append(special[c.key][keyValue], l.t.quote(c.name+"="+text))
 		}
 	}
 	lines := wrapLines("  ", fallbacks)
 	for _, k := range []key{byOS, byArch, byTarget} {
 		parts := []string{"case $" + string(k) + " in"}
-		for _, when := range slices.Sorted(maps.Keys(special[k])) {
-			parts = append(parts, when+") "+strings.Join(special[k][when], " ")+" ;;")
+		for _, keyValue := range slices.Sorted(maps.Keys(special[k])) {
+			parts = append(parts, keyValue+") "+strings.Join(special[k][keyValue], " ")+" ;;")
 		}
 		if len(parts) > 1 {
 			lines = append(lines, wrapLines("  ", append(parts, "esac"))...)
