@@ -73,6 +73,7 @@ signer's own machine, it tells the signer to follow the next log that the policy
 			if (len(args) == 1) == (inPlace || prepare || resume) {
 				return failure.Usagef("pass either the file of a backup, or --in-place, or --prepare, or --resume")
 			}
+			// The command line is valid, so later errors need no usage hints.
 			a.argsParsed = true
 			if err := console.CheckOutput(cmd); err != nil {
 				return err
@@ -169,10 +170,12 @@ func (a *app) restore(ctx context.Context, args []string, o backup.RestoreOption
 
 // restoreDocument is the JSON output of reprosign restore.
 type restoreDocument struct {
-	Schema     string      `json:"schema"`
-	Backup     time.Time   `json:"backup,omitzero"` // when the backup was made
-	Log        string      `json:"log"`             // name of the log before the restore
-	Entries    int64       `json:"entries"`
+	Schema string    `json:"schema"`
+	Backup time.Time `json:"backup,omitzero"` // when the backup was made
+	Log    string    `json:"log"`             // name of the log before the restore
+	// the size of the restored log
+	Entries int64 `json:"entries"`
+	// the installation has moved here without a loss, and its log continues
 	Moved      bool        `json:"moved"`
 	NextLog    string      `json:"next_log,omitzero"` // verifier key of the log that continues it
 	PolicyFile string      `json:"policy_file,omitzero"`

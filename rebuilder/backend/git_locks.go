@@ -75,8 +75,8 @@ func useLocked(site *Site, p *project.Project, env map[string]string) []project.
 // a package that was not downloaded.
 var lacksLocked = regexp.MustCompile("code ENOTCACHED|location searched: directory source|you're using offline mode")
 
-// networkFailure returns a failure if tail shows that the build tried to download
-// something, and nil otherwise.
+// networkFailure returns a failure if tail, the end of the build log, shows that the build
+// tried to download something, and nil otherwise.
 func networkFailure(p *project.Project, tail []byte) error {
 	const tried = triedNetwork + "; "
 	switch {

@@ -26,7 +26,7 @@ const SoftwareHSM = "software"
 // stored in [AnswersFile].
 type Answers struct {
 	Name     string `toml:"name"`      // host name that the log is known by, such as log.example.org
-	UserID   string `toml:"user_id"`   // of the OpenPGP certificate
+	UserID   string `toml:"user_id"`   // the user id of the OpenPGP certificate
 	Suite    string `toml:"suite"`     // name of the first suite
 	HSM      string `toml:"hsm"`       // NoHSM, or one of [DeviceChoices]
 	HSMTrust string `toml:"hsm_trust"` // how the signer authenticates a NetHSM
@@ -46,12 +46,12 @@ type Answers struct {
 	Git             bool `toml:"git,omitempty"`              // the suite releases signed Git tags, and signs rpm headers
 	ConfirmedBuilds bool `toml:"confirmed_builds,omitempty"` // the suite signs only files that the publisher has built too
 
-	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates
+	KeyType KeyType `toml:"key_type,omitempty"` // the type of the keys that the HSM creates
 
 	Rebuilder bool `toml:"rebuilder,omitempty"` // the rebuilder stayed here when the signer moved away
 
 	Bus      string           `toml:"bus,omitempty"`      // URLs of separate NATS servers, with commas between them
-	Database pgserver.Address `toml:"database,omitempty"` // of a separate PostgreSQL
+	Database pgserver.Address `toml:"database,omitempty"` // the address of a separate PostgreSQL server
 
 	Services DebianServices `toml:"debian,omitempty"`
 

@@ -54,8 +54,9 @@ func CheckTag(log *translog.Follower, id attest.Digest, revoked func(certificate
 	return checkApprovedTag(log, r, oldSuite.TagKeys(r.Source), revoked)
 }
 
-// checkSameRule refuses a source if the rebuilders checked its tag under a rule that the admins have since
-// tightened. The votes do not say which key signed the tag, so every earlier key must still be trusted.
+// checkSameRule refuses a source if the rebuilders checked its tag under the rule in
+// oldSuite, and the admins have tightened that rule in newSuite. The votes do not say which
+// key signed the tag, so every earlier key must still be trusted.
 func checkSameRule(source string, oldSuite, newSuite *policy.Suite) error {
 	before := oldSuite.TagKeys(source)
 	after := newSuite.TagKeys(source)
@@ -73,8 +74,9 @@ func checkSameRule(source string, oldSuite, newSuite *policy.Suite) error {
 	return nil
 }
 
-// isStillTrusted reports whether keys accept every signature that an earlier key accepted. Each version of
-// the same certificate must do so, because rebuilders obey a revocation in any one version.
+// isStillTrusted reports whether keys accept every signature that the key earlier accepted.
+// If keys has several versions of that certificate, each must do so, because rebuilders
+// obey a revocation in any one version.
 func isStillTrusted(earlier policy.TagKey, keys []policy.TagKey) bool {
 	fingerprint := earlier.Fingerprint()
 	found := false
@@ -139,7 +141,8 @@ func checkApprovedTag(log *translog.Follower, r translog.Release, keys []policy.
 	return nil
 }
 
-// signsWith reports whether a tag key accepts signatures by the OpenPGP key with a fingerprint.
+// signsWith reports whether a tag key accepts signatures by the OpenPGP key with the given
+// fingerprint.
 func signsWith(key policy.TagKey, fingerprint string) bool {
 	parsed, err := openpgp.ParsePersonalKey(key.OpenPGP)
 	return err == nil && parsed.SignsWith(fingerprint)

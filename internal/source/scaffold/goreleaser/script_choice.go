@@ -34,8 +34,8 @@ func (k key) of(p *plan) string {
 }
 
 // keyFor returns the first of byOS, byArch and byTarget that determines the values in all:
-// plans for which the key is equal have equal values. cases maps each value of the key to
-// that value in all.
+// plans for which the key is equal have equal values. cases maps each value of the key,
+// such as "linux", to the value that its plans have in all.
 func keyFor[V comparable](all map[*plan]V) (k key, cases map[string]V) {
 	for _, k = range []key{byOS, byArch, byTarget} {
 		cases = map[string]V{}
@@ -151,13 +151,14 @@ func (l *loop) variableFor(v values, name string) string {
 	c := choice{key: k, cases: cases, fallback: l.t.placeholder(string(k), "")}
 	count := map[string]int{}
 	for keyValue, text := range cases {
+		// Where the value equals the key's, use the key's own variable.
 		if text == keyValue {
 			cases[keyValue] = c.fallback
 		}
 		count[cases[keyValue]]++
 	}
 	if name == "" {
-		count[c.fallback]++ // a renamed system or architecture reads best as an exception
+		count[c.fallback]++ // prefer the key's own variable as the fallback, so that renamed systems and architectures become the cases
 	}
 	// The most frequent value becomes the fallback.
 	for _, text := range slices.Sorted(maps.Keys(count)) {
