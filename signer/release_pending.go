@@ -58,9 +58,9 @@ func (p *pending) begin(log decidedNames) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.names) >= p.sweepAt {
-		maps.DeleteFunc(p.names, func(n suiteName, c reservation) bool {
+		maps.DeleteFunc(p.names, func(n suiteName, reserved reservation) bool {
 			_, logged := log.DecidedFile(n.suite, n.name)
-			expired := c.until <= p.lastReserved
+			expired := reserved.until <= p.lastReserved
 			return expired || (logged && p.activeRequests == 0)
 		})
 		p.sweepSpellings()
@@ -81,9 +81,9 @@ func (p *pending) reserve(suite, source, version string, artifacts attest.Artifa
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, a := range artifacts {
-		c, taken := p.names[suiteName{suite, a.Name}]
-		differs := c.sha256 != a.SHA256 || c.source != source
-		if taken && c.until > at && differs {
+		reserved, taken := p.names[suiteName{suite, a.Name}]
+		differs := reserved.sha256 != a.SHA256 || reserved.source != source
+		if taken && reserved.until > at && differs {
 			return refusal(bus.KindNotReady, "the file name %s was decided a moment ago with other content or for another source; "+
 				"once that is in the log, or in %v at the latest, this can be judged", a.Name, pendingTime)
 		}

@@ -92,10 +92,10 @@ func (r *restore) checkHasDump(here setup.Existing) error {
 // its place.
 func (r *restore) replacePrivate(ctx context.Context, in setup.Existing) error {
 	dir := in.Data.Database()
-	kept := dir + damagedSuffix + "-" + time.Now().UTC().Format(stampLayout)
-	err := os.Rename(dir, kept)
+	damagedDir := dir + damagedSuffix + "-" + time.Now().UTC().Format(stampLayout)
+	err := os.Rename(dir, damagedDir)
 	if err == nil {
-		r.Hint("the damaged database is kept in %s, and holds secret votes; delete it after the next backup", kept)
+		r.Hint("the damaged database is kept in %s, and holds secret votes; delete it after the next backup", damagedDir)
 	}
 	if err := osfile.IgnoreMissing(err); err != nil {
 		return err
