@@ -54,8 +54,9 @@ func (r *signerRecord) update(c counts) {
 }
 
 // add merges the counts of another signer into c, except for its unseen signatures. The
-// signers read the same device, so the highest of its counts is the newest. Each signer
-// keeps its own recorded signatures, so these are added up.
+// signers read the same device, so the highest of its counts (made) is the newest. Each
+// signer keeps its own recorded signatures, so these are added up. Of the restores of the
+// device from a backup, the latest counts.
 func (c *counts) add(other counts) {
 	maps.Copy(c.keys, other.keys)
 	for certificate, n := range other.made {

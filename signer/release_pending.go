@@ -29,8 +29,8 @@ type pending struct {
 	sweepAt        int         // the number of names that triggers the next sweep
 	activeRequests int         // how many requests are between begin and end
 
-	// qualified indexes the keys of names that are qualified names, such as
-	// hello@1.2@amd64@SHA256SUMS, for checkSpelling.
+	// qualified lists the reserved names that are qualified, such as
+	// hello@1.2@amd64@SHA256SUMS, so that checkSpelling can find them by their short name.
 	qualified map[spelling.Key][]string
 }
 

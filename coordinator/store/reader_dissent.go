@@ -12,7 +12,7 @@ import (
 var _ coordinator.LateDissentReader = (*Reader)(nil)
 
 // LateDissent returns up to limit logged or signed releases with dissent that is at most
-// within old, most recent first, and the total number of such releases. Dissent is a vote
+// maxAge old, most recent first, and the total number of such releases. Dissent is a vote
 // for other files than the decided ones. It is included whether it arrived after the
 // decision, or the policy tolerated it.
 func (r *Reader) LateDissent(ctx context.Context, maxAge time.Duration, limit int) (newest []coordinator.LateDissent, count int, err error) {

@@ -15,7 +15,7 @@ import (
 //
 // Debian builds the parts "any" and "all" of a source in separate releases. They have no
 // file in common, so a vote on one part is ignored for the other part. A build of the whole
-// source overlaps with both.
+// source, whose part is empty, overlaps with both.
 func loadEarlierVotes(ctx context.Context, tx pgx.Tx, ids []attest.Digest, cases []coordinator.Case) error {
 	// OFFSET 0 makes the database look up each release by the indexes, however old its statistics are.
 	rows, err := tx.Query(ctx, `

@@ -23,6 +23,7 @@ const damagedSuffix = ".damaged"
 // database of the installation at place. That requires a database that does not start,
 // because a working database may be newer than the backup.
 func (r *restore) findDamaged(ctx context.Context, place setup.Place) error {
+	// r.Database names a separate database server to restore to.
 	if r.DryRun || r.Database != "" {
 		return nil
 	}

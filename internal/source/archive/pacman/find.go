@@ -42,8 +42,8 @@ type candidate struct {
 }
 
 // candidates returns the locations to try for wanted, starting with those where a database
-// lists it. If wanted has no architecture, it returns the lists for "any" and for the build
-// machine's architecture, one after the other.
+// lists it. If wanted has no architecture, it returns the candidates both for "any" and for
+// the build machine's architecture, those of the likelier one first.
 func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 	if wanted.Architecture == "" {
 		forAny := wanted
@@ -83,6 +83,7 @@ func (a *Catalog) find(ctx context.Context, wanted packaging.InstalledPackage) (
 	for _, c := range a.candidates(wanted) {
 		p, err := a.locate(ctx, c)
 		switch {
+		// No database lists the package, so its digest is still unknown.
 		case err == nil && p.File == buildenv.File{}:
 			file, err := a.download(ctx, p, a.sharedDir())
 			if err == nil {
@@ -240,6 +241,8 @@ func (a *Catalog) environment(ctx context.Context, architecture string, installe
 		}
 		list.Packages[i].Index = number
 	}
+	// The space makes the order that of the sort key "NAME ARCHITECTURE", which Check
+	// requires.
 	slices.SortFunc(list.Packages, func(a, b buildenv.Package) int { return strings.Compare(a.Name+" ", b.Name+" ") })
 	return list, list.Check()
 }
