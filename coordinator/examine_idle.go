@@ -63,6 +63,8 @@ func (w WorkView) isIdle(now attest.Time) bool {
 	})
 }
 
+// ofIdle returns the finding that rebuilder is idle although r waits for it. Findings about
+// one process are named REBUILDER/PROCESS; this one is about no particular process.
 func ofIdle(rebuilder string, r Listed) health.Finding {
 	return health.Finding{
 		Level: health.Warning, Topic: health.Agent, Name: rebuilder + "/", Role: health.RoleRebuilder, Party: rebuilder,

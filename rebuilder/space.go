@@ -34,6 +34,7 @@ func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 		a.cachesInUse.RLock()
 		report := a.runBackend(ctx, j)
 		a.cachesInUse.RUnlock()
+		// An outcome is final unless it is a fault of the machine.
 		if isFinal(report.Outcome) {
 			return report
 		}

@@ -53,7 +53,7 @@ func compareNumbers(a, b string) int {
 func isDigit(r rune) bool   { return r >= '0' && r <= '9' }
 func isNoDigit(r rune) bool { return !isDigit(r) }
 
-// cutAt cuts s before the first character for which ends returns true.
+// cutAt cuts s before the first character for which isEnd returns true.
 func cutAt(s string, isEnd func(rune) bool) (part, rest string) {
 	if at := strings.IndexFunc(s, isEnd); at >= 0 {
 		return s[:at], s[at:]

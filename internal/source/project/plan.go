@@ -176,8 +176,8 @@ func (p *Plan) SetEnvironment(list buildenv.List) error {
 // spelling, and otherwise takes the first in the policy's list of rebuilders. If there is
 // none, it returns machine.
 //
-// It skips "all". A tarball and a pure wheel are also built on some machine, in an
-// environment for that machine, and are accepted under every architecture.
+// It skips "all", because even a source tarball or a pure Python wheel is built in an
+// environment for one architecture. Such files are accepted under every architecture.
 func Architecture(p *policy.Policy, s *policy.Suite, machine string) string {
 	var listed []string
 	for _, r := range p.Rebuilders {
