@@ -42,8 +42,8 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		// was counted before. This statement also sees a new policy that made these
 		// releases due.
 		var now time.Time
-		var newest uint64
-		if err := tx.QueryRow(ctx, `SELECT clock_timestamp(), COALESCE(max(serial), 0) FROM policies`).Scan(&now, &newest); err != nil {
+		var newestSerial uint64
+		if err := tx.QueryRow(ctx, `SELECT clock_timestamp(), COALESCE(max(serial), 0) FROM policies`).Scan(&now, &newestSerial); err != nil {
 			return err
 		}
 		cases, err := loadCases(ctx, tx, ids)
@@ -64,7 +64,7 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		closing := &reservation{}
 		for _, k := range cases {
 			m := move{release: k.Release, Transition: judge(k, attest.At(now))}
-			if k.Opening.PolicySerial < newest {
+			if k.Opening.PolicySerial < newestSerial {
 				// A newer policy exists, but judge may not have loaded it and may leave the
 				// release open. Rebuilders refuse such a release, so it would wait for its
 				// deadline. A zero Due has it evaluated again in a second.
@@ -81,12 +81,12 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		}
 		// Reserve the file names of the closing releases. A release that cannot have its
 		// names waits or goes into conflict instead of closing.
-		problems, err := closing.reserve(ctx, tx)
+		nameProblems, err := closing.reserve(ctx, tx)
 		if err != nil {
 			return err
 		}
 		for i := range moves {
-			if p, ok := problems[moves[i].release]; ok {
+			if p, ok := nameProblems[moves[i].release]; ok {
 				views := moves[i].Views
 				moves[i].Transition = p.transition(attest.At(now))
 				moves[i].Views = views
@@ -134,7 +134,7 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 	reasons := make([]string, len(ts))
 	explanations := make([]string, len(ts))
 	due := make([]*time.Time, len(ts))
-	next := make([]*time.Time, len(ts))
+	nextAttempt := make([]*time.Time, len(ts))
 	views := make([]*string, len(ts))
 	ended := make([]bool, len(ts))
 	retry := make([]bool, len(ts))
@@ -164,7 +164,7 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 			ended[i] = true
 			retry[i] = t.Retry
 			excused[i] = t.PolicyEnded
-			next[i] = timeOrNull(t.Again)
+			nextAttempt[i] = timeOrNull(t.Again)
 			if retry[i] {
 				topics.add(coordinator.TopicRetry)
 			}
@@ -196,7 +196,7 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		          FROM unnest($1::bytea[], $2::boolean[], $3::boolean[], $4::timestamptz[], $5::boolean[]) AS e (id, ended, retry, next, excused)
 		          JOIN openings o ON o.id = e.id
 		         WHERE e.ended) u
-		 WHERE p.request = u.request AND p.attempts = u.attempt`, ids, ended, retry, next, excused, attest.MaxAttempts)
+		 WHERE p.request = u.request AND p.attempts = u.attempt`, ids, ended, retry, nextAttempt, excused, attest.MaxAttempts)
 	freeNames(b, endedOf(ids, ended))
 	if err := send(ctx, tx, b); err != nil {
 		return err
