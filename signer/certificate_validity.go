@@ -48,10 +48,10 @@ func (s *Signer) validFrom(fingerprint string) attest.Time {
 // of its decision, so the certificate must be valid then.
 //
 // A fault that the operator can repair later does not prevent the decision, because
-// releases would miss their deadlines. The operator can add a missing certificate, and can
-// extend an expired primary key, because reprosign backdates that extension. An expired
-// subkey is refused: another program extends it, and does not backdate. Revoked
-// certificates are skipped.
+// releases would otherwise miss their deadlines. The operator can add a missing
+// certificate, and can extend an expired primary key, because reprosign backdates that
+// extension. An expired subkey is refused: another program extends it, and does not
+// backdate. Revoked certificates are skipped.
 func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 	for _, named := range suite.Certificates {
 		c, usable := s.certificate(named.Fingerprint)

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Kinds of headers.
+// Values of the type flag in a tar header.
 const (
 	tarFile      = '0'
 	tarOldFile   = 0

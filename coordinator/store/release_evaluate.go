@@ -212,9 +212,9 @@ func timeOrNull(t attest.Time) *time.Time {
 	return &at
 }
 
-// viewsLiteral formats views as a PostgreSQL array literal, or returns nil if views is nil.
-// The literal is passed as text, because unnest would flatten a nested array. Views are
-// plain words that need no quoting.
+// viewsLiteral formats views, the status of each invited rebuilder, as a PostgreSQL array
+// literal. It returns nil if views is nil. The literal is passed as text, because unnest
+// would flatten a nested array. Views are plain words that need no quoting.
 func viewsLiteral(views []policy.View) *string {
 	if views == nil {
 		return nil

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 )
 
-// progress scans an installation's output to find the package at which it failed. Packages
-// can print anything, so it accepts only packages that are in the list.
+// progress is an [io.Writer] that scans an installation's output to find the package at
+// which it failed. Packages can print anything, so it accepts only the names and digests of
+// those in the field packages.
 type progress struct {
 	// steps is the result of [stepPattern].
 	steps    *regexp.Regexp

@@ -61,8 +61,8 @@ type buildFile struct {
 	skipSubmodules []string
 	subdirectories map[string]string // project directories, by normalized source name
 
-	// converted is true if the text needed the decoding that version 4 of the rules
-	// introduced, for example from UTF-16.
+	// converted is true if [savedtext.Normalize] changed the text more than the rules
+	// before version 4 do, for example by decoding UTF-16.
 	converted bool
 	// isBlank is true if the file exists, but contains only white space.
 	isBlank bool

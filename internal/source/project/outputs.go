@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// maxPattern limits the length in bytes of a pattern in the build file's setting outputs,
-// and so the time to match one name. These patterns select the files to release after the
-// build file's command has run.
+// maxPattern limits the length of an output pattern in bytes, and so the time to match one
+// name. Output patterns are the entries of the build file's setting outputs. They select
+// the files to release after the build file's command has run.
 const maxPattern = 1024
 
 func checkPattern(pattern string) error {
@@ -88,8 +88,8 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 	return found, nil
 }
 
-// maxMatches bounds the paths that one element of a pattern matches. Links to a parent directory
-// would multiply them with each element.
+// maxMatches bounds the paths that one element of a pattern matches. Symlinks to a parent
+// directory would multiply them with each element.
 const maxMatches = 1 << 16
 
 // glob returns the paths in built that match pattern, which is relative to the project's

@@ -39,9 +39,9 @@ func exists(tree fs.FS, name string) bool {
 	return err == nil
 }
 
-// Limits on the work to read a project. They apply separately to finding its outputs. The
-// size of a tree does not bound that work, because many symlinks can lead to one large
-// file, or to their own directory.
+// Limits on the work to read a project. The search for its outputs has a separate budget of
+// the same size. The size of a tree does not bound that work, because many symlinks can
+// lead to one large file, or to their own directory.
 const (
 	maxReadBytes = 1 << 30
 	// maxReadNames counts the entries of each listed directory, and the elements of each path that is looked up.
@@ -98,7 +98,8 @@ func (m *meteredFS) Open(name string) (fs.File, error) {
 	return meteredFile{f, m}, nil
 }
 
-// Stat implements [fs.StatFS], so that a named pipe is not opened.
+// Stat implements [fs.StatFS]. Without it, [fs.Stat] would open the file, which can block
+// on a named pipe.
 func (m *meteredFS) Stat(name string) (fs.FileInfo, error) {
 	if err := m.spendLookup(name); err != nil {
 		return nil, err

@@ -79,12 +79,13 @@ func (d *draft) warnOfMissingPackages(k Keyring) {
 	}
 }
 
-// makesRPM matches a command line that names an .rpm file, or makes an rpm with nfpm.
+// makesRPM matches a command line that names an .rpm file, or makes an rpm with the
+// packaging tool nfpm.
 var makesRPM = regexp.MustCompile(`(?m)^[^#\n]*(\.|-p |--packager[ =])rpm\b`)
 
-// replaceRuleForGo prepares a draft that is about to get its first command. A command turns
-// off the built-in rule for Go, so it adds commands that build the same programs. The
-// templates keep the other rules on with a setting.
+// replaceRuleForGo prepares a draft of a build file that is about to get its first command.
+// A command turns off the built-in rule for Go, so replaceRuleForGo adds commands that
+// build the same programs. The templates keep the other built-in rules on with a setting.
 func (d *draft) replaceRuleForGo(t *tree) error {
 	if !t.rules.GoPrograms {
 		d.withoutGo = t.has("go.mod") // The command needs no toolchain.
