@@ -82,24 +82,24 @@ func freeLoopback(ctx context.Context, defaultPort int) (string, error) {
 // files of the device. simulatesHSM is true if the machine also runs the software HSM, and
 // backsUpHSM if it makes the backups of a NetHSM.
 func (g joiner) baseSignerPlan(s *Signer, simulatesHSM, backsUpHSM bool) rolePlan {
-	m := rolePlan{settings: s.file, request: g.signerRequest}
-	m.Directories = append(g.signerDirectories(simulatesHSM), Directory{s.State, privateDir})
-	m.Files = g.signerKeys()
+	plan := rolePlan{settings: s.file, request: g.signerRequest}
+	plan.Directories = append(g.signerDirectories(simulatesHSM), Directory{s.State, privateDir})
+	plan.Files = g.signerKeys()
 	if simulatesHSM {
 		address := strings.TrimPrefix(s.NetHSM.URL, "http://")
 		args := g.softHSMArgsAt(address)
-		m.Services = []Service{{hsmName, softHSMUnit, []string{address}}}
-		m.processes = []Process{{Name: hsmName, Program: softHSMProgram, Args: args}}
+		plan.Services = []Service{{hsmName, softHSMUnit, []string{address}}}
+		plan.processes = []Process{{Name: hsmName, Program: softHSMProgram, Args: args}}
 		if g.System() {
-			m.Files = append(m.Files, softHSMUnitFile(args))
+			plan.Files = append(plan.Files, softHSMUnitFile(args))
 		}
 	}
-	m.Services = append(m.Services, Service{signerName, signerUnit, []string{s.Listen}})
-	m.processes = append(m.processes, g.part(signerName, s.Listen, nil).process())
+	plan.Services = append(plan.Services, Service{signerName, signerUnit, []string{s.Listen}})
+	plan.processes = append(plan.processes, g.part(signerName, s.Listen, nil).process())
 	if backsUpHSM && !simulatesHSM && g.System() {
-		m.Services = append(m.Services, Service{Name: "hsm-backup", Unit: hsmBackupTimer})
+		plan.Services = append(plan.Services, Service{Name: "hsm-backup", Unit: hsmBackupTimer})
 	}
-	return m
+	return plan
 }
 
 func (g joiner) signerRequest() (policydiff.JoinRequest, error) {

@@ -17,7 +17,7 @@ import (
 // and passes it the file's lines. The files are what released versions of reprosign
 // recorded, in internal/test/testdata/released. today is the content that the current
 // version would record; it is saved in the test's artifact directory, for the next release.
-func EachReleased(t *testing.T, files, today string, test func(t *testing.T, then []string)) {
+func EachReleased(t *testing.T, files, today string, test func(t *testing.T, recorded []string)) {
 	t.Helper()
 	testkit.Check(t, os.WriteFile(filepath.Join(t.ArtifactDir(), filepath.Base(files)), []byte(today), 0o644))
 	found, err := filepath.Glob(files)
@@ -37,30 +37,30 @@ func EachReleased(t *testing.T, files, today string, test func(t *testing.T, the
 // readers of responses ignore unknown members.
 func WantAnswers(t *testing.T, files string, answers ...any) {
 	t.Helper()
-	now := map[string][]byte{}
+	current := map[string][]byte{}
 	var today bytes.Buffer
 	for _, answer := range answers {
 		text, err := json.Marshal(answer)
 		testkit.Check(t, err)
 		_, name, _ := strings.Cut(fmt.Sprintf("%T", answer), ".")
-		now[name] = text
+		current[name] = text
 		fmt.Fprintf(&today, "%s %s\n", name, text)
 	}
-	EachReleased(t, files, today.String(), func(t *testing.T, then []string) {
-		for _, line := range then {
+	EachReleased(t, files, today.String(), func(t *testing.T, recorded []string) {
+		for _, line := range recorded {
 			name, answer, _ := strings.Cut(line, " ")
-			WantMembers(t, name, []byte(answer), now[name])
+			WantMembers(t, name, []byte(answer), current[name])
 		}
 	})
 }
 
 // WantMembers checks that the JSON text now has every member of then, with the same kind of
 // value.
-func WantMembers(t *testing.T, name string, then, now []byte) {
+func WantMembers(t *testing.T, name string, recorded, current []byte) {
 	t.Helper()
-	had, err := Members(then)
+	had, err := Members(recorded)
 	testkit.Check(t, err)
-	has, err := Members(now)
+	has, err := Members(current)
 	if err != nil {
 		t.Errorf("%s: %v", name, err)
 		return
