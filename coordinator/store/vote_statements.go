@@ -11,7 +11,7 @@ import (
 
 // Reject stores the coordinator's signed rejections of rebuilders' statements. An element
 // without an Envelope has no signed rejection, for example because its sender is not a
-// rebuilder. It is recorded as a dead letter. Reject is idempotent.
+// rebuilder, and is stored in the table dead_letters instead. Reject is idempotent.
 func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) error {
 	return w.tx(ctx, "storing rejections", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}

@@ -69,8 +69,8 @@ func PermissionsOf(id Identity) Permissions {
 			p.Publish = []string{reloadSubject("*")}
 			break
 		}
-		// The followers of all hosts share one inbox prefix, and reply to each other
-		// through it.
+		// On each bus host a [Follower] keeps the server's accounts in line with the
+		// policy. All followers share one inbox prefix, and reply to each other through it.
 		p.Publish = []string{subjectPolicy, subjectHosts, id.inbox() + ".>"}
 		p.Subscribe = append(p.Subscribe, subjectHosts)
 	case RoleMonitor:

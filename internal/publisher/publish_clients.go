@@ -16,8 +16,8 @@ import (
 
 // checkClients returns an error if the new Release file at nextPath has an unsuitable name,
 // or would break updates for existing apt clients and the user does not accept that. m is
-// nil unless the run replaces another tool's index. checkClients does nothing for other
-// formats.
+// nil unless the run replaces another tool's index. checkClients does nothing for formats
+// other than apt.
 func (b *base) checkClients(ctx context.Context, nextPath string, m *migration) error {
 	if b.format.Name != policy.IndexApt {
 		return nil

@@ -26,8 +26,9 @@ const argumentPrefix = "arg."
 
 // commandParameters are the recipe's parameters, besides any that begin with argumentPrefix.
 var commandParameters = map[string]parameter{
-	"command":           {pattern: fullMatch(`[a-z0-9][a-z0-9-]{0,63}`), required: true},
-	"sha256":            {pattern: fullMatch(`[0-9a-f]{64}`), required: true},
+	"command": {pattern: fullMatch(`[a-z0-9][a-z0-9-]{0,63}`), required: true},
+	"sha256":  {pattern: fullMatch(`[0-9a-f]{64}`), required: true},
+	// a source's name: printable ASCII without a space or a slash
 	"input":             {pattern: fullMatch(`[A-Za-z0-9][!-.0-~]{0,127}`)},
 	"source_date_epoch": {pattern: fullMatch(`0|[1-9][0-9]{0,11}`)},
 }
@@ -107,6 +108,7 @@ func inputOf(r attest.Recipe) (string, error) {
 	return "", refuse("input %q is not one of the sources", name)
 }
 
+// The paths of the executable's inputs, as the build sees them.
 const (
 	commandSources    = inPath + "/sources"
 	commandExecutable = inPath + "/command"
@@ -169,6 +171,7 @@ func installPinned(exe Executable, to string) (int64, error) {
 // copyTo copies the executable to w, and returns its size. It returns an error, after
 // copying, if the file is too large or does not have the pinned digest.
 func (e Executable) copyTo(w io.Writer) (int64, error) {
+	// With O_NONBLOCK, opening a named pipe does not hang.
 	src, err := os.OpenFile(e.Path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return 0, err

@@ -30,7 +30,8 @@ func lockIndexes(dir string) (*indexLock, error) {
 		return nil, err
 	}
 	file, err := durable.OpenAppend(filepath.Join(dir, "lock"), webfile.Mode)
-	// The directory is missing again if the last holder has just removed it.
+	// ErrNotExist means that the previous holder of the lock has just removed the
+	// directory.
 	if errors.Is(err, durable.ErrInUse) || errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrInUse
 	}

@@ -26,8 +26,8 @@ func planSigner(ctx context.Context, g joiner) (rolePlan, error) {
 		return rolePlan{}, err
 	case g.invitation.Signer != nil:
 		return g.planFurtherSigner(ctx, s)
-	// An installed signer that did not join as the first can take only a new bus from this
-	// invitation.
+	// The signer is already installed, and is not the first one. It keeps its device, and
+	// takes only the address of the bus from this invitation.
 	case osfile.NameExists(s.file) && !osfile.NameExists(g.Public(signerAnswersFile)):
 		return g.baseSignerPlan(s, s.simulatesHSM(), s.backsUpHSM()), g.options.Signer.checkUnused()
 	}

@@ -54,8 +54,8 @@ func WantAnswers(t *testing.T, files string, answers ...any) {
 	})
 }
 
-// WantMembers checks that the JSON text now has every member of then, with the same kind of
-// value.
+// WantMembers checks that the JSON text current has every member of recorded, with the same
+// kind of value.
 func WantMembers(t *testing.T, name string, recorded, current []byte) {
 	t.Helper()
 	had, err := Members(recorded)
