@@ -37,7 +37,7 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	if !hasTopic(known, health.BusCertificate) {
 		findings = append(findings, in.examineBusCertificate(now)...)
 	}
-	newest, pinned, problems := in.newestPolicy()
+	newest, pinnedFile, problems := in.newestPolicy()
 	if newest == nil {
 		return append(findings, problems...)
 	}
@@ -60,12 +60,12 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 		policyFindings = append(policyFindings, keyhealth.OfSecureBoot(newest, p.signer.Uses().SecureBoot, func(string, signingkey.X509) error { return nil })...)
 	}
 	policyFindings = append(policyFindings, examineTagRules(newest, now)...)
-	if pinned != "" {
-		policyFindings = markPossiblyOutdated(pinned, policyFindings)
+	if pinnedFile != "" {
+		policyFindings = markPossiblyOutdated(pinnedFile, policyFindings)
 	}
 	// newest counts as the policy in force if it is the coordinator's copy, and no process
 	// reports another policy. That copy lags a moment behind a new policy.
-	current := pinned == "" && !health.ReportsOtherPolicy(known, newest)
+	current := pinnedFile == "" && !health.ReportsOtherPolicy(known, newest)
 	return slices.Concat(findings, problems, policyFindings, in.examineRebuilderKeys(newest), in.examineWeaknesses(newest, current))
 }
 
@@ -92,8 +92,8 @@ func (in installation) examineDisks() []health.Finding {
 // coordinator's user. Only coordinators and signers need a backup, because other parties
 // can join again.
 func (in installation) examineState(now time.Time) (findings []health.Finding) {
-	_, coordinates := in.find(coordinator)
-	if _, signs := in.find(signer); coordinates || signs {
+	_, hasCoordinator := in.find(coordinator)
+	if _, hasSigner := in.find(signer); hasCoordinator || hasSigner {
 		findings = append(findings, in.examineBackup(now))
 	}
 	if err := in.CheckBlocked(); err != nil && !errors.Is(err, fs.ErrPermission) {
@@ -131,7 +131,7 @@ func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 // coordinator's copy of the policy in force, unless a pinned policy, which the settings of
 // a process name, is newer. pinned is the policy's file if it is a pinned policy, and empty
 // otherwise. problems reports the pinned policies that cannot be read.
-func (in installation) newestPolicy() (newest *policy.Policy, pinned string, problems []health.Finding) {
+func (in installation) newestPolicy() (newest *policy.Policy, pinnedFile string, problems []health.Finding) {
 	for _, p := range in.parts {
 		if p.policy == "" {
 			continue
@@ -144,7 +144,7 @@ func (in installation) newestPolicy() (newest *policy.Policy, pinned string, pro
 			})
 		} else if newest == nil || trust.Newest().Serial > newest.Serial {
 			newest = &trust.Newest().Policy
-			pinned = p.policy
+			pinnedFile = p.policy
 		}
 	}
 	if p, here := in.find(coordinator); here && p.coordinator.State != "" {
@@ -153,7 +153,7 @@ func (in installation) newestPolicy() (newest *policy.Policy, pinned string, pro
 			return &last.Newest().Policy, "", problems
 		}
 	}
-	return newest, pinned, problems
+	return newest, pinnedFile, problems
 }
 
 // examineTagRules reports expiring tag keys, with which maintainers sign Git tags, and the
