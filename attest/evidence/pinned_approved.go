@@ -15,10 +15,11 @@ func (v *approvedVerifier) loggedDecision() loggedDecision {
 }
 
 // checkUnder implements [decidedCase]: it checks the decision about an approved file or tag
-// again under rules, which may be a newer policy. Enough of the approvers must be eligible
-// under rules and pass counts, which excludes stolen keys. rules must permit the
-// certificate. If there are witnesses, they must have seen the decision while its own
-// policy and its approval were valid.
+// again under the policy rules, which may be newer than the decision's own. That policy
+// must permit the certificate, and enough of the approvers must be eligible under it. An
+// approver is ignored if counts returns false for their key, as it does for a stolen key.
+// If there are witnesses, they must have seen the decision while its own policy and its
+// approval were valid.
 func (v *approvedVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	a := v.report.Approval
 	eligible, err := rules.Eligible(a.Suite, a.Kind)

@@ -126,6 +126,8 @@ func (e entry) extract(dir string) error {
 	mode := private
 	dirMode := privateDir
 	if e.area == unitsArea || e.area == settingsArea && !strings.Contains("/"+e.path, "/private/") {
+		// Keep the saved mode, but let only the owner write, and always let the owner read
+		// and write.
 		mode = e.mode&publicDir | private
 		dirMode = publicDir
 	}

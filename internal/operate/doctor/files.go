@@ -97,7 +97,8 @@ func (in installation) examineState(now time.Time) (findings []health.Finding) {
 		findings = append(findings, in.examineBackup(now))
 	}
 	if err := in.CheckBlocked(); err != nil && !errors.Is(err, fs.ErrPermission) {
-		// Whether that stops signing follows from the findings about the processes.
+		// This is only a Problem. If it stops signing, the findings about the processes say
+		// so.
 		findings = append(findings, health.Finding{Level: health.Problem, Topic: health.Backup, Name: "restore", Text: err.Error()})
 	}
 	if in.System() && setup.DashboardSharesUser() {
@@ -129,8 +130,8 @@ func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 
 // newestPolicy returns the newest policy on this machine, or nil. It prefers the
 // coordinator's copy of the policy in force, unless a pinned policy, which the settings of
-// a process name, is newer. pinned is the policy's file if it is a pinned policy, and empty
-// otherwise. problems reports the pinned policies that cannot be read.
+// a process name, is newer. pinnedFile is the policy's file if it is a pinned policy, and
+// empty otherwise. problems reports the pinned policies that cannot be read.
 func (in installation) newestPolicy() (newest *policy.Policy, pinnedFile string, problems []health.Finding) {
 	for _, p := range in.parts {
 		if p.policy == "" {
