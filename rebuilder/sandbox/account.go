@@ -76,24 +76,24 @@ func (s *Slot) accountArgs(top string, spec Spec) ([]string, error) {
 	}
 	var args []string
 	for _, name := range sortedKeys(lines) {
-		known, err := os.ReadFile(filepath.Join(spec.Root, "etc", name))
+		original, err := os.ReadFile(filepath.Join(spec.Root, "etc", name))
 		if name == "hosts" && errors.Is(err, fs.ErrNotExist) {
 			continue // nothing can be mounted there
 		}
 		if err != nil {
 			return nil, fmt.Errorf("reading the users of a build environment: %w", err)
 		}
-		content := string(known) + lines[name]
+		content := string(original) + lines[name]
 		// The first matching line wins, so put ours first if there may be a conflict: many
 		// images have a user with uid 1000, and a package may have added this name.
-		if spec.Image != nil || strings.Contains("\n"+string(known), "\n"+a.Name+":") {
-			content = lines[name] + string(known)
+		if spec.Image != nil || strings.Contains("\n"+string(original), "\n"+a.Name+":") {
+			content = lines[name] + string(original)
 		}
-		own := filepath.Join(s.etc, "root-"+name)
-		if err := s.writeEtc(spec, own, content); err != nil {
+		copyPath := filepath.Join(s.etc, "root-"+name)
+		if err := s.writeEtc(spec, copyPath, content); err != nil {
 			return nil, err
 		}
-		args = append(args, "--ro-bind", own, top+"/etc/"+name)
+		args = append(args, "--ro-bind", copyPath, top+"/etc/"+name)
 	}
 	return args, nil
 }

@@ -79,10 +79,10 @@ func (m *move) checkWebSocket(ctx context.Context) error {
 	if m.WebSocket == "" {
 		return nil
 	}
-	from, formerPort, _ := splitListener(m.formerWebSocket)
-	to, port, _ := splitListener(m.WebSocket)
+	formerHost, formerPort, _ := splitListener(m.formerWebSocket)
+	host, port, _ := splitListener(m.WebSocket)
 	err := tryListen(ctx, m.WebSocket)
-	if err == nil || errors.Is(err, syscall.EADDRINUSE) && port == formerPort && mayOverlap(from, to) {
+	if err == nil || errors.Is(err, syscall.EADDRINUSE) && port == formerPort && mayOverlap(formerHost, host) {
 		return nil
 	}
 	return failure.Advise(fmt.Errorf("the bus cannot accept WebSocket: %w", err),
