@@ -32,8 +32,8 @@ func (a Account) validate() error {
 	return nil
 }
 
-// writeHostAccounts writes the passwd, group and hosts files for a command without a root
-// directory.
+// writeHostAccounts writes the passwd, group and hosts files for a command that runs on the
+// host's system, without a root directory of its own.
 func (s *Slot) writeHostAccounts(spec Spec) error {
 	// Look up the uid of the ordinary user, because root has a line of its own in passwd.
 	spec.RootInside = false
@@ -52,8 +52,8 @@ func (s *Slot) writeHostAccounts(spec Spec) error {
 }
 
 // writeEtc writes the host file name, which will be mounted read-only in /etc. With
-// spec.Uniform it makes the build the file's owner, as the build is in a user namespace
-// anyway.
+// spec.Uniform it makes the build the file's owner. At the isolation level userns the build
+// appears to own it anyway, so the levels then agree.
 func (s *Slot) writeEtc(spec Spec, name, content string) error {
 	if err := writeFile(name, content); err != nil || !spec.Uniform {
 		return err

@@ -22,8 +22,8 @@ func (m *machine) review(g *recipe.Git, src *source) []scaffold.Finding {
 }
 
 // inspect returns the findings about the built files in dir, whose build ended at finished.
-// The findings about the source tree come first, unless submit --claim is going to print
-// them.
+// The findings about the source tree come first. They are left out if the files are built
+// for submit --claim, which prints them itself.
 func (j *job) inspect(src *source, files attest.Artifacts, dir string, finished time.Time) []scaffold.Finding {
 	version := j.work.Version
 	if src.guessedVersion {

@@ -23,8 +23,9 @@ CapabilityBoundingSet=CAP_NET_BIND_SERVICE
 AmbientCapabilities=CAP_NET_BIND_SERVICE
 `
 
-// moveWebSocket plans the bus's WebSocket listener. On entry, m.WebSocket is the user's
-// choice; on return, it is the listen address, or "" for no listener.
+// moveWebSocket plans the bus's WebSocket listener when the installation's address changes.
+// On entry, m.WebSocket is the user's choice; on return, it is the listen address, or ""
+// for no listener.
 //
 // If the user has chosen nothing, a listener on the former address moves to the new
 // address. It is dropped if the bus is separate or on loopback.
