@@ -35,14 +35,14 @@ except for the files.`,
 			if err != nil {
 				return err
 			}
-			at, err := verify.Anchor(args[0], args[1], trust, log)
+			anchored, err := verify.Anchor(args[0], args[1], trust, log)
 			if err != nil {
 				return a.explainEvidence(err, args[1])
 			}
 			if output == "json" {
-				return a.PrintJSON(anchorDocument{"reprosign/anchor/v1", at})
+				return a.PrintJSON(anchorDocument{"reprosign/anchor/v1", anchored})
 			}
-			a.Printf("the decision on release %s is entry %d of %s, in a tree of %d", at.Release.Short(), at.Index, at.Log, at.TreeSize)
+			a.Printf("the decision on release %s is entry %d of %s, in a tree of %d", anchored.Release.Short(), anchored.Index, anchored.Log, anchored.TreeSize)
 			return nil
 		}),
 	}

@@ -41,8 +41,8 @@ func (a *app) signerFile(f signerFlags) string {
 	if f.settings != "" {
 		return f.settings
 	}
-	if own, err := a.configFile(); err == nil && own != "" {
-		beside := filepath.Join(filepath.Dir(own), setup.SignerFile)
+	if userConfig, err := a.configFile(); err == nil && userConfig != "" {
+		beside := filepath.Join(filepath.Dir(userConfig), setup.SignerFile)
 		// An explicitly named configuration belongs to its own installation, so do not fall
 		// back to the system's signer.
 		if _, err := os.Stat(beside); err == nil || a.config+a.getenv(config.FileVariable) != "" {
@@ -132,17 +132,17 @@ again after an interruption: it continues.`,
   gpg --export-secret-keys FINGERPRINT | reprosign signer add-key stable.apt --import-key /dev/stdin`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			k, next := a.newKey(f), "reprosign suite add or reprosign index add"
+			k, nextCommand := a.newKey(f), "reprosign suite add or reprosign index add"
 			k.Approved = approved
 			if approved {
-				next = "reprosign approvals enable"
+				nextCommand = "reprosign approvals enable"
 			}
 			c, err := a.installer(f.signer.hsm).AddKey(ctx, args[0], k)
 			if err != nil {
 				return err
 			}
 			a.Printf("%s", c.Fingerprint())
-			a.Hintf("the certificate is in %s; pass this file to %s with --certificate", c.File, next)
+			a.Hintf("the certificate is in %s; pass this file to %s with --certificate", c.File, nextCommand)
 			a.Hintf("if it is to replace a key that is still valid: reprosign-signer key rotate OLD.asc %s", shellPath(c.File))
 			a.Hintf("if it is to replace a revoked key: %s (%s)", signingkey.ReplaceCommand(shellPath(c.File), "OLD.asc"), signingkey.ReplacementPage)
 			return nil

@@ -355,15 +355,15 @@ func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseSta
 		return failure.Advise(err, "the request was not changed")
 	}
 	d.unopened = !decidedMeanwhile
-	now, err := statusOf(ctx, d.conn, s.Request)
+	current, err := statusOf(ctx, d.conn, s.Request)
 	if err != nil {
 		return failure.Advise(err, "the withdrawal is not in the log; run the command again")
 	}
-	if now.Release == now.Request {
+	if current.Release == current.Request {
 		d.Warn("the request is stopped, but the log does not show that, because the policy does not allow opening it")
 		return nil
 	}
-	return d.withdrawRelease(ctx, now.Release)
+	return d.withdrawRelease(ctx, current.Release)
 }
 
 // withdrawFile withdraws the target's bytes, without withdrawing any release.
@@ -391,11 +391,11 @@ func (d *withdrawalDraft) submit(ctx context.Context) (bus.WithdrawReply, error)
 	if err := d.statement.Check(); err != nil {
 		return bus.WithdrawReply{}, failure.New(failure.Usage, err)
 	}
-	sealed, err := d.statement.Seal(d.key)
+	envelope, err := d.statement.Seal(d.key)
 	if err != nil {
 		return bus.WithdrawReply{}, err
 	}
-	return d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
+	return d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: envelope})
 }
 
 // checkMayWithdrawFile returns an error if the target, which is in no decision, must not be
@@ -426,17 +426,17 @@ func (d *withdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) e
 // first. It returns an error if there is none, or if there are several and w.OnlyRelease is
 // set.
 func withdrawableHolders(holders []bus.Holder, t query.Target, w attest.Withdrawal) ([]bus.Holder, error) {
-	own := slices.DeleteFunc(slices.Clone(holders), func(h bus.Holder) bool { return w.Role == attest.RolePublisher && h.Publisher != w.By })
+	allowed := slices.DeleteFunc(slices.Clone(holders), func(h bus.Holder) bool { return w.Role == attest.RolePublisher && h.Publisher != w.By })
 	switch {
-	case len(own) == 0:
+	case len(allowed) == 0:
 		return nil, failure.Advise(fmt.Errorf("%s: no release that %s requested contains it", t.Given, w.By), "an admin can withdraw it everywhere")
-	case len(own) > 1 && w.OnlyRelease:
-		ids := make([]string, len(own))
-		for i, h := range own {
+	case len(allowed) > 1 && w.OnlyRelease:
+		ids := make([]string, len(allowed))
+		for i, h := range allowed {
 			ids[i] = h.Release.String()
 		}
-		return nil, failure.Advise(failure.Usagef("%s is in %d releases, and --only-release withdraws one", t.Given, len(own)),
+		return nil, failure.Advise(failure.Usagef("%s is in %d releases, and --only-release withdraws one", t.Given, len(allowed)),
 			"name one of them: %s", strings.Join(ids, ", "))
 	}
-	return own, nil
+	return allowed, nil
 }
