@@ -17,7 +17,7 @@ import (
 // findFaults returns the package fields in x that package managers reject, without
 // duplicates, sorted by package name and version. x must be an apt or pacman index. As a
 // side effect it caches the digests of the packages, so that signing need not read the
-// lists again.
+// package lists again.
 func (x *Index) findFaults() ([]readable.Finding, error) {
 	report, err := inspectIndex(x.format, x.parsed.Content, x.open)
 	if err != nil {
@@ -31,9 +31,9 @@ func (x *Index) findFaults() ([]readable.Finding, error) {
 	return slices.Compact(report.Findings), nil
 }
 
-// inspectIndex checks the entries of the index file content for fields that clients reject.
-// It reads only one form (plain or compressed) of each list, because the signer checks that
-// the other forms have the same content.
+// inspectIndex checks the entries of an index, whose main file is content, for fields that
+// clients reject. It reads only one form (plain or compressed) of each package list,
+// because the signer checks that the other forms have the same content.
 func inspectIndex(format *indexformat.Format, content []byte, open repository.OpenList) (all readable.Report, _ error) {
 	// A pacman database has no separate lists.
 	if format.SelfContained {

@@ -40,9 +40,11 @@ func malformed(format string, args ...any) error {
 
 // Program is an EFI program for which firmware and signing tools all compute the same digest.
 type Program struct {
-	file       *io.SectionReader
+	// the whole file
+	file *io.SectionReader
+	// offset of the PE checksum
 	checksumAt int64
-	entryAt    int64 // of the directory entry for the certificate table
+	entryAt    int64 // offset of the directory entry for the certificate table
 	end        int64 // where that table begins, or else where the file ends
 	signatures [][]byte
 }

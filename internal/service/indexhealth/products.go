@@ -16,8 +16,9 @@ const keyringSuffix = "-keyring"
 // A pageFormat is an index format for which the installation page, which tells customers
 // how to set up the repository, has install commands.
 type pageFormat struct {
-	name    policy.IndexFormat
-	kind    string // of its packages
+	name policy.IndexFormat
+	kind string // of its packages
+	// the package managers that read it, for messages
 	clients string
 }
 
@@ -50,7 +51,8 @@ func (p Package) isNewerThan(q Package) bool {
 
 // Product returns the source or the pattern of the tag rule that covers p, or "" if suite has no such rule.
 func (p Package) Product(suite *policy.Suite) string {
-	// A package that is its own source may be named after the real source, as hello-server is named after hello.
+	// If a package is its own source, its name may extend that of the real source, as
+	// hello-server extends hello. So try ever shorter prefixes.
 	for source := p.Source; ; {
 		if rule := suite.TagRule(source); rule != nil && !isPattern(rule.Source) {
 			return rule.Source
@@ -69,8 +71,8 @@ func (p Package) Product(suite *policy.Suite) string {
 
 func isPattern(source string) bool { return strings.HasSuffix(source, "*") }
 
-// A Gap is a format in which a released product has no package other than the keyring package,
-// or only packages of older releases than in another format.
+// A Gap means that a released product is missing from one format, or is older there than in
+// another format. The keyring package does not count.
 type Gap struct {
 	Product string // as [Package.Product] returns it
 
