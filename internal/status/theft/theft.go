@@ -81,7 +81,7 @@ func (d Decision) NeededKey(newest *policy.Policy) *Cause {
 // stolen keys fall short of the threshold, and nil otherwise.
 func (d Decision) neededVote(newest *policy.Policy) *Cause {
 	var cause *Cause
-	others := map[string]bool{}
+	unaffectedOperators := map[string]bool{}
 	for _, r := range d.Policy.Rebuilders {
 		if !slices.Contains(d.Agreeing, r.Key.Name()) {
 			continue
@@ -89,10 +89,10 @@ func (d Decision) neededVote(newest *policy.Policy) *Cause {
 		if stolen, isStolen := newest.StolenAt(r.Key, d.Entry); isStolen {
 			cause = &Cause{stolen, roleRebuilder}
 		} else {
-			others[r.Operator] = true
+			unaffectedOperators[r.Operator] = true
 		}
 	}
-	if len(others) >= d.Threshold {
+	if len(unaffectedOperators) >= d.Threshold {
 		return nil
 	}
 	return cause
