@@ -330,6 +330,8 @@ func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Err
 // until the index is signed or refused, or the reason for its wait changes.
 func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (*bus.IndexStatus, *bus.Error) {
 	var status *bus.IndexStatus
+	// await calls the function after each change. It returns early when the function
+	// returns "" or a new reason.
 	err := c.indexes.await(ctx, waitSeconds, func() (waitsFor string, err error) {
 		status, err = c.store.Index(ctx, request)
 		if errors.Is(err, ErrNotFound) {

@@ -30,9 +30,10 @@ import (
 // request it in order to show how the two differ. Other such uploads wait in the meantime.
 const publishedTimeout = 8 * time.Minute
 
-// maxDownloads is how often an agent downloads the same published file before the counts
-// are reset, which happens at most once an hour. Coordinators that repeat a request, by
-// mistake or on purpose, must not get this machine blocked by an archive.
+// maxDownloads is how often an agent (one process of a rebuilder) downloads the same
+// published file before the counts are reset, which happens at most once an hour.
+// Coordinators that repeat a request, by mistake or on purpose, must not get this machine
+// blocked by an archive.
 const maxDownloads = 3
 
 // downloads counts the downloads of published files. It is not safe for concurrent use.
@@ -120,6 +121,8 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	if !built || !j.request.ClaimPublic || f.File.Size > f.Limit() {
 		return nil, fs.ErrNotExist
 	}
+	// A release from a Git tag can have a public claim too, but its files still await their
+	// signature.
 	if !reproduced.MeasuresPublished(j.request) {
 		return nil, &missingFileError{reason: "only the publisher has it, and reprosign explain FILE compares it on the publisher's machine"}
 	}
@@ -143,7 +146,7 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 // normally the date of the package's changelog. It returns zero if name is not a readable
 // ar archive with such a date.
 func debDate(name string) time.Time {
-	const magic, from, to = "!<arch>\n", 24, 36 // the field in the member's header
+	const magic, from, to = "!<arch>\n", 24, 36 // file offsets of the date in the first member's header
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return time.Time{}
