@@ -76,7 +76,7 @@ func (a *Agent) allAreDue(since time.Duration) bool {
 func (s *Spool) recent(last, now time.Time) []attest.Digest {
 	// interval numbers the intervals between polls, which grow exponentially. A poll is due
 	// when the number changes.
-	interval := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
+	intervalNumber := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.statementTimes == nil {
@@ -84,7 +84,7 @@ func (s *Spool) recent(last, now time.Time) []attest.Digest {
 	}
 	var due []attest.Digest
 	for release, at := range s.statementTimes {
-		if at.After(last) || interval(last.Sub(at)) != interval(now.Sub(at)) {
+		if at.After(last) || intervalNumber(last.Sub(at)) != intervalNumber(now.Sub(at)) {
 			due = append(due, release)
 		}
 		if now.Sub(at) > recentFor {

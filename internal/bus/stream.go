@@ -77,15 +77,15 @@ const DefaultMaxUnread = 2048
 func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 	o.MaxAge = cmp.Or(o.MaxAge, DefaultMaxAge)
 	o.MaxUnread = cmp.Or(o.MaxUnread, DefaultMaxUnread)
-	file := jetstream.StreamConfig{
+	common := jetstream.StreamConfig{
 		Retention: jetstream.LimitsPolicy, Storage: jetstream.FileStorage, Discard: jetstream.DiscardOld,
 		MaxAge: o.MaxAge, Replicas: o.Replicas, MaxMsgSize: MaxMessage,
 		DenyDelete: true, DenyPurge: true,
 	}
-	tasks := file
-	votes := file
-	receipts := file
-	events := file
+	tasks := common
+	votes := common
+	receipts := common
+	events := common
 	tasks.Name = StreamTasks
 	tasks.Subjects = []string{"task.*.*"}
 	votes.Name = StreamVotes

@@ -52,9 +52,9 @@ func (p *pacmanPackage) addField(field, value string) {
 // Such a difference arises because pacman skips a line without " = " and keeps all other
 // blanks, while the entry has the blanks normalized.
 func (p *pacmanPackage) checkLine(line, field, listed string) {
-	read, isRead := strings.CutPrefix(line, field+" = ")
-	if !isRead {
-		read = ""
+	parsed, isParsed := strings.CutPrefix(line, field+" = ")
+	if !isParsed {
+		parsed = ""
 	}
 	isListed := listed != ""
 	fault := Fault{Client: "pacman 7", Field: field, Value: line, Rule: "leave the empty field out"}
@@ -64,15 +64,15 @@ func (p *pacmanPackage) checkLine(line, field, listed string) {
 	var isRefused bool
 	switch field {
 	case "pkgname", "pkgver", "group":
-		isRefused = isRead != isListed || read != listed
+		isRefused = isParsed != isListed || parsed != listed
 	case "depend", "conflict", "replaces", "provides":
-		isRefused = isRead != isListed || withoutDescription(read) != withoutDescription(listed)
+		isRefused = isParsed != isListed || withoutDescription(parsed) != withoutDescription(listed)
 	case "size":
-		isRefused = installedSize(read, isRead) != installedSize(listed, isListed)
+		isRefused = installedSize(parsed, isParsed) != installedSize(listed, isListed)
 	// This field is not compared, but pacman requires NAME=VALUE in it.
 	case "xdata":
-		isRefused = isRead && !strings.Contains(read, "=")
-		fault = Fault{Client: "pacman 7", Field: field, Value: read, Rule: "write NAME=VALUE"}
+		isRefused = isParsed && !strings.Contains(parsed, "=")
+		fault = Fault{Client: "pacman 7", Field: field, Value: parsed, Rule: "write NAME=VALUE"}
 	}
 	if isRefused {
 		p.add(fault)

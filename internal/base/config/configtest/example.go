@@ -58,16 +58,16 @@ func missingSettings(settings reflect.Type, given map[string]any) []string {
 			missing = append(missing, name)
 			continue
 		}
-		kind := field.Type
+		fieldType := field.Type
 		tables, isList := value.([]any)
-		if isList && kind.Kind() == reflect.Slice && kind.Elem().Kind() == reflect.Struct && len(tables) > 0 {
-			kind, value = kind.Elem(), tables[0]
+		if isList && fieldType.Kind() == reflect.Slice && fieldType.Elem().Kind() == reflect.Struct && len(tables) > 0 {
+			fieldType, value = fieldType.Elem(), tables[0]
 		}
 		table, isTable := value.(map[string]any)
-		if !isTable || kind.Kind() != reflect.Struct {
+		if !isTable || fieldType.Kind() != reflect.Struct {
 			continue
 		}
-		for _, key := range missingSettings(kind, table) {
+		for _, key := range missingSettings(fieldType, table) {
 			missing = append(missing, name+"."+key)
 		}
 	}
