@@ -74,8 +74,8 @@ func (a *Agent) allAreDue(since time.Duration) bool {
 // last and now. The interval between polls is about 40% of the statement's age. The spool
 // records the times of statements only after the first call.
 func (s *Spool) recent(last, now time.Time) []attest.Digest {
-	// interval numbers the intervals between polls, which grow exponentially. A poll is due
-	// when the number changes.
+	// intervalNumber numbers the intervals between polls, which grow exponentially. A poll
+	// is due when the number changes.
 	intervalNumber := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,9 +110,10 @@ func (a *Agent) explainAll(ctx context.Context) error {
 }
 
 // explainReleases uploads the files that the coordinators request for releases. Local files
-// come first, because downloading a published file may take minutes. Once the downloads
-// have taken publishedTimeout in total, the rest is left to the next call, so that a
-// stalling mirror cannot hold up other uploads or a single run for hours.
+// come first, because a file of the kind [bus.FilePublished] must first be downloaded,
+// which may take minutes. Once the downloads have taken publishedTimeout in total, the rest
+// is left to the next call, so that a stalling mirror cannot hold up other uploads or a
+// single run for hours.
 func (a *Agent) explainReleases(ctx context.Context, releases []attest.Digest) error {
 	var published []bus.BuildFile
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// renewLift logs the admins' approval to lift (cancel) withdrawals, although they are all
+// renewLift logs another approval of the admins to lift (cancel) withdrawals that are all
 // lifted already. firstLift is the log leaf of the earliest of those lifts. Another
 // approval is useful only if the admins may have changed since. So renewLift returns
 // [coordinator.ErrExists] if no policy was stored after firstLift, or if the approval is

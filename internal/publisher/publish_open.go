@@ -19,9 +19,11 @@ import (
 // publishedAs returns the name by which clients know the index: the distribution for apt,
 // the database for pacman, or the directory repodata for rpm.
 func (t IndexTarget) publishedAs(format *indexformat.Format) string {
+	// The format is rpm.
 	if format.SignerReadsPackages {
 		return repository.Repodata
 	}
+	// The format is pacman.
 	if format.Unnamed {
 		return cmp.Or(t.Index.PublishedAs, t.Index.Name)
 	}
@@ -136,8 +138,8 @@ func (c *Client) isPublishedAs(n IndexName, name string) bool {
 	return err == nil && IndexTarget{suite, index}.publishedAs(format) == name
 }
 
-// openNamed opens the repository with the published name name, waiting while another
-// process holds its lock. It then finishes any interrupted run, and returns the result of
+// openNamed opens the repository that clients know as name, waiting while another process
+// holds its lock. It then finishes any interrupted run, and returns the result of
 // [publishRun.finishEarlier].
 func (run *publishRun) openNamed(ctx context.Context, name string) (r *repository.Repository, result *IndexResult, err error) {
 	open := run.cache.Open

@@ -48,8 +48,8 @@ func (dir previousExport) hasOtherOwner(k *TagKeyring) bool {
 	return script != nil && !bytes.Contains(script, []byte("\nowner="+k.Owner+"\n"))
 }
 
-// hasLines reports whether the previous installation page shows the commands in Install and
-// Zypper of all offers (the repositories on the new page).
+// hasLines reports whether the previous installation page already shows the installation
+// commands (the fields Install and Zypper) of all offers, the repositories on the new page.
 func (dir previousExport) hasLines(offers []Offer) bool {
 	page := html.UnescapeString(string(dir.read(WebDir + installDir + "index.html")))
 	for _, o := range offers {
@@ -62,8 +62,8 @@ func (dir previousExport) hasLines(offers []Offer) bool {
 	return true
 }
 
-// hasKeyringFiles reports whether the previous export has the same content for each of
-// files that is in keyringDir. It ignores the trust file and the version of the keys,
+// hasKeyringFiles reports whether those of files that are in keyringDir have the same
+// content in the previous export. It ignores the trust file and the version of the keys,
 // because every policy changes them.
 func (dir previousExport) hasKeyringFiles(keyringDir string, files []File) bool {
 	for _, f := range files {

@@ -96,6 +96,7 @@ func withoutDescription(relation string) string {
 	return relation
 }
 
+// pacmanOperators maps the operators of other package managers to pacman's.
 var pacmanOperators = map[string]string{"==": "=", "=>": ">=", "=<": "<=", ">>": ">", "<<": "<"}
 
 // checkDependency adds a fault if a blank or a parenthesis precedes the operator in value,
