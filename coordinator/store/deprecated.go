@@ -23,11 +23,11 @@ func (w *Writer) Evaluate(ctx context.Context, limit int, lease time.Duration, j
 // Undecide ends a lease without a decision.
 //
 // Deprecated: use [Writer.Postpone] or [Writer.Expire].
-func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time, expire, retry bool) error {
+func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, retryAt time.Time, expire, retry bool) error {
 	if expire {
 		return w.Expire(ctx, release, fence, reason, "", retry)
 	}
-	return w.Postpone(ctx, release, fence, reason, again)
+	return w.Postpone(ctx, release, fence, reason, retryAt)
 }
 
 // RefuseIndex ends a request that will not be signed.

@@ -129,13 +129,13 @@ func Open(c Config) (*Book, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the signer's promises %s: %w", path, err)
 	}
-	cut, err := b.file.load(b.loadLine)
+	tornBytes, err := b.file.load(b.loadLine)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the signer's promises: %s is damaged: %w; %s", path, err, lostAdvice), b.Close())
 	}
 	b.earlier = uint32(len(b.decisions))
 	b.count.Set(float64(len(b.promised)))
-	c.Log.Info("promises read", slog.Int("promises", len(b.promised)), slog.Int64("torn_bytes", cut), slog.Duration("took", time.Since(began)))
+	c.Log.Info("promises read", slog.Int("promises", len(b.promised)), slog.Int64("torn_bytes", tornBytes), slog.Duration("took", time.Since(began)))
 	return b, nil
 }
 

@@ -89,14 +89,14 @@ func inPlaceCommand(p setup.Place) string {
 }
 
 // unitsToStart returns the systemd units to start after a restore.
-func unitsToStart(in setup.Existing, begun progress) []string {
+func unitsToStart(in setup.Existing, restore progress) []string {
 	if !in.System() {
 		return nil
 	}
-	list := append(setup.EnabledUnits(), begun.Units...)
+	list := append(setup.EnabledUnits(), restore.Units...)
 	// A backup of a directory, or by an earlier version, lists no units, so use those of
 	// init.
-	if in.FromInit() && len(begun.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") {
+	if in.FromInit() && len(restore.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") {
 		list = append(list, in.Units()...)
 	}
 	if osfile.Exists(in.Public(RecipientsFile)) {

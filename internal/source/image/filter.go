@@ -99,30 +99,30 @@ func (f *filter) filterEntry(h *tar.Header) error {
 	if err := f.writeParents(name); err != nil {
 		return err
 	}
-	plain := &tar.Header{Name: name, Typeflag: h.Typeflag, Mode: plainMode(h.FileInfo().Mode()), ModTime: h.ModTime.Truncate(time.Second)}
+	sanitized := &tar.Header{Name: name, Typeflag: h.Typeflag, Mode: plainMode(h.FileInfo().Mode()), ModTime: h.ModTime.Truncate(time.Second)}
 	switch h.Typeflag {
 	case tar.TypeDir:
-		plain.Mode = dirMode(h.FileInfo().Mode())
-		return f.write(plain)
+		sanitized.Mode = dirMode(h.FileInfo().Mode())
+		return f.write(sanitized)
 	case tar.TypeReg, tar.TypeGNUSparse: // holes count as content, and are written out
-		plain.Typeflag = tar.TypeReg
-		plain.Size = h.Size
+		sanitized.Typeflag = tar.TypeReg
+		sanitized.Size = h.Size
 	case tar.TypeSymlink: // its target is only text here, and is never followed
-		plain.Linkname = h.Linkname
+		sanitized.Linkname = h.Linkname
 		if h.Linkname == "" || len(h.Linkname) > maxPath {
 			return refuse("link %.100q: expected a target of 1 to %d bytes", name, maxPath)
 		}
 	case tar.TypeLink:
-		if err := f.resolveHardLink(plain, h.Linkname); err != nil {
+		if err := f.resolveHardLink(sanitized, h.Linkname); err != nil {
 			return err
 		}
 	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo: // omit it, but write a whiteout for what a lower layer has there
-		plain = &tar.Header{Name: path.Join(path.Dir(name), archive.WhiteoutPrefix+path.Base(name)), Typeflag: tar.TypeReg}
+		sanitized = &tar.Header{Name: path.Join(path.Dir(name), archive.WhiteoutPrefix+path.Base(name)), Typeflag: tar.TypeReg}
 	default:
 		return refuse("entry %.100q has the unknown type %q", name, h.Typeflag)
 	}
 	f.recordRemoval(name)
-	return f.write(plain)
+	return f.write(sanitized)
 }
 
 // recordRemoval adds name, which is about to be removed or replaced, to f.removed if it is
@@ -262,8 +262,8 @@ func (f *filter) lstat(name string) (fs.FileInfo, error) {
 // write charges the entry h to the tree's limits, and writes its header. [filter.advance]
 // writes the content later.
 func (f *filter) write(h *tar.Header) error {
-	for _, bytes := range []int64{entryBytes, h.Size} {
-		if err := f.tree.charge(&f.tree.unpacked, bytes); err != nil {
+	for _, size := range []int64{entryBytes, h.Size} {
+		if err := f.tree.charge(&f.tree.unpacked, size); err != nil {
 			return err
 		}
 	}
