@@ -20,7 +20,8 @@ func (w *Writer) Evaluate(ctx context.Context, limit int, lease time.Duration, j
 	return n, closed, err
 }
 
-// Undecide ends a lease without a decision.
+// Undecide ends a lease without a decision. If expire is true, it expires the release, and
+// retry permits another attempt. Otherwise it postpones the release until retryAt.
 //
 // Deprecated: use [Writer.Postpone] or [Writer.Expire].
 func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, retryAt time.Time, expire, retry bool) error {

@@ -82,7 +82,9 @@ func (s *Site) bind(p Publication) Publication {
 	return p
 }
 
-// readServed returns the entries of the index that is published in dir, or nil if there is none.
+// readServed returns the entries of the index that is published in dir, or nil if there is
+// none. If an apt index repeats the component main under a second name, its twin, the
+// repetitions are left out.
 func (t IndexTarget) readServed(dir string) ([]repoindex.Entry, error) {
 	found, isThere := t.findIn(dir)
 	if !isThere {

@@ -64,7 +64,8 @@ func (c Client) attempt(ctx context.Context, from string, limit int64, use func(
 // body is the reader of a download in progress. It enforces the size limit and detects
 // stalls.
 type body struct {
-	stream      io.Reader
+	stream io.Reader
+	// bytes read so far, and their maximum
 	done, limit int64
 	stall       *time.Timer // runs only during a Read, so that a slow consumer does not count as a stall
 	err         error       // the error that ended the download early

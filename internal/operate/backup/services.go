@@ -94,8 +94,8 @@ func unitsToStart(in setup.Existing, restore progress) []string {
 		return nil
 	}
 	list := append(setup.EnabledUnits(), restore.Units...)
-	// A backup of a directory, or by an earlier version, lists no units, so use those of
-	// init.
+	// A backup lists no units if it is of an installation that ran without systemd, or was
+	// made by an earlier version. Then use the units that reprosign init creates.
 	if in.FromInit() && len(restore.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") {
 		list = append(list, in.Units()...)
 	}
