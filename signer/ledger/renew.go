@@ -41,11 +41,11 @@ func (l *Ledger) discardOldForm() error {
 // awaitProof calls [Ledger.awaitAgain] for the checkpoint in data, a [proof] line of the
 // file.
 func (l *Ledger) awaitProof(data []byte) error {
-	var n line
-	if err := json.Unmarshal(data, &n); err != nil {
+	var proofLine line
+	if err := json.Unmarshal(data, &proofLine); err != nil {
 		return err
 	}
-	return l.awaitAgain(n.Proof.Checkpoint)
+	return l.awaitAgain(proofLine.Proof.Checkpoint)
 }
 
 // awaitAgain records that the ledger must provide no view until the log has reached the

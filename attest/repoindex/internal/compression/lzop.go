@@ -59,16 +59,16 @@ func readLzopBlock(r *bufio.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	packed := binary.BigEndian.Uint32(head)
+	packedSize := binary.BigEndian.Uint32(head)
 	sum := binary.BigEndian.Uint32(head[4:])
-	if size > lzopBlock || packed > size {
+	if size > lzopBlock || packedSize > size {
 		return nil, damaged("lzop", "block too large")
 	}
-	block, err := readExactly(r, int(packed))
+	block, err := readExactly(r, int(packedSize))
 	if err != nil {
 		return nil, err
 	}
-	if packed < size { // lzop stores a block uncompressed if compression would not make it smaller
+	if packedSize < size { // lzop stores a block uncompressed if compression would not make it smaller
 		plain := make([]byte, size)
 		n, err := lzo.Decompress(block, plain)
 		if err != nil || n != len(plain) {

@@ -166,8 +166,8 @@ func (b *BuildInfo) checkRebuild() error {
 
 // file returns the built file that has the same file name as the given package, and whether
 // there is such a file.
-func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
-	at := slices.IndexFunc(b.Files, func(f attest.Source) bool { return f.Name == path.Base(of.path) })
+func (b *BuildInfo) file(pkg *binary) (attest.Source, bool) {
+	at := slices.IndexFunc(b.Files, func(f attest.Source) bool { return f.Name == path.Base(pkg.path) })
 	if at < 0 {
 		return attest.Source{}, false
 	}
