@@ -13,10 +13,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// discardOldForm empties the ledger's file if its format version is below oldestKeptForm,
-// because what it records about the log's entries may be incomplete or wrong for this
-// program. It first stores the file's newest checkpoint, so that a coordinator cannot serve
-// a shorter or different log when the ledger reads the log again.
+// discardOldForm empties the file of the ledger, the signer's copy of the log, if its
+// format version is below oldestKeptForm, because what it records about the log's entries
+// may be incomplete or wrong for this program. It first stores the file's newest
+// checkpoint, so that a coordinator cannot serve a shorter or different log when the ledger
+// reads the log again.
 func (l *Ledger) discardOldForm() error {
 	form, err := l.file.form()
 	if err != nil {
@@ -48,8 +49,8 @@ func (l *Ledger) awaitProof(data []byte) error {
 	return l.awaitAgain(proofLine.Proof.Checkpoint)
 }
 
-// awaitAgain records that the ledger must provide no view until the log has reached the
-// checkpoint note again.
+// awaitAgain records that the ledger must provide no view of the log until the log has
+// again reached note, a signed checkpoint.
 func (l *Ledger) awaitAgain(note []byte) error {
 	reached, err := translog.ReadForeign(note)
 	if err != nil {
