@@ -42,11 +42,13 @@ func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest
 	return *r.Decision, nil
 }
 
-// usesShortForm reports whether the certificate's signature over a has the short form,
-// which [Config].ShortRPMSignaturesFrom selects for rpm headers. named is the decision that
-// the signature names. A promise of that decision takes precedence over the setting,
-// because the setting may have changed since. Otherwise all signers with the same setting
-// choose alike.
+// usesShortForm reports whether the certificate's signature over a has the short form, with
+// fewer notations so that old versions of rpm accept it. [Config].ShortRPMSignaturesFrom
+// selects that form for rpm headers.
+//
+// named is the decision that the signature names. A promise of that decision takes
+// precedence over the setting, because the setting may have changed since. Otherwise all
+// signers with the same setting choose alike.
 func (s *Signer) usesShortForm(certificate string, a attest.Artifact, named translog.Decided) bool {
 	promised, given := s.promises.Given(certificate, a.SHA512)
 	if given && promised.Statement == named.Statement {
@@ -56,8 +58,9 @@ func (s *Signer) usesShortForm(certificate string, a attest.Artifact, named tran
 	return isHeader && !s.shortFrom.IsZero() && named.At >= s.shortFrom
 }
 
-// replaceLostPromises lets the orders replace promises whose decisions a restore has lost. No evidence
-// can show such a decision, so the promised bytes could otherwise never be published again.
+// replaceLostPromises lets orders, the signatures that are about to be made, replace
+// promises whose decisions a restore has lost. No evidence can show such a decision, so the
+// promised bytes could otherwise never be published again.
 func (s *Signer) replaceLostPromises(v ledger.View, orders []order) {
 	for i, o := range orders {
 		promised, given := s.promises.Given(o.certificate, o.promise.SHA512)

@@ -66,8 +66,8 @@ func withAdvice(err error) error {
 // [Open] returns a halted ledger.
 func (l *Ledger) recordFork(cause error, note []byte) error {
 	verified := l.note
-	// While the ledger reads the log again, the largest verified checkpoint is the one from
-	// before.
+	// While the ledger reads the log again from the start, l.awaited holds the larger
+	// checkpoint that it had verified before.
 	if l.awaited.reached.Size > l.follower.Confirmed().Size {
 		verified = l.awaited.Checkpoint
 	}

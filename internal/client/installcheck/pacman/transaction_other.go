@@ -56,8 +56,8 @@ func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Pa
 		return refusal
 	}
 	target := other + "/" + p.Name
-	// pacman was asked for this package alone, so it has taken it from the preferred
-	// repository.
+	// pacman's command line (t.line) names only this package, and not as a file with -U. So
+	// pacman has taken it from the preferred repository.
 	if only := t.line.onlyTarget(); !t.line.files && (only == target || only == p.Name) {
 		return nil
 	}
@@ -75,9 +75,10 @@ func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Pa
 }
 
 // preferredRepository returns the repository from which pacman takes a package that it is
-// asked for by name, and the entry there. That is the repository in a sole target
-// REPOSITORY/NAME, or else the first one that offers the name. It returns "" if the search
-// reaches origin first, finds no entry, or cannot read a database.
+// asked for by name, and the entry there. If the only target on pacman's command line is
+// REPOSITORY/NAME, that is REPOSITORY. Otherwise it is the first repository that offers the
+// name. It returns "" if the search reaches origin first, finds no entry, or cannot read a
+// database.
 func (t *transaction) preferredRepository(origin, name string) (string, repoindex.Entry) {
 	named, isNamed := strings.CutSuffix(t.line.onlyTarget(), "/"+name)
 	for _, repository := range t.repositories {
