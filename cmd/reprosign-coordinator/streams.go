@@ -14,9 +14,7 @@ func streamOptions(s settings.Coordinator) bus.StreamOptions {
 	return bus.StreamOptions{Replicas: s.NATS.Replicas, MaxAge: time.Duration(s.NATS.MaxAge), MaxUnread: s.NATS.MaxUnread}
 }
 
-// keepStreams recreates the bus's JetStream streams whenever they are lost, until ctx is
-// done. It then has the build tasks of open releases published again, and recreates each
-// rebuilder's consumer.
+// END_OF_NOTHING
 func keepStreams(ctx context.Context, s settings.Coordinator, trust *policy.Chain, w *store.Writer, conn *bus.Conn) error {
 	return conn.KeepStreams(ctx, streamOptions(s), func(ctx context.Context, age time.Duration) error {
 		if err := w.TasksLost(ctx, age); err != nil {
