@@ -56,8 +56,9 @@ func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
 }
 
 // NamedByStolenAdmins returns the files, as [attest.Key] values, whose exemption was voided
-// because of a stolen admin key, and the files that were withdrawn with such a key. Either
-// statement may have let an index list a lower version. A file can appear twice.
+// because of a stolen admin key, and the files that were withdrawn with such a key. Such an
+// exemption or withdrawal may have let an index list a lower version. A file can appear
+// twice.
 func (f *Follower) NamedByStolenAdmins() []attest.Key {
 	files := slices.Collect(maps.Keys(f.state.filesWithdrawnBy(f.isByStolenAdmin)))
 	for file, e := range f.state.exempt {
@@ -80,8 +81,8 @@ type loggedApproval struct {
 }
 
 // lacksQuorum reports whether the approval falls below the admins' threshold once the keys
-// that newest declares stolen are discounted. Facts stored by older versions do not list
-// the admins; for them it returns false.
+// that newest declares stolen are discounted. It returns false if an older version of this
+// program stored the record, because the record then does not list the admins.
 func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 	if e.record.Admins == nil {
 		return false
@@ -152,8 +153,8 @@ func setExemption[K comparable](exempt map[K]Exemption, key K, approval loggedAp
 	period := attest.Period{At: approval.record.At, Until: approval.record.Until}
 	e, known := exempt[key]
 	supersedes := !known || period.Supersedes(e.Period)
-	// Facts stored by older versions have no signing time. For them, the approval with the
-	// latest end applies.
+	// Records that older versions of this program stored have no signing time. For them,
+	// the approval with the latest end applies.
 	if period.At.IsZero() {
 		supersedes = period.Until > e.Until
 	}

@@ -39,6 +39,8 @@ func (h *Hook) signForReprepro(ctx context.Context, release, root string, output
 	if webfile.IsPrivate(release) {
 		h.Warn("other users cannot read the files that reprepro writes; if a web server must, run reprepro with umask 022, and chmod -R a+rX on dists and pool")
 	}
+	// Give the index a later second than the served one, because the signer requires a
+	// later Date or different bytes, and HTTP compares times in whole seconds.
 	date := nextSecond(dir + "Release")
 	if err := h.redate(ctx, release, date); err != nil {
 		return err
