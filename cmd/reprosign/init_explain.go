@@ -16,6 +16,7 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 	} else {
 		a.Printf("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
 	}
+	// command is what the user types to run reprosign with this installation's settings.
 	command := "reprosign"
 	if !in.System() {
 		command += " --config " + shellPath(in.PublisherSettings())

@@ -72,9 +72,12 @@ func (s *Slot) enterImage(spec Spec) []string {
 		limitArgs(tools, spec),
 		[]string{tools.env, "-i", tools.unshare, "--root", imageDir, "--wd", "/", "--setgid", id, "--setuid", id, "--"},
 	)
+	// Uniform hides from the command which user runs the rebuilder, and in which slot.
 	if spec.Uniform {
 		argv = append(limitArgs(tools, spec), s.uniformArgs("--root", imageDir, "--wd", "/")...)
 	}
+	// trampoline is shell code that reports that the sandbox is set up, and then executes
+	// the command.
 	argv = append(argv, "/bin/sh", "-c", exportVariables+trampoline, "sh")
 	env := baseEnvironment(spec)
 	if spec.Image != nil {
