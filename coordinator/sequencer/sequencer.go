@@ -184,6 +184,7 @@ func (s *Sequencer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case topic, open := <-topics:
+			// TopicOutbox announces entries that wait for the tree or for a checkpoint.
 			if open && topic != coordinator.TopicOutbox {
 				continue
 			}
@@ -202,6 +203,7 @@ func (s *Sequencer) Run(ctx context.Context) error {
 			timer.Reset(interval)
 			continue
 		}
+		// The policy's interval between checkpoints has not passed, which is not a failure.
 		if early, ok := errors.AsType[*earlyError](err); ok {
 			timer.Reset(min(early.wait, pollInterval))
 			continue
@@ -308,9 +310,12 @@ func (s *Sequencer) publish(ctx context.Context) error {
 		s.delay.Store("")
 		s.forked.Store(false)
 		return nil
+	// Too few witnesses have responded, or the interval between checkpoints has not passed.
 	case errors.As(err, new(*missingError)), errors.As(err, new(*earlyError)):
 		s.delay.Store(err.Error())
 		s.forked.Store(false)
+		// Await does not wait. It sets the status text of the releases that are decided but
+		// not yet logged.
 		if storeErr := s.store.Await(ctx, "decided, "+err.Error()); storeErr != nil {
 			return storeErr
 		}
@@ -350,12 +355,13 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 	if published {
 		s.signed = tree
 	}
-	// The sequencer asks even if it has nothing to sign, so that an old copy of the database does not look
-	// ready.
+	// Ask the witnesses for their tree size even if there is nothing to sign, so that an
+	// old copy of the database does not look ready.
 	if err := s.checkSizeWithWitnesses(ctx, r); err != nil {
 		return err
 	}
 	if published {
+		// The tree has its checkpoint, but that may need new cosignatures.
 		return s.renew(ctx, r, tree)
 	}
 	note, err := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}.Sign(r.key)
