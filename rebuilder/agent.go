@@ -214,9 +214,9 @@ func New(c Config) (*Agent, error) {
 	case len(c.Backends) == 0:
 		return nil, errors.New("no back-end is configured")
 	}
-	recalled := c.Spool.Recall(c.Trust)
-	if recalled != nil && !errors.Is(recalled, policy.ErrUnreadable) {
-		return nil, recalled
+	recallErr := c.Spool.Recall(c.Trust)
+	if recallErr != nil && !errors.Is(recallErr, policy.ErrUnreadable) {
+		return nil, recallErr
 	}
 	c.Timeout = cmp.Or(c.Timeout, sandbox.DefaultTimeout)
 	c.Patience = cmp.Or(c.Patience, DefaultPatience)
@@ -228,8 +228,8 @@ func New(c Config) (*Agent, error) {
 		busy: map[attest.Digest]*reservation{}, busyChanged: make(chan struct{}, 1), complaintReady: make(chan struct{}, 1), decisionLogged: make(chan struct{}, 1),
 		halted: halt{done: make(chan struct{})}, statusPause: statusPause,
 	}
-	if recalled != nil {
-		a.halt(recalled)
+	if recallErr != nil {
+		a.halt(recallErr)
 	}
 	for _, b := range c.Backends {
 		a.backends[b.Name()] = b
@@ -265,14 +265,14 @@ func (a *Agent) serve(ctx context.Context) error {
 		return err
 	}
 	defer a.startHeartbeats(ctx, a.agentName(ctx))()
-	builds, stop := a.drainContext(ctx)
+	buildCtx, stop := a.drainContext(ctx)
 	defer stop()
 	started := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		return a.keepSubscribed(ctx, "receipts", func() error { return a.Bus.Receipts(ctx, a.Name, a.handleReceipt) })
 	})
-	group.Go(func() error { return a.takeTasks(ctx, builds) })
+	group.Go(func() error { return a.takeTasks(ctx, buildCtx) })
 	group.Go(func() error { return a.untilHalted(ctx, stop) })
 	group.Go(func() error { return a.resendLoop(ctx, started) })
 	group.Go(func() error { return a.pendingResultsLoop(ctx) })
@@ -294,19 +294,19 @@ func (a *Agent) serve(ctx context.Context) error {
 // drainContext returns the context for builds. It is canceled a.Drain after ctx ends, or
 // when stop is called.
 func (a *Agent) drainContext(ctx context.Context) (_ context.Context, stop func()) {
-	builds, abort := context.WithCancelCause(context.WithoutCancel(ctx))
+	buildCtx, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		select {
 		case <-ctx.Done():
-		case <-builds.Done():
+		case <-buildCtx.Done():
 			return
 		}
-		if retry.Sleep(builds, a.Drain) == nil {
+		if retry.Sleep(buildCtx, a.Drain) == nil {
 			abort(errDrained)
 		}
 	})
-	return builds, func() {
+	return buildCtx, func() {
 		abort(context.Canceled)
 		watch.Wait()
 	}

@@ -167,12 +167,12 @@ func (r *Report) sharedCertificateCaveats() (c []string) {
 // witnessCaveats returns the caveat about missing or dependent witnesses, for any kind of
 // evidence. It returns nil unless unwitnessed is true. by holds the cosignatures on the
 // decision.
-func witnessCaveats(unwitnessed bool, by []translog.Cosignature, own, pinned *policy.Version) []string {
+func witnessCaveats(unwitnessed bool, cosignatures []translog.Cosignature, own, pinned *policy.Version) []string {
 	if !unwitnessed {
 		return nil
 	}
 	caveat := "unwitnessed: those who cosigned the log may all be its own operator and one other"
-	if len(by) == 0 {
+	if len(cosignatures) == 0 {
 		caveat = "unwitnessed: only the log's own key vouches for the log, and only the signer's clock for the time"
 	}
 	if own.Serial > pinned.Serial && own.Witnessed() {

@@ -75,8 +75,8 @@ func hasOwnForm(release *repoindex.Release) bool {
 	if !release.ByHash || !hasOwnComponents(release) {
 		return false
 	}
-	other := func(f repoindex.File) bool { return !strings.HasSuffix(strings.TrimSuffix(f.Name, ".gz"), "/Packages") }
-	return slices.Contains(release.Architectures, packaging.Independent) && !slices.ContainsFunc(release.Files, other)
+	isNotPackagesList := func(f repoindex.File) bool { return !strings.HasSuffix(strings.TrimSuffix(f.Name, ".gz"), "/Packages") }
+	return slices.Contains(release.Architectures, packaging.Independent) && !slices.ContainsFunc(release.Files, isNotPackagesList)
 }
 
 // hasOldLayout reports whether an index lists the architecture-independent packages only in
