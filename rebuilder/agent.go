@@ -91,8 +91,8 @@ type Bus interface {
 	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
 	// Schedule tells the coordinator when a scheduled agent will run again.
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) error
-	// Health requests the coordinator's health. The agent uses it to send a checkpoint to
-	// the coordinator.
+	// Health requests the coordinator's health. The agent calls it only because the request
+	// can carry a checkpoint of the log to the coordinator.
 	Health(ctx context.Context, q bus.HealthRequest) (bus.Health, error)
 }
 
@@ -190,7 +190,9 @@ type Agent struct {
 	deletions   atomic.Int64 // how often it has deleted files to free space
 	cachesInUse sync.RWMutex // each running build holds it for reading
 
+	// halted is set once the admins have signed a policy that this program cannot read.
 	halted halt
+	// urgent records since when each urgent release has been waiting.
 	urgent urgency
 
 	complaintMu       sync.Mutex    // prevents signing the same complaint twice
@@ -241,8 +243,8 @@ func New(c Config) (*Agent, error) {
 // that outlast [Config.Drain] and returns their tasks to the bus. Statements without a
 // receipt stay in the spool.
 //
-// If the agent has halted, Run only waits for ctx to end, and [Agent.Ready] reports the
-// reason.
+// If the agent has halted because it cannot read a policy, Run only waits for ctx to end,
+// and [Agent.Ready] reports the reason.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.Ready(ctx) == nil {
 		if err := a.serve(ctx); a.Ready(ctx) == nil {
@@ -261,6 +263,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err := a.loadLateTasks(); err != nil {
 		return err
 	}
+	// Follow up on the stored decisions that omit one of this rebuilder's statements.
 	if err := a.disputeAll(); err != nil {
 		return err
 	}

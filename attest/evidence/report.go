@@ -165,8 +165,8 @@ func (r *Report) sharedCertificateCaveats() (c []string) {
 }
 
 // witnessCaveats returns the caveat about missing or dependent witnesses, for any kind of
-// evidence. It returns nil unless unwitnessed is true. by holds the cosignatures on the
-// decision.
+// evidence. It returns nil unless unwitnessed is true. cosignatures are those on the
+// decision, own is the decision's policy, and pinned is the one that the verifier trusts.
 func witnessCaveats(unwitnessed bool, cosignatures []translog.Cosignature, own, pinned *policy.Version) []string {
 	if !unwitnessed {
 		return nil
@@ -187,9 +187,9 @@ func lacksWitnesses(unwitnessed bool, own *policy.Version) bool {
 	return unwitnessed && !own.Witnessed()
 }
 
-// insecureCaveat returns the caveat for a report that is marked insecure. l describes the
-// protections that the policy own lacks. The mark may also come from pinned, or from
-// another policy on which the report depends.
+// insecureCaveat returns the caveat for a report that is marked insecure. own is the
+// decision's policy, and l describes the protections that it lacks. The mark may also come
+// from pinned, or from another policy on which the report depends.
 //
 // If the caveat lists protections that only the older of own and pinned lacks, it states
 // that it describes that older policy.

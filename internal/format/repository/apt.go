@@ -20,8 +20,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// apt is the [writer] for a suite of an apt repository. All its packages are in the
-// component main, which a second component may mirror.
+// apt is the [writer] for a suite of an apt repository; that interface documents its
+// methods. All its packages are in the component main. A second component may list the same
+// packages.
 type apt struct{ suite string }
 
 func (a apt) pool() string { return "pool/" + a.suite }
@@ -59,8 +60,8 @@ func (a apt) links() map[string]string { return map[string]string{a.servedDir():
 
 func (a apt) servedDir() string { return "dists/" + a.suite }
 
-// isOwnIndex reports whether the index in dir has this package's form and belongs to
-// a.suite. The suites of other tools differ in their components and files.
+// isOwnIndex reports whether the index in dir has the form that [apt.write] produces, and
+// belongs to a.suite. The suites of other tools differ in their components and files.
 func (a apt) isOwnIndex(dir string) bool {
 	release, err := readRelease(dir)
 	if err != nil || !hasOwnForm(release) {
