@@ -27,7 +27,7 @@ func planSigner(ctx context.Context, g joiner) (rolePlan, error) {
 	case g.invitation.Signer != nil:
 		return g.planFurtherSigner(ctx, s)
 	// The signer is already installed, and is not the first one. It keeps its device, and
-	// takes only the address of the bus from this invitation.
+	// this invitation can only point it to a new bus.
 	case osfile.NameExists(s.file) && !osfile.NameExists(g.Public(signerAnswersFile)):
 		return g.baseSignerPlan(s, s.simulatesHSM(), s.backsUpHSM()), g.options.Signer.checkUnused()
 	}
