@@ -77,8 +77,8 @@ func (w *watch) auditRepositories(ctx context.Context) {
 		if !decided || newest.Statement == known.newest && w.time() < known.next {
 			continue
 		}
-		within, cancel := context.WithTimeout(ctx, repositoryTimeout)
-		err := w.compareIndex(within, r, newest, known)
+		compareCtx, cancel := context.WithTimeout(ctx, repositoryTimeout)
+		err := w.compareIndex(compareCtx, r, newest, known)
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -135,16 +135,16 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	published := attest.SHA256(content)
 	// Walk back from the newest decision to the decision about the published file.
 	decided := newest
-	current := true
+	hasNewestPackages := true
 	found := true
 	for found && decided.Decision.File.SHA256 != published {
-		current = current && decided.Repeats // later decisions may repeat the packages, as for pacman's file lists
+		hasNewestPackages = hasNewestPackages && decided.Repeats // later decisions may repeat the packages, as for pacman's file lists
 		decided, found = w.auditor.follower.IndexDecision(decided.Decision.Previous)
 	}
 	switch {
 	case !found:
 		return fmt.Errorf("the log has no decision about the published index, SHA-256 %v", published)
-	case !current || decided.Statement == known.counted:
+	case !hasNewestPackages || decided.Statement == known.counted:
 		return nil
 	}
 	if rules, err = w.auditor.rulesOf(decided.Decision); err != nil { // the policy may have changed since
@@ -154,15 +154,15 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	if err != nil {
 		return err
 	}
-	misstated := w.confirmEntries(ctx, r, listing, known)
-	if misstated != nil && !errors.Is(misstated, errDiffers) {
-		return misstated
+	confirmErr := w.confirmEntries(ctx, r, listing, known)
+	if confirmErr != nil && !errors.Is(confirmErr, errDiffers) {
+		return confirmErr
 	}
 	before, counted := known.listing, known.counted
 	known.counted, known.listing = decided.Statement, listing
 	known.confirmed = nil
-	if misstated != nil {
-		return misstated
+	if confirmErr != nil {
+		return confirmErr
 	}
 	return w.recount(decided.Index, rules, listing, before, counted)
 }

@@ -18,20 +18,20 @@ import (
 //
 // It reads the packages again, because the package manager's own file lists are in the root
 // directory, where any package can change them.
-func (i *installation) blame(ctx context.Context, unsafe *sandbox.LayoutError) error {
+func (i *installation) blame(ctx context.Context, layoutErr *sandbox.LayoutError) error {
 	for _, p := range i.list.Packages {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		found, err := i.contains(p, unsafe)
+		found, err := i.contains(p, layoutErr)
 		if err != nil { // only logged, so that it does not hide the layout error
 			i.store.cfg.Log.WarnContext(ctx, "searching a package for an unsafe entry failed", slog.String("package", p.String()), slog.Any("error", err))
 		}
 		if found {
-			return fmt.Errorf("%w: package %s: %w; report it to the archive", ErrInstall, p, unsafe)
+			return fmt.Errorf("%w: package %s: %w; report it to the archive", ErrInstall, p, layoutErr)
 		}
 	}
-	return fmt.Errorf("%w: %w; no package lists it, so look for it in the packages' installation scripts, and report it to the archive", ErrInstall, unsafe)
+	return fmt.Errorf("%w: %w; no package lists it, so look for it in the packages' installation scripts, and report it to the archive", ErrInstall, layoutErr)
 }
 
 // contains reports whether the package p has an entry with the path and type of entry.

@@ -67,8 +67,8 @@ func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each re
 		return
 	}
 	var larger []string
-	for some := range slices.Chunk(paths, roundFiles) {
-		m.fetchFromServers(ctx, some, min(limit, smallFile), func(path string, data []byte, err error) {
+	for batch := range slices.Chunk(paths, roundFiles) {
+		m.fetchFromServers(ctx, batch, min(limit, smallFile), func(path string, data []byte, err error) {
 			if errors.Is(err, installcheck.ErrTooLarge) {
 				larger = append(larger, path)
 			} else {
