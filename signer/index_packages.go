@@ -110,8 +110,8 @@ func (c *indexCase) refusePackage(e repoindex.Entry, err error) error {
 		return refuseIndex(fmt.Errorf("%s: %w", rpmname.Abbreviate(e.File), err))
 	}
 	// The coordinators delete a package once it is in a signed index. If the previous index
-	// was decided recently and is not known to be signed, another signer may just have
-	// signed it, so the coordinator should retry.
+	// was decided recently and is not known to be signed (c.before != c.signed), another
+	// signer may just have signed it, so the coordinator should retry.
 	if c.before != c.signed && c.at < c.newest.Decision.Decided.Add(logDelay) {
 		return refusal(bus.KindNotReady, "the published log does not show yet whether the previous index %s of %s was signed", c.rules.Name, c.suite.Name)
 	}

@@ -15,7 +15,9 @@ import (
 type rank struct {
 	isChosen  bool   // the file is the newest in some place, so clients would install it
 	lowerThan string // the version of a floor that the file is below; "" if there is none
-	noUpgrade bool   // the file is not known to be higher than the version that clients were offered last
+	// noUpgrade is true unless the file is known to be higher than the version that clients
+	// were offered last.
+	noUpgrade bool
 	// isPermitted is true if an active rollback lets the index go back to exactly this
 	// entry.
 	isPermitted bool
@@ -24,7 +26,8 @@ type rank struct {
 	// fallback is the reason why machines may not get the file in place of another
 	// architecture, or "" if they may.
 	fallback string
-	// displaces are the files of the last signed index that are higher than this file, and give way to it.
+	// displaces are the files of the last signed index that have a higher version than this
+	// file, and that it replaces as the clients' choice.
 	displaces []*listedFile
 	// exposes is an older file that clients would choose once this file has displaced a
 	// higher version. See [evaluation.findExposed].
@@ -36,8 +39,9 @@ type rank struct {
 // refuses nothing itself: [evaluation.judge] does that, after taking exemptions into
 // account.
 func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
-	// The first index has no floor. A [partialHistory] may know earlier indexes although
-	// Previous is zero, so it is checked anyway.
+	// The first index has no floor. q.MayStay lists the packages of the last signed index.
+	// A [partialHistory] may know earlier indexes although Previous is zero, so it is
+	// checked anyway.
 	isFirst := e.q.Previous.IsZero() && e.q.MayStay.Len() == 0
 	if isFirst && !e.isPartial {
 		return nil

@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// blame explains unsafe, an entry of a new root directory that the sandbox refuses, such as
-// a symlink at /etc/passwd. It returns an [ErrInstall] that names the first package with
-// that entry, or says that no package has it.
+// blame explains layoutErr, which reports an entry of a new root directory that the sandbox
+// refuses, such as a symlink at /etc/passwd. It returns an [ErrInstall] that names the
+// first package with that entry, or says that no package has it.
 //
 // It reads the packages again, because the package manager's own file lists are in the root
 // directory, where any package can change them.

@@ -32,8 +32,9 @@ type Scratch struct {
 	State string // the state directory of [Machine], as a further place to try; may be empty
 }
 
-// MakeDir makes a directory that only its owner can read. It prefers the first place with ample room, and then
-// the place with the most room. Its error wraps [ErrNoRoom].
+// MakeDir makes a directory that only its owner can read. It tries $TMPDIR, /tmp, s.State
+// and /dev/shm: first those with ample room, in that order, and then the others, starting
+// with the most room. Its error wraps [ErrNoRoom].
 func (s Scratch) MakeDir() (string, error) {
 	places := slices.Compact([]string{os.TempDir(), "/tmp", s.State, "/dev/shm"})
 	places = slices.DeleteFunc(places, func(place string) bool { return !filepath.IsAbs(place) })

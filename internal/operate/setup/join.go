@@ -27,8 +27,8 @@ type JoinOptions struct {
 
 	// Admin makes the rebuilder's operator an admin too.
 	Admin bool
-	// Key and AdminKey are files with OpenSSH public keys, for keys that are in ssh-agent. AdminKey
-	// implies Admin.
+	// Key and AdminKey are files with the OpenSSH public keys of the party and of the
+	// admin, whose private keys are in ssh-agent. AdminKey implies Admin.
 	Key, AdminKey string
 
 	// Listen is the listen address of a witness, or of a signer's health checks, as
@@ -45,8 +45,8 @@ type JoinOptions struct {
 	Signer  SignerOptions
 }
 
-// ChosenRole returns o.Role, or its default. That is witness if Name is empty too and the
-// directory contains only a witness, and rebuilder otherwise.
+// ChosenRole returns o.Role if it is set. The default is witness if o.Name is empty too and
+// the directory contains only a witness. Otherwise it is rebuilder.
 func (o JoinOptions) ChosenRole() string {
 	if place, err := placeOf(o.Dir); err == nil && o.Role+o.Name == "" && place.hasOnlyWitness() {
 		return witnessName
@@ -131,8 +131,8 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 }
 
 // loadInvitation reads the invitation and any earlier request into g, and checks that they
-// fit the place and the options. It fills in the party's name, and for a rebuilder under
-// systemd it may change g.Place to an instance.
+// fit the place and the options. It fills in the party's name. For a rebuilder under
+// systemd, it may change g.Place to an instance, which has its own settings directory.
 func (g *joiner) loadInvitation(r role) (err error) {
 	o := &g.options
 	if !g.System() && g.hasOnlyWitness() {

@@ -38,9 +38,9 @@ const (
 
 func (p phase) String() string { return [...]string{"starting", "running", "stopping"}[p] }
 
-// checks holds the health checks and the phase of a process, and serves them over HTTP.
-// live decides /livez. ready, the phase and findings (the faults of the whole installation)
-// decide /readyz.
+// checks holds the health checks and the phase of a process, and serves them over HTTP. The
+// checks in live decide /livez. The checks in ready, the phase, and the findings (the
+// faults of the whole installation) decide /readyz.
 type checks struct {
 	phase    atomic.Int32
 	live     []Check

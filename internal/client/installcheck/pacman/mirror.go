@@ -148,8 +148,8 @@ func (m *mirror) fetchFromServer(ctx context.Context, server string, paths []str
 	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errTimeout)
 	defer cancel()
 	m.download(ctx, transfers, limit)
-	// An XferCommand does not report why it has failed, and a full disk must not be
-	// mistaken for a server that is down.
+	// A download program that pacman.conf sets as XferCommand does not report why it has
+	// failed, and a full disk must not be mistaken for a server that is down.
 	if slices.ContainsFunc(transfers, func(t *transfer) bool { return t.err != nil }) {
 		if err := installcheck.CheckRoom(dir); err != nil {
 			return err
