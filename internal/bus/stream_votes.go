@@ -44,17 +44,17 @@ type Message struct {
 //
 // While this coordinator fails its readiness check (see [Conn.WatchAbility]), the votes go
 // to the other coordinators or wait on the bus.
-func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context, []Message) error) error {
-	return c.whileAble(ctx, func(ctx context.Context) error { return c.consumeVotes(ctx, batch, handle) })
+func (c *Conn) Votes(ctx context.Context, batchSize int, handle func(context.Context, []Message) error) error {
+	return c.whileAble(ctx, func(ctx context.Context) error { return c.consumeVotes(ctx, batchSize, handle) })
 }
 
-func (c *Conn) consumeVotes(ctx context.Context, batch int, handle func(context.Context, []Message) error) error {
+func (c *Conn) consumeVotes(ctx context.Context, batchSize int, handle func(context.Context, []Message) error) error {
 	return c.consume(ctx, StreamVotes, votesConsumer, func(ctx context.Context, consumer jetstream.Consumer) error {
-		votes, err := pull(consumer, jetstream.PullMaxMessagesWithBytesLimit(2*batch, maxBatchBytes))
+		votes, err := pull(consumer, jetstream.PullMaxMessagesWithBytesLimit(2*batchSize, maxBatchBytes))
 		if err != nil {
 			return err
 		}
-		queue := make(chan jetstream.Msg, batch)
+		queue := make(chan jetstream.Msg, batchSize)
 		capacity := semaphore.NewWeighted(maxBatchBytes)
 		fillErr := make(chan error, 1)
 		ctx, stop := context.WithCancel(ctx)
@@ -68,7 +68,7 @@ func (c *Conn) consumeVotes(ctx context.Context, batch int, handle func(context.
 			fillErr <- fillQueue(ctx, votes, queue, capacity)
 		}()
 		for first := range queue {
-			messages := collectBatch(first, queue, batch)
+			messages := collectBatch(first, queue, batchSize)
 			c.storeVotes(ctx, messages, handle)
 			cleaner.addStored(len(messages))
 			for _, m := range messages {

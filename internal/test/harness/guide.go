@@ -151,7 +151,7 @@ func readPage(t *testing.T, page string) string {
 // Follow continues in the same directory, and exported variables are added to the machine's
 // Env. A block's last command starts in the background if it is reprosign run or
 // nats-server, for which a reader uses a further terminal.
-func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text string)) (commands int, printed string) {
+func (g *Guide) Follow(t *testing.T, page string, beforeBlock func(m *Machine, text string)) (commands int, printed string) {
 	t.Helper()
 	defer func() {
 		for _, m := range g.Machines {
@@ -166,7 +166,7 @@ func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text s
 		}
 		for _, m := range machines {
 			commands += strings.Count(text, "\n") - strings.Count(text, "\\\n")
-			printed += g.runBlock(t, m, text, before)
+			printed += g.runBlock(t, m, text, beforeBlock)
 		}
 	}
 	return commands, printed
@@ -199,7 +199,7 @@ func (g *Guide) Each(name string) []*Machine {
 
 // runBlock runs one code block on m and returns its output. A final long-running command is
 // started in the background.
-func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *Machine, text string)) string {
+func (g *Guide) runBlock(t *testing.T, m *Machine, text string, beforeBlock func(m *Machine, text string)) string {
 	t.Helper()
 	longRunning := foreground.FindString(text)
 	if rest, ok := strings.CutPrefix(text, ctrlC); ok {
@@ -212,7 +212,7 @@ func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *M
 			other.Ready(t)
 		}
 	}
-	before(m, text)
+	beforeBlock(m, text)
 	printed := m.runInTerminal(t, strings.TrimSuffix(text, longRunning))
 	for _, variable := range exported.FindAllStringSubmatch(text, -1) {
 		m.keepVariable(t, variable[1])
