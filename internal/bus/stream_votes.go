@@ -30,7 +30,7 @@ type Message struct {
 	Delivered int    // the number of deliveries, including this one
 }
 
-// Votes passes votes to handle in batches of at most batch votes until ctx ends, and
+// Votes passes votes to handle in batches of at most batchSize until ctx ends, and
 // acknowledges a batch when handle returns nil. It waits for the first vote of a batch, and
 // then adds only the votes that have already arrived. So a single vote is not delayed, and
 // batches grow under load. The coordinators share the votes, and a vote may be delivered

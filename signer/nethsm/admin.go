@@ -30,7 +30,7 @@ const (
 // KeyType is the type of a key to generate.
 type KeyType string
 
-// The key types that package key supports.
+// The key types that signers can use.
 const (
 	Curve25519 KeyType = "Curve25519"
 	RSA        KeyType = "RSA"
@@ -143,8 +143,8 @@ func (a *Admin) AddKeyTag(ctx context.Context, id, tag string) error {
 	return a.send(ctx, request{name: "add_key_tag", method: http.MethodPut, path: "keys/" + id + "/restrictions/tags/" + tag}, nil)
 }
 
-// KeySpec describes a key to generate. The key gets only the signing mechanism that package
-// key needs.
+// KeySpec describes a key to generate. The device will permit only one operation with it:
+// the signing mechanism of its type (see [KeyType.Mechanism]).
 type KeySpec struct {
 	ID   string
 	Type KeyType

@@ -57,7 +57,7 @@ type survey struct {
 	hasNamespace bool
 	users        []string
 	keyIDs       []string
-	firmware     string // empty without the administrator
+	firmware     string // read only with asAdmin
 
 	// reader is the client that lists keys and tags. It is nil if the namespace does not
 	// exist yet, or no login to it worked.
@@ -134,8 +134,8 @@ func (s *survey) keys() []settings.Certificate {
 	return s.Wanted.Keys
 }
 
-// addChange records a difference that setup can fix. The description change is printed
-// before fix runs.
+// addChange records a difference that setup can fix. change describes the fix, and is
+// printed before fix runs.
 func (s *survey) addChange(problem, change string, fix func(context.Context) error) {
 	s.found = append(s.found, Difference{Problem: problem, Change: change, fix: func(ctx context.Context) error {
 		s.step(change)

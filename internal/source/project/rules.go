@@ -42,7 +42,8 @@ func (r Rules) Check() error {
 // repository, and version is the release version that the user requested, or "".
 func (p *Project) sufficientRules(top *gitsource.Tree, version string) Rules {
 	// For a signed tag, rebuilders also read the build file at the top of the repository,
-	// so the rules must suffice for that file too. Its errors are reported by that check.
+	// so the rules must suffice for that file too. Its errors are ignored here, because
+	// [RestrictSignedTree] reports them.
 	atTop, _ := readBuildFile(top, NewestRules)
 	switch {
 	case p.tagSuffix != "" || atTop.tagSuffix != "" || dropsSuffix(gitsource.TagVersion(top.Tag), version):

@@ -143,8 +143,8 @@ func readPage(t *testing.T, page string) string {
 }
 
 // Follow runs the blocks of a page, or of its section "page.md#anchor", in order, and calls
-// before ahead of each block. It returns the number of lines run, not counting continuation
-// lines, and their output.
+// beforeBlock before each block. It returns the number of lines run, not counting
+// continuation lines, and their output.
 //
 // The blocks for one machine share a shell, unless the test changes the machine's Env or
 // Mounts, so a cd affects the following blocks as it does for a reader. The next call of
