@@ -44,8 +44,8 @@ func (s System) Select(args []string, warn func(format string, args ...any)) ([]
 	return s.where(func(p Package) bool { return selected[p] }), nil
 }
 
-func (s System) where(is func(Package) bool) []Package {
-	return slices.DeleteFunc(slices.Clone(s.Packages), func(p Package) bool { return !is(p) })
+func (s System) where(keep func(Package) bool) []Package {
+	return slices.DeleteFunc(slices.Clone(s.Packages), func(p Package) bool { return !keep(p) })
 }
 
 // selector selects packages. An empty field matches any value.

@@ -126,9 +126,9 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	revocations.Collect(data)
 	// The files of reprosign trust export have human-readable text before the armor, which
 	// is cut off here. Without armor, the index is -1 and nothing is cut.
-	armor := bytes.Index(data, []byte("\n-----BEGIN PGP PUBLIC KEY BLOCK-----"))
+	armorIndex := bytes.Index(data, []byte("\n-----BEGIN PGP PUBLIC KEY BLOCK-----"))
 	if !bytes.HasPrefix(data, []byte("-----BEGIN")) && utf8.Valid(data) {
-		data = data[armor+1:]
+		data = data[armorIndex+1:]
 	}
 	published, err := openpgp.ParsePublished(data)
 	if err != nil {

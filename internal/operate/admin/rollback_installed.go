@@ -50,19 +50,19 @@ func (x *indexRollback) hintDowngrades() {
 	stuck := x.findStuckChanges()
 	architectures := x.findUsersArchitectures()
 	var lines []string
-	users := map[string][]string{} // the architectures for each line
+	architecturesOf := map[string][]string{} // the architectures for each line
 	for _, architecture := range architectures {
 		if commands := x.downgradeCommands(x.findDowngrades(stuck, architecture)); len(commands) > 0 {
 			line := "`" + strings.Join(commands, "` or `") + "`"
 			lines = appendNew(lines, line)
-			users[line] = append(users[line], architecture)
+			architecturesOf[line] = append(architecturesOf[line], architecture)
 		}
 	}
 	for _, line := range lines {
-		if len(users[line]) == len(architectures) {
+		if len(architecturesOf[line]) == len(architectures) {
 			x.Hint("users downgrade with %s", line)
 		} else {
-			x.Hint("users of %s downgrade with %s", x.describeArchitectures(users[line], true), line)
+			x.Hint("users of %s downgrade with %s", x.describeArchitectures(architecturesOf[line], true), line)
 		}
 	}
 }
