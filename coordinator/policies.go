@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// newLogEntry returns the log entry for the statement e, which must be signed with the
-// P-256 key key.
+// newLogEntry returns the log entry for the statement e, which must be signed with key, a
+// P-256 key.
 func newLogEntry(e *attest.Envelope, key attest.VerifierKey) (Entry, error) {
 	leaf, err := translog.Leaf(e, key)
 	if err != nil {
@@ -149,8 +149,9 @@ func (c *Coordinator) storePolicy(ctx context.Context, v *policy.Version) error 
 	return err
 }
 
-// reloadDelay is the time for replies in flight to arrive before the bus server reloads its
-// users, which would drop them. One of these is the reply to the submitter of the policy.
+// reloadDelay is the time that replies in flight get to arrive before the bus server
+// reloads its users, because a reload drops them. One of these is the reply to the
+// submitter of the policy.
 const reloadDelay = time.Second
 
 // busParties tracks the policy for whose parties the bus has been set up.

@@ -32,7 +32,8 @@ func (r *Reader) PublishedCounts(ctx context.Context, since time.Time) ([]standi
 	return found, wrap("counting published packages", err)
 }
 
-// PublishedHistory is [Reader.RateHistory] for the rate of the published versions.
+// PublishedHistory is like [Reader.RateHistory], but for the reproducibility rate of the
+// published versions.
 func (r *Reader) PublishedHistory(ctx context.Context, steps int) ([]standing.Rate, error) {
 	return r.rateHistory(ctx, "published_history", steps)
 }

@@ -105,8 +105,8 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	// the system's distribution.
 	fields := s.osRelease()
 	system := purl.Archive{Archive: policy.Archive{Name: fields["ID"]}, Codename: fields["VERSION_CODENAME"], Version: fields["VERSION_ID"]}
-	// The system records no repository URL, so Check would reject any. A repository only
-	// causes the warning below.
+	// The system records no repository URL, so Check would reject a package URL that names
+	// one. Check without it; a repository in u only causes the warning below.
 	withoutRepository := u
 	withoutRepository.Repository = ""
 	switch doubt, err := withoutRepository.Check(system); {
