@@ -179,9 +179,9 @@ func (r *Reader) Changes(ctx context.Context) <-chan struct{} {
 func (r *Reader) pollSnapshot(ctx context.Context, signal func()) {
 	var last string
 	every(ctx, changePollInterval, func() {
-		var now string
-		if r.pool.QueryRow(ctx, `SELECT pg_current_snapshot()::text`).Scan(&now) == nil && now != last {
-			last = now
+		var snapshot string
+		if r.pool.QueryRow(ctx, `SELECT pg_current_snapshot()::text`).Scan(&snapshot) == nil && snapshot != last {
+			last = snapshot
 			signal()
 		}
 	})

@@ -92,8 +92,8 @@ func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 func (in installation) examineAll(ctx context.Context, o Options) []health.Finding {
 	findings, answers := in.examineProcesses(ctx, o.Run)
 	var remote []health.Finding
-	switch p, here := in.find(coordinator); {
-	case !here:
+	switch p, isLocal := in.find(coordinator); {
+	case !isLocal:
 		remote = in.queryRemote(ctx, o.Connect)
 		in.allowForSchedule(findings, remote)
 	case p.nats.URL != "" && isStopped(findings, health.RoleCoordinator):
@@ -109,8 +109,8 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 	findings = slices.Concat(in.examineDevice(ctx, now), in.examinePostgres(ctx, answers), findings, in.examineFiles(findings, now))
 	// Downgrade a stopped signer to a problem if another signer works, or if no coordinator
 	// was reached, so that it is unknown whether another one works.
-	cutOff := len(remote) > 0 && !hasTopic(remote, health.Coordinator)
-	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
+	noCoordinatorReached := len(remote) > 0 && !hasTopic(remote, health.Coordinator)
+	if health.ReplicaWorks(findings, health.RoleSigner) || noCoordinatorReached {
 		health.Tolerate(findings, health.RoleSigner)
 	}
 	return health.Merge(health.CompareRPMSignatures(findings))
@@ -120,9 +120,9 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 // for its own (private) database are missing. Such a coordinator exits at once, so it
 // cannot report this itself.
 func (in installation) examinePostgres(ctx context.Context, answers []answer) []health.Finding {
-	p, here := in.find(coordinator)
+	p, isLocal := in.find(coordinator)
 	started := slices.ContainsFunc(answers, func(a answer) bool { return a.name == p.name && a.state.Started })
-	if !here || started || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
+	if !isLocal || started || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
 		return nil
 	}
 	dir := filepath.Join(p.coordinator.State, "postgresql")

@@ -76,8 +76,8 @@ func ownerOf(signerFile string) string {
 	if err != nil {
 		return ""
 	}
-	for _, held := range s.Certificates {
-		if c, err := readCertificate(held.File); err == nil {
+	for _, entry := range s.Certificates {
+		if c, err := readCertificate(entry.File); err == nil {
 			owner, _, _ := strings.Cut(c.UserIDs()[0], " <")
 			owner, _, _ = strings.Cut(owner, " (") // the comment describes what this key signs
 			return owner
@@ -137,11 +137,11 @@ func (i Installer) resolveX509(s *Signer, k SecureBootKey, given signingkey.X509
 // already has keeps its name, because the device's signature count is correct only if it
 // has a single copy of the key.
 func (s *Signer) placeX509(name string, c signingkey.X509) (id, file string) {
-	if t, _, ok := s.findX509(c.Fingerprint()); ok {
-		return t.ID, t.File
+	if known, _, ok := s.findX509(c.Fingerprint()); ok {
+		return known.ID, known.File
 	}
-	if t, _, ok := signingkey.FindX509(s.Uses().SecureBoot, func(other signingkey.X509) bool { return other.HasKey(c.PublicKey()) }); ok {
-		name = t.ID
+	if known, _, ok := signingkey.FindX509(s.Uses().SecureBoot, func(other signingkey.X509) bool { return other.HasKey(c.PublicKey()) }); ok {
+		name = known.ID
 	}
 	return name, s.Place().x509Of(name + "." + c.Fingerprint()[:16]) // a key can have several certificates
 }
