@@ -119,6 +119,8 @@ func (s *countersigning) signNextPolicy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Record the admin's review, so that the admin's trust file can advance to this policy
+	// later.
 	s.reviewForOwnTrust(&p)
 	r, err := countersign.Policy(ctx, s.file, p, s.isOnline)
 	if err != nil {
@@ -148,8 +150,8 @@ func (s *countersigning) signPolicyWithoutTrust(ctx context.Context, out string)
 	return nil
 }
 
-// restoredDirFlag returns " --dir DIR" if file is directly in the directory of an
-// installation, other than /etc/reprosign. Otherwise it returns "".
+// restoredDirFlag returns " --dir DIR" if file is directly in a directory that reprosign
+// init has set up, other than /etc/reprosign. Otherwise it returns "".
 func restoredDirFlag(file string) string {
 	dir := setup.DirOfSettings(file)
 	if dir == "" {

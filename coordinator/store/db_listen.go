@@ -23,7 +23,7 @@ const (
 	longestReconnect = 2 * time.Second
 )
 
-// topics lists all topics, in no order.
+// topics lists the topics that [Writer.Listen] sends after each connection, in no order.
 var topics = []coordinator.Topic{
 	coordinator.TopicTasks, coordinator.TopicEvaluate, coordinator.TopicDecide, coordinator.TopicOutbox,
 	coordinator.TopicSign, coordinator.TopicRetry, coordinator.TopicEvents, coordinator.TopicPolicy, coordinator.TopicLog,
@@ -32,7 +32,7 @@ var topics = []coordinator.Topic{
 }
 
 // Listen returns a channel that receives the topic of each notification. After every
-// connection or reconnection it receives all topics, because PostgreSQL does not keep
+// connection or reconnection it receives all of [topics], because PostgreSQL does not keep
 // notifications for a disconnected listener. A topic that is still waiting to be received
 // is not queued twice, so the receiver must process all pending work of that topic. The
 // channel is closed when ctx ends.

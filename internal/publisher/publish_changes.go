@@ -46,6 +46,7 @@ func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, e
 	if run.request.IsRollback {
 		return
 	}
+	// Warn of new files that a listed higher version hides from clients.
 	run.reviewOutranked(difference)
 	for _, r := range difference.SameVersions() {
 		run.Progress.Warnf("%s replaces %s, which has the same version but other content; machines that have %s %s may never get the new file, so build it with a higher version",

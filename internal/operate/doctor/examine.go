@@ -97,7 +97,8 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 		remote = in.queryRemote(ctx, o.Connect)
 		in.allowForSchedule(findings, remote)
 	case p.nats.URL != "" && isStopped(findings, health.RoleCoordinator):
-		// A separate bus may have other coordinators, and only they know whether signing goes on.
+		// A separate bus may have other coordinators, and only they know whether signing
+		// goes on. So downgrade the stopped local coordinator to a problem, and ask them.
 		health.Tolerate(findings, health.RoleCoordinator)
 		remote = in.queryRemote(ctx, o.Connect)
 	}

@@ -21,6 +21,8 @@ func (p Place) requestOf(role string) string {
 	return p.Public(role + "-" + requestFile)
 }
 
+// requestFile describes the file with the join request that request returns, addressed to
+// the invitation's installation.
 func (g joiner) requestFile(request func() (policydiff.JoinRequest, error)) File {
 	return File{g.requestOf(g.options.Role), "your request to the admins", public, func(context.Context) ([]byte, error) {
 		r, err := request()
@@ -76,6 +78,7 @@ func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) 
 	return r, nil
 }
 
+// readRequest returns the join request in file, and the line of text that encodes it.
 func readRequest(file string) (policydiff.JoinRequest, string, error) {
 	line, err := userfile.ReadSaved(file, policydiff.MaxJoinRequest)
 	if err != nil {

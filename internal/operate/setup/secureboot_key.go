@@ -182,6 +182,7 @@ func (i Installer) installX509(ctx context.Context, s *Signer, k SecureBootKey, 
 // certificate. If c has no certificate, it creates a self-signed one, and the key if
 // necessary. Otherwise it imports the key of c, or checks that the device already has it.
 func (i Installer) obtainX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (string, signingkey.X509, error) {
+	// Start the installation's software HSM, if it has one that is not running.
 	stop, err := s.wakeSoftHSM(ctx)
 	if err != nil {
 		return "", c, err
