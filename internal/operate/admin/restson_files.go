@@ -12,9 +12,9 @@ import (
 
 // filesWith returns the files that entered an index with the help of keys, although no
 // decision about a rebuild covers them. A publisher's key brings such files in by
-// requesting an index, and an admin's key by exempting a package name from rebuilds. items
-// are the results so far: the releases, approvals and other statements in which the keys
-// took part.
+// requesting an index, and an admin's key by exempting a package name from rebuilds. q is
+// the admin's query for what depends on keys, such as after their theft. items are its
+// results so far: the releases, approvals and other statements in which the keys took part.
 //
 // The keys of signers, logs and certificates also take part in indexes, but they do not
 // select files.

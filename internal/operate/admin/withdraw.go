@@ -247,7 +247,8 @@ func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Hol
 	return newest
 }
 
-// newestOfFirstSource returns the last holder with the suite, source, version and publisher of the first.
+// newestOfFirstSource returns the last of holders, which are ordered oldest first, that has
+// the same suite, source, version and publisher as holders[0].
 func newestOfFirstSource(holders []bus.Holder) bus.Holder {
 	newest := holders[0]
 	for _, h := range holders {

@@ -14,12 +14,15 @@ const (
 )
 
 var (
-	goPair         = regexp.MustCompile(`(` + goSystems + `)(?:[/_-]|\W+(?i:(?:go)?arch)\W+)(` + goArchitectures + `)\b`)
+	// goPair matches a platform such as linux/amd64, linux_amd64 or "linux GOARCH=amd64".
+	goPair = regexp.MustCompile(`(` + goSystems + `)(?:[/_-]|\W+(?i:(?:go)?arch)\W+)(` + goArchitectures + `)\b`)
+	// goReversedPair matches GOARCH before GOOS, which goPlatformsIn swaps for goPair.
 	goReversedPair = regexp.MustCompile(`(GOARCH=\w+) (GOOS=\w+)`)
 	// These match lists such as "linux darwin" or "[amd64, arm64]".
 	goSystemList       = regexp.MustCompile(`\b(` + goSystems + `)([\s,"'-]+(` + goSystems + `)\b)+`)
 	goArchitectureList = regexp.MustCompile(`\b(` + goArchitectures + `)([\s,"'-]+(` + goArchitectures + `)\b)+`)
-	goCrossBuild       = regexp.MustCompile(`(?i)\b(goos|gox)\b`)
+	// goCrossBuild matches a sign that a script cross-compiles.
+	goCrossBuild = regexp.MustCompile(`(?i)\b(goos|gox)\b`)
 	// goRarePlatform matches the systems and architectures that goPlatforms does not look for.
 	goRarePlatform = regexp.MustCompile(`\b(aix|android|dragonfly|illumos|ios|plan9|solaris|mips(64)?(le)?|ppc64|wasm)\b`)
 )
