@@ -73,8 +73,8 @@ type ExplainStore interface {
 	// total bytes, it deletes the oldest.
 	WantFiles(ctx context.Context, x Explanation, perRelease, total int64) error
 	// WantedFrom returns a batch of the logs and outputs of releases that rebuilder should
-	// upload, and assigns them to it. Unless it reports a problem, an assigned file is not
-	// requested from another rebuilder for an hour.
+	// upload, and assigns them to it. Unless rebuilder reports a problem, an assigned file
+	// is not requested from another rebuilder for an hour.
 	WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
 	// AllWantedFrom is like WantedFrom, but also returns published files and .buildinfo
 	// files.
@@ -268,6 +268,8 @@ func (x *Explanation) listFiles(ctx context.Context, r BuildReader) error {
 	return nil
 }
 
+// hasBuildInfo reports whether the build of a also writes a .buildinfo file or its
+// equivalent.
 func hasBuildInfo(a attest.Artifact) bool {
 	return a.Kind == packaging.Deb || a.Kind == packaging.Pacman
 }

@@ -95,9 +95,9 @@ const (
 )
 
 // Verdict is the result of [Evaluate]. It counts operators, the people or organizations
-// that run the rebuilders. The lists of operators, Agree to Lapsed, are sorted and
-// disjoint. If the policy does not admit the case, only the outcome and the explanations
-// are set.
+// that run the rebuilders. The lists of operators, from the field Agree to the field
+// Lapsed, are sorted and disjoint. If the policy does not admit the case, only the outcome
+// and the explanations are set.
 type Verdict struct {
 	Outcome   Outcome
 	Set       attest.Digest // the agreed set if Agreed, else zero

@@ -34,6 +34,7 @@ func newPauses() retry.Pauses { return retry.Pauses{First: minBackoff, Longest: 
 // yet, because a rebuilder may start before its enrollment. It returns an error only if the
 // server denies access or the connection is closed.
 func (c *Conn) consume(ctx context.Context, stream, name string, read func(context.Context, jetstream.Consumer) error) error {
+	// End ctx if the server denies this party access to the consumer API.
 	ctx, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix()+".CONSUMER.")
 	defer done()
 	pauses := newPauses()

@@ -39,7 +39,7 @@ func (o *Opened) Save(path string) error {
 }
 
 func (o *Opened) save(path string) error {
-	path = durable.Target(path) // resolve a symlink, or its target would keep the old generation
+	path = durable.Target(path) // resolve a symlink, or its target would keep the old content
 	// Lock the directory, because the file itself is replaced. Some file systems have no
 	// locks, so other errors are ignored. The comparison below then still detects all but
 	// simultaneous changes.

@@ -47,7 +47,8 @@ type Release struct{ Source, Version string }
 // Withdrawal records whether a file is withdrawn, and by whom.
 type Withdrawal int
 
-// Any withdrawal keeps a file out of the index, but only an admin's withdrawal allows lower versions.
+// The states of a file. Any withdrawal keeps a file out of the index, but only an admin's
+// withdrawal lets the index offer lower versions in its place.
 const (
 	NotWithdrawn Withdrawal = iota
 	WithdrawnByOthers

@@ -16,6 +16,7 @@ const lzopBlock = 256 << 10
 // newLzop reads what lzop writes by default: a header, and blocks with the Adler-32 of their
 // content.
 func newLzop(r *bufio.Reader) (io.Reader, error) {
+	// These are offsets in the header.
 	const versionAt, flagsAt, nameAt = 9, 17, 34
 	head, err := readExactly(r, nameAt)
 	if err != nil {
