@@ -43,7 +43,7 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 	cmd.Flags().StringVar(&file, "owner", "", "file with the connection string of the schema's owner")
 	program.Require(cmd, "owner")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		owner, err := config.ReadSecretFile(file)
+		ownerDSN, err := config.ReadSecretFile(file)
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 		if err != nil {
 			return err
 		}
-		if err := migrate(cmd.Context(), string(owner), p.Log); err != nil {
+		if err := migrate(cmd.Context(), string(ownerDSN), p.Log); err != nil {
 			return fmt.Errorf("migrating with the login in %s: %w", file, err)
 		}
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), "the schema is up to date")
@@ -62,8 +62,8 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 
 // migrate upgrades the schema, using the owner's connection string. It retries while the
 // database is unavailable, because at boot the database may start later than this program.
-func migrate(ctx context.Context, owner string, log *slog.Logger) error {
-	return retryWhileTemporary(ctx, log, func() error { return store.Migrate(ctx, owner) }, coordinator.ErrUnavailable)
+func migrate(ctx context.Context, ownerDSN string, log *slog.Logger) error {
+	return retryWhileTemporary(ctx, log, func() error { return store.Migrate(ctx, ownerDSN) }, coordinator.ErrUnavailable)
 }
 
 // awaitSchema blocks until the database is available and its owner has brought the schema

@@ -126,13 +126,13 @@ func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, b publis
 // from the rebuilders' files, it instead returns an error that advises building the package
 // as the rebuilders do, and submitting it again.
 func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.WaitResult) error {
-	d := r.Release
-	if s.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
+	release := r.Release
+	if s.dsc == "" || release == nil || release.State != "conflict" || release.Code.Kind != policy.ReasonClaimDiffers {
 		return r.Err
 	}
-	built := "built-" + d.Version
-	build := []string{"build", s.dsc, "--out", built}
-	submit := []string{"submit", s.dsc, "--suite", d.Suite, "--claim", built, "--wait"}
+	outDir := "built-" + release.Version
+	build := []string{"build", s.dsc, "--out", outDir}
+	submit := []string{"submit", s.dsc, "--suite", release.Suite, "--claim", outDir, "--wait"}
 	if s.OutDir != "" {
 		submit = append(submit, "--out", s.OutDir)
 	}
@@ -140,9 +140,9 @@ func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.Wa
 		build = append(build, "--no-environment")
 		submit = append(submit, "--no-environment")
 	} else {
-		build = append(build, "--suite", d.Suite)
+		build = append(build, "--suite", release.Suite)
 	}
-	return d.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", inv.Here(build...), inv.Here(submit...)))
+	return release.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", inv.Here(build...), inv.Here(submit...)))
 }
 
 // printSubmitted prints the id and state of the submitted release s. If status is nil,
