@@ -34,6 +34,7 @@ type entryAt struct {
 func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *indexTally, each func(Entry) error) error {
 	l := r.lists[i]
 	isRepeatedNext := i+1 < len(r.lists) && l.hasDigestsOf(r.lists[i+1])
+	// addEntry has already accepted the kept entries, so they are only counted.
 	if r.isKept {
 		r.isKept = isRepeatedNext
 		return r.replayKept(l.Name, checkedBy(seen.count, each))

@@ -95,9 +95,9 @@ func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 	return append(known, w)
 }
 
-// isWithdrawn reports whether a withdrawal stops r. It may be of any release of r's request
-// that has the same or a lower attempt number, or an older policy. A withdrawal of the
-// request that was lost in a restore counts too.
+// isWithdrawn reports whether a withdrawal stops r. The withdrawn release may be any
+// release of r's request that has the same or a lower attempt number, or an older policy. A
+// withdrawal of the request that was lost in a restore counts too.
 func (x *followerState) isWithdrawn(r *releaseState) bool {
 	if x.losses.stopsRequest(r.request) {
 		return true

@@ -130,7 +130,8 @@ func checkTrusted(path string) error {
 	return nil
 }
 
-// Ceremony returns a Ceremony that creates and changes this signer's certificates.
+// Ceremony returns the [signingkey.Ceremony] with which commands create and change this
+// signer's certificates.
 func (m *Machine) Ceremony(stdout io.Writer) signingkey.Ceremony {
 	return signingkey.Ceremony{
 		Settings: m.file, Keys: keyUses(m.settings).OpenPGP, State: signingkey.State(m.settings.State),

@@ -19,8 +19,8 @@ var errOtherSuite = errors.New("which is not enabled")
 
 // checkOtherSuites looks for the evidence of an index in the other suites of the policy. It
 // returns an error that names the suite if it finds valid evidence there, and otherwise
-// nil. The index is refused either way, but a user who has switched the source to another
-// suite must not be told of a stolen key.
+// nil. The index is refused either way, but a user who has merely switched the package
+// manager to another suite must not be warned that the signing key may be stolen.
 func (r *repository) checkOtherSuites(ctx context.Context, x *Index, signed *signedIndex) error {
 	suites := map[*download]string{}
 	var files []*download
@@ -69,7 +69,8 @@ func (r *repository) enableCommand(location, suite string) string {
 	return r.machine.Command(append(args, r.requirementFlags()...)...)
 }
 
-// requirementFlags returns the flags of enable with which the user has chosen what packages must meet.
+// requirementFlags returns the flags of reprosign-verify enable that repeat the user's
+// requirements for packages.
 func (r *repository) requirementFlags() (args []string) {
 	if r.Operators > 0 {
 		args = append(args, "--operators", strconv.Itoa(r.Operators))

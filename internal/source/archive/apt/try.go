@@ -21,6 +21,8 @@ func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, er
 	if last.Packages == archive.OfPKGBUILD { // pacman's try; an apt archive may have a source of the same name
 		return nil, archive.ErrLastTry
 	}
+	// Choose the next way in the recorded environment: first without tests, then exactly as
+	// recorded.
 	recorded := last.Build
 	recorded.Way = archive.RecordedWithoutTests
 	switch last.Way {
