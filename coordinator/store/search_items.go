@@ -52,6 +52,9 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	// release is over only if an admin has withdrawn all its files or it has a successor.
 	// Its state does not suffice: it may be partly signed, and a thief of the publisher's
 	// key could have withdrawn it.
+	//
+	// An undecided release that has expired or is in conflict is over, unless its request
+	// still waits for the next attempt to be opened.
 	bus.ItemRelease: {
 		position: `o.id`,
 		rest: `o.id, NULL::bytea, concat_ws(' ', q.source, q.version, q.architecture), q.suite, q.source, q.git_commit,
@@ -112,6 +115,8 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
 		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal)
 		  UNION SELECT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_lost_items l JOIN withdrawn_files w ON w.withdrawal = l.id)`),
+	// A withdrawal is over if it was lifted, or if it is not an admin's and an admin has
+	// withdrawn all its files too.
 	bus.ItemWithdrawal: {
 		position: `w.digest`,
 		rest: `COALESCE(w.release, w.digest), CASE WHEN w.release IS NULL THEN files.first END,

@@ -28,12 +28,12 @@ type packages struct {
 
 // version is the version of the keyring packages, written as SERIAL.SIGNED.REVISION. It is
 // derived from the policy and the certificates, so that exports on different machines agree
-// unless [packages.add] has to raise it. A new policy, an extension, a revocation and a
-// certification each raise it.
+// unless [packages.add] has to raise it. It rises with each new policy, and whenever a
+// key's validity is extended or a key is revoked or certified.
 type version struct {
 	Serial   int64       `json:"serial"`   // of the policy
 	Signed   attest.Time `json:"signed"`   // time of the newest self-signature or revocation
-	Revision int64       `json:"revision"` // at least the size of the certificates, which only grow
+	Revision int64       `json:"revision"` // at least the certificates' total size in bytes, which only grows
 }
 
 const versionTime = "20060102150405"

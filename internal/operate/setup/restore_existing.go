@@ -239,7 +239,8 @@ func witnessAddresses(f *settingsFile) map[string]string {
 	return addresses
 }
 
-// allParts returns [Installation.parts] and the settings of the command reprosign.
+// allParts returns the installation's processes and the command reprosign, each with its
+// settings.
 func (in Installation) allParts() []part { return append(in.parts(), in.publisher()) }
 
 // findOutside adds to e.Outside the files outside the settings directory that f names. It
@@ -255,7 +256,8 @@ func (e *Existing) findOutside(f *settingsFile) {
 	}
 }
 
-// dashboardDSN is the file that the coordinator writes for a dashboard of the same user.
+// dashboardDSN returns the file in which the coordinator stores the connection string for a
+// dashboard that runs as the same user.
 func (p Place) dashboardDSN() string { return p.state(coordinatorName, "dashboard.dsn") }
 
 // Contains reports whether an absolute path is in the directory of the settings.
