@@ -103,11 +103,11 @@ func (s *Spool) keepKnown(trust *policy.Chain) error {
 	}
 	known := trust.Since(0)
 	for i, v := range known {
-		at, stored := slices.BinarySearch(serials, v.Serial)
+		position, stored := slices.BinarySearch(serials, v.Serial)
 		if stored {
 			continue
 		}
-		if at == len(serials) && i > 0 && !v.Succeeds(known[i-1]) {
+		if position == len(serials) && i > 0 && !v.Succeeds(known[i-1]) {
 			return nil
 		}
 		if err := s.keepPolicy(v); err != nil {

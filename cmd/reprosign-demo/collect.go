@@ -27,8 +27,8 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 	if err := copyFile(filepath.Join(dist, r.id.String()+".evidence.json"), r.evidence); err != nil {
 		return err
 	}
-	parts := d.workspace.partyPath(publisherName, r.label())
-	if _, err := d.reprosign(ctx, "evidence", "extract", r.evidence, "--dir", parts, "--trust", d.policyPath()); err != nil {
+	extractedDir := d.workspace.partyPath(publisherName, r.label())
+	if _, err := d.reprosign(ctx, "evidence", "extract", r.evidence, "--dir", extractedDir, "--trust", d.policyPath()); err != nil {
 		return err
 	}
 	for _, a := range status.Artifacts {
@@ -39,7 +39,7 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 		// file, to show that the signature fits it too.
 		for from, to := range map[string]string{
 			cmp.Or(r.claim, filepath.Join(dist, a.Name)): kept.File,
-			filepath.Join(parts, a.Name+".sig"):          kept.Signature,
+			filepath.Join(extractedDir, a.Name+".sig"):   kept.Signature,
 		} {
 			if err := copyFile(from, d.workspace.resultPath(to)); err != nil {
 				return fmt.Errorf("saving %s: %w", to, err)
@@ -59,9 +59,9 @@ func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
 	file, signature := d.workspace.resultPath(a.File), d.workspace.resultPath(a.Signature)
 	err := d.verifyWithGPG(ctx, signature, file)
 	d.expect(err == nil, "gpg --verify of %s: %v", a.File, err)
-	_, stderr, verr := d.tryReprosign(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
-	d.expect(verr == nil, "reprosign verify of %s: %s", a.File, lastLine(stderr))
-	if err == nil && verr == nil {
+	_, stderr, reprosignErr := d.tryReprosign(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
+	d.expect(reprosignErr == nil, "reprosign verify of %s: %s", a.File, lastLine(stderr))
+	if err == nil && reprosignErr == nil {
 		whose := ""
 		if r.claim != "" {
 			whose = ", the same file that Debian published"

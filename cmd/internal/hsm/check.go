@@ -154,17 +154,17 @@ func (c *checker) examineTLSKey(ctx context.Context) (trusted bool, err error) {
 		c.addUnchecked("whether the TLS key has changed, because nethsm.trust accepts any key that a certificate authority has certified")
 		return true, nil
 	}
-	shown, err := nethsm.Identify(ctx, address)
+	presented, err := nethsm.Identify(ctx, address)
 	if err != nil {
 		return false, failure.Advise(err, "check that the HSM is switched on and not busy generating a key; "+lostAdvice)
 	}
 	pins := strings.Split(trust, ",")
-	if !slices.Contains(pins, shown.String()) {
-		c.add(health.Stopped, health.Device, fmt.Sprintf("the TLS key or certificate at %s has changed: it is %v, and nethsm.trust has %s", address, shown, trust),
+	if !slices.Contains(pins, presented.String()) {
+		c.add(health.Stopped, health.Device, fmt.Sprintf("the TLS key or certificate at %s has changed: it is %v, and nethsm.trust has %s", address, presented, trust),
 			"find out why before you change nethsm.trust, because somebody else may answer there; if the HSM was reset or replaced, see reprosign hsm restore")
 		return false, nil
 	}
-	if others := slices.DeleteFunc(pins, func(pin string) bool { return pin == shown.String() }); len(others) > 0 {
+	if others := slices.DeleteFunc(pins, func(pin string) bool { return pin == presented.String() }); len(others) > 0 {
 		c.add(health.Note, health.Security, "nethsm.trust also accepts "+strings.Join(others, " and ")+", which the HSM does not present",
 			"a restored HSM changes its certificate when it restarts; after that restart, keep only the TLS fingerprint that it presents")
 	}

@@ -40,16 +40,16 @@ type Level struct {
 func Of(p *policy.Policy) Level {
 	l := Lacks(p, !p.Witnessed())
 	l.Confirmed = true
-	var each []string
+	var perSuite []string
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		l.Confirmed = l.Confirmed && s.ConfirmedBuilds
-		each = append(each, describeSigning(s)+" (suite "+s.Name+")")
+		perSuite = append(perSuite, describeSigning(s)+" (suite "+s.Name+")")
 		l.Signs = describeSigning(s)
 	}
 	// If all suites sign alike, one description stands for all. Otherwise list each suite.
 	if slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return describeSigning(&s) != l.Signs }) {
-		l.Signs = strings.Join(each, "; ")
+		l.Signs = strings.Join(perSuite, "; ")
 	}
 	l.addMissingInSuites(p, "an index rule that requires rebuilds", func(s *policy.Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.Rule == attest.IndexReport })
