@@ -68,8 +68,9 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 			err = trust.Add(e)
 		}
 		// Add accepts neither a policy before the pinned one, nor one that lacks
-		// signatures. The latter may be stored because it was once pinned itself. The agent
-		// has trusted both before, so the weaker checks of Adopt suffice.
+		// signatures. A policy that lacks signatures may be stored because it was once
+		// pinned itself. The agent has trusted both kinds before, so the weaker checks of
+		// Adopt suffice.
 		if serial < pinned || errors.Is(err, policy.ErrNotSigned) {
 			_, err = trust.Adopt(e)
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// readPackages calls each for the entries of the uncompressed Packages file r whose
-// lower-case name wanted accepts, or for all entries if wanted is nil. list is the file's
-// name.
+// readPackages calls each for the entries of the uncompressed Packages file r. If wanted is
+// not nil, it skips the entries for whose lower-case name wanted returns false. list is the
+// file's name.
 func readPackages(list string, r io.Reader, wanted func(string) bool, each func(Entry) error) error {
 	return ReadParagraphs(r, func(p *Paragraph) error {
 		if wanted != nil && !wanted(strings.ToLower(p.Get("package"))) {

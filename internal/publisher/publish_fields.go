@@ -45,8 +45,8 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 }
 
 // inheritedFields returns the fields that a new repository copies from the last signed
-// index, or nil if it copies none. Without the same Origin and Label, apt would stop
-// updating on the machines of existing clients.
+// index, or nil if it copies none, as for pacman, whose index has no fields. Without the
+// same Origin and Label, apt would stop updating on the machines of existing clients.
 func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	if b.lastIfUnknownToDirectory() == nil || b.request.Restore || !b.format.ManyVersions {
 		return nil
@@ -62,9 +62,10 @@ func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	return repository.FieldsUnder(b.target.publishedAs(b.format), fields)
 }
 
-// confirmReleaseInfo warns if the Release file next differs from before in a way that apt
-// makes its users confirm. If the publication has a Confirm function, it then asks for
-// confirmation, and returns an error if the user declines.
+// confirmReleaseInfo warns if the Release file next differs from before in a way that apt's
+// users would have to confirm. If the publication has a Confirm function,
+// confirmReleaseInfo then asks the publisher for confirmation, and returns an error if the
+// publisher declines.
 func (b *base) confirmReleaseInfo(ctx context.Context, before, next *repoindex.Release) error {
 	changes := releaseInfoChanges(before, next)
 	if len(changes) == 0 {

@@ -197,7 +197,8 @@ var knownFaults = []struct {
 }
 
 // examineFirmware reports the known bugs of the device's firmware version. It does nothing
-// without asAdmin, because only an administrator can read the version.
+// without asAdmin, because only an administrator can read the version, or if the device is
+// not provisioned yet (isNew).
 func (c *checker) examineFirmware(ctx context.Context) error {
 	if !c.asAdmin || c.isNew {
 		return nil

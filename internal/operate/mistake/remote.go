@@ -40,8 +40,9 @@ func (c Command) checkBranchAsDirectory() error {
 	return failure.Advise(failure.Usagef("the address of a Git branch is no directory"), "pass that address with --remote")
 }
 
-// explainBucketAsDirectory suggests --remote if the repository's directory does not exist
-// and its name looks like the address of a bucket.
+// explainBucketAsDirectory returns err with the advice to use --remote if the repository's
+// directory does not exist and its name looks like the address of a bucket. Otherwise it
+// returns nil.
 func (c Command) explainBucketAsDirectory(err error) error {
 	dir := c.missingDirectory()
 	if !bucketAddress.MatchString(dir) {

@@ -140,9 +140,9 @@ func (l Level) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// OfOldTrustFile returns the warning for a trust file that still contains the described
-// policy, with the given serial, although the admins have replaced it. Anyone with the keys
-// of that policy can create evidence that such a file accepts.
+// OfOldTrustFile returns the warning for a trust file that still contains the policy that l
+// describes, although the admins have replaced it. serial is that policy's serial. Anyone
+// with the keys of that policy can create evidence that such a file accepts.
 func (l Level) OfOldTrustFile(serial uint64) string {
 	text := fmt.Sprintf("until you replace the file with the admins' newest trust.json, it also accepts what policy %d allows, and any policy that its admins sign", serial)
 	if l.Unisolated {
