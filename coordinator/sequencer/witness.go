@@ -142,7 +142,8 @@ func (w *witness) pauseUntil(until time.Time) {
 }
 
 // assumeCosigned raises the cached size to published, the size of the newest published
-// checkpoint. It does nothing if the last exchange failed or the cached size is zero.
+// checkpoint. Another replica may have had that checkpoint cosigned, and assuming so saves
+// a request. It does nothing if the last exchange failed or the cached size is zero.
 func (w *witness) assumeCosigned(published int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -140,7 +140,7 @@ type IndexAnswer struct {
 
 // States of a requested index.
 const (
-	IndexWaiting = "waiting" // for the signer's decision, or for its place in the log
+	IndexWaiting = "waiting" // for the signer's decision, its place in the log, or the signatures
 	IndexSigned  = "signed"
 	IndexRefused = "refused" // it will not be signed
 )

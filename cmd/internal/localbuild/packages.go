@@ -10,9 +10,9 @@ import (
 )
 
 // checkPublishable returns an error if one of the built files in dir is a package that
-// publish would refuse even in an empty repository. Unless [job.isForClaim] is true, it
-// also prints the warnings of a preview of the publication. The author can then fix the
-// package before a release has used up its version.
+// reprosign publish would refuse even in an empty repository. Unless [job.isForClaim] is
+// true, it also prints the warnings of a preview of the publication. The author can then
+// fix the package before a release has used up its version.
 func (j *job) checkPublishable(files attest.Artifacts, dir string) error {
 	var paths []string
 	for _, file := range files {

@@ -26,9 +26,9 @@ const secureBootSuffix = "_secureboot"
 var placeholderX509 = strings.Repeat("00", sha256.Size)
 
 // EnableSecureBoot proposes a policy in which suite signs EFI programs. A suite that
-// already has a certificate gets a second one only if k names a key or a certificate. Of a,
-// it uses only the fields about the proposal and the signer. It can be called again after
-// an interruption.
+// already has a certificate gets a second one only if k names a key or a certificate. It
+// uses only a.Proposal and the fields of a that locate the signer. It can be called again
+// after an interruption.
 func (i Installer) EnableSecureBoot(ctx context.Context, a Addition, suite string, k SecureBootKey) (policyedit.Result, error) {
 	s, err := chooseSuite(a.Proposal.Current, suite)
 	if err != nil {

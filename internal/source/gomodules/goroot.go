@@ -46,7 +46,8 @@ func gorootKey(m module.Version) string { return "unpacked " + m.String() }
 // zipDigestKey is the cache key of the SHA-256 and size of the verified zip file f.
 func zipDigestKey(f File) string { return "digest " + f.Name() + " " + f.Sum }
 
-// installToolchain creates goroot with the verified files of the toolchain name.
+// installToolchain creates goroot with the verified files of the toolchain name. If it
+// needs the zip file, it saves that temporarily below the directory proxy.
 func (d Downloader) installToolchain(ctx context.Context, name, goroot, proxy string) (stored Stored, err error) {
 	f := File{Module: toolchainModule(name), Zip: true}
 	f.Sum, err = d.sumOf(ctx, f.Module)
