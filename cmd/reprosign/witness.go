@@ -25,7 +25,7 @@ who run the log. Create the state directory once, with reprosign witness init, a
 	cmd.Example = `  reprosign keygen --role witness --name witness.example.net --out witness.pem
   reprosign witness init --config witness.toml
   reprosign witness --config witness.toml`
-	begin := program.Command(environOf(a, defaults), "init", "Create the state directory of a witness with a new key", defaults,
+	initCmd := program.Command(environOf(a, defaults), "init", "Create the state directory of a witness with a new key", defaults,
 		func(_ context.Context, s settings.Witness) error {
 			a.argsParsed = true
 			key, err := logwatch.InitWitness(s)
@@ -36,7 +36,7 @@ who run the log. Create the state directory once, with reprosign witness init, a
 			a.Donef("%s now belongs to this key; never restore it from a backup", s.State)
 			return nil
 		})
-	begin.Example = `  reprosign witness init --config witness.toml`
-	cmd.AddCommand(begin, checkCommandFor(a, "  reprosign witness check --config witness.toml", "Check whether a witness could start with this configuration", defaults, logwatch.CheckWitness))
+	initCmd.Example = `  reprosign witness init --config witness.toml`
+	cmd.AddCommand(initCmd, checkCommandFor(a, "  reprosign witness check --config witness.toml", "Check whether a witness could start with this configuration", defaults, logwatch.CheckWitness))
 	return cmd
 }
