@@ -75,6 +75,7 @@ func (c *Client) submit(ctx context.Context, r Request) (Submitted, error) {
 	if err != nil {
 		return Submitted{}, err
 	}
+	// Another value of Inputs makes this a new request, which gets its own release.
 	if r.again {
 		if statement.Inputs, err = c.unusedInputs(ctx, statement); err != nil {
 			return Submitted{}, err

@@ -41,9 +41,9 @@ type record struct {
 	first []byte
 }
 
-// compare verifies the checkpoints s.last and first, and returns their record, with a
-// consistency proof if first continues s.last. If it does not, the record's Continues is
-// false, which is not an error here.
+// compare verifies s.last, the last checkpoint under the old key, and first, the first
+// under the new key. It returns their record, with a consistency proof if first continues
+// s.last. If it does not, the record's Continues is false, which is not an error here.
 func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	r := &record{first: first}
 	var err error
