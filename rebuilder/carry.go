@@ -19,10 +19,12 @@ import (
 // produce returns the result for j, and stores it in the spool (the agent's state
 // directory). A result is the unsigned outcome of a build. Each release is one attempt at a
 // publisher's request, and the result of an expired attempt can often be signed for the
-// next one.
+// next one. So produce builds only if the spool has neither a result for j nor a reusable
+// result of an earlier attempt.
 //
-// So produce builds only if the spool has neither a result for j nor a reusable result of
-// an earlier attempt. The error is errEnded, errNoTime, errOutlived or a [faultError].
+// The error is errEnded if the release has ended, errNoTime if its deadline left too little
+// time, errOutlived if it has ended but the result is kept for the next attempt, or a
+// [faultError] for a fault of this machine.
 func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
 	res, err := a.Spool.result(j.id)
 	if err == nil {
@@ -260,6 +262,7 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 	var noFurtherAttempt error
 	if hasEnded(status) {
 		next, noFurtherAttempt = a.nextAttempt(ctx, status)
+		// It is not known yet whether another attempt follows.
 		if next == nil && noFurtherAttempt == nil {
 			return nil
 		}

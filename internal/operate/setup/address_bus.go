@@ -42,6 +42,8 @@ func (m *move) planServers(caFile string) (err error) {
 	}
 	m.coordinator.set("nats.url", m.Bus)
 	m.coordinator.setNumber("nats.replicas", m.busReplicas())
+	// The coordinator no longer runs its own bus, so it needs no certificate, WebSocket
+	// address or low port for it.
 	m.coordinator.set("nats.certificate", "")
 	m.coordinator.set("nats.websocket", "")
 	m.permitLowPorts(false)
