@@ -142,8 +142,9 @@ func operatorsOfVotes(votes []Vote) reason.Operators {
 	return operators
 }
 
-// absenceOf returns the phrase of [coordinator.Absence] for the rebuilders in r.Absent,
-// which are not online, but names their operators instead.
+// absenceOf returns a phrase that completes "no process of", such as "alpha, beta is
+// running". It names the operators of the rebuilders in r.Absent, which are not online. See
+// [coordinator.Absence].
 func absenceOf(r Release, work map[string]coordinator.WorkView, now attest.Time) string {
 	operators := operatorsOfVotes(r.Votes)
 	byOperator := map[string]coordinator.WorkView{}

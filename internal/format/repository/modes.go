@@ -42,8 +42,9 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 func (r *Repository) servedPackages() []string {
 	var files []string
 	listed := make(map[string]bool, len(r.packages))
-	// An rpm's path is POOL/BUILT/HEADER-KEY/NAME.rpm. Skip the directories BUILT of listed
-	// rpms, because reading them all would take a sixth of a run. Their only other content
+	// An rpm's path is POOL/BUILT/HEADER-KEY/NAME.rpm, where BUILT is the digest of the
+	// file without reprosign's signature. Skip the directories BUILT of listed rpms,
+	// because reading them all would take a sixth of a run's time. Their only other content
 	// can be a copy of the rpm with an earlier signature, which was repaired while it was
 	// listed.
 	listedDirs := make(map[string]bool, len(r.packages))
