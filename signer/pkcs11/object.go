@@ -35,9 +35,9 @@ var (
 	pointPrefixes = [][]byte{nil, octetString, bitString}
 )
 
-// absenceLifetime is the age up to which a session is believed when it finds no key. Some
-// modules list their keys only when they start, or find nothing once their token has been
-// unplugged.
+// absenceLifetime is how long after its start a session is trusted when it finds no key.
+// After that, the search is repeated in a new session, because some modules list their keys
+// only when they start, or find nothing once their token has been unplugged.
 const absenceLifetime = time.Minute
 
 var (

@@ -55,7 +55,8 @@ type Member struct {
 	Name string
 	// Remark names the change, such as "content". For an added or missing member it names
 	// an unusual property, such as "executable", and is usually empty.
-	// [Difference.LookUpAdded] may replace it with the changes from the commit.
+	// [Difference.LookUpAdded] may replace it with how the member differs from the same
+	// file in a Git commit.
 	Remark string
 
 	// unmatchedDir is the member's outermost parent directory that the other archive lacks,
@@ -146,8 +147,8 @@ func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 			d.Changed = append(d.Changed, Member{Name: name, Remark: words.And(what)})
 		}
 		if m.content != other.content {
-			// The sampler reads the reference again, so it needs the name from before the
-			// renaming.
+			// compareContents reads the reference again, so it needs the name from before
+			// the renaming.
 			rewritten = append(rewritten, pair{name, referenceTop + name[len(top):]})
 		}
 		metadata["times"] = metadata["times"] || m.time != other.time
