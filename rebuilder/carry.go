@@ -175,7 +175,8 @@ func (t buildTerms) checkStillValidFor(j *job) error {
 	if !slices.EqualFunc(t.suite.TagKeys(j.request.Source), tagKeys, policy.TagKey.Equal) {
 		return errors.New("the source has other tag keys now")
 	}
-	// An archive decides whether a signed tag may be built without a build environment.
+	// An added archive matters too: once the suite has an apt archive, a signed tag must
+	// not be built without a build environment.
 	if len(tagKeys) > 0 && len(t.archives) != len(j.archives) {
 		return errors.New("the suite has other archives now")
 	}
