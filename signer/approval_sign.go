@@ -28,10 +28,10 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 		return s.refuseApproved(ctx, err)
 	}
 	d := w.named.Decision
-	approval, named := slog.Any("approval", d.Approval.Digest()), slog.Any("decision", w.named.Statement)
+	approval, decisionAttr := slog.Any("approval", d.Approval.Digest()), slog.Any("decision", w.named.Statement)
 	signatures, err := s.execute(ctx, &w.warrant)
 	if err != nil {
-		return s.refuseApproved(ctx, err, approval, named)
+		return s.refuseApproved(ctx, err, approval, decisionAttr)
 	}
 	signature := signatures[0]
 	// Signing is deterministic, so if the log reports a different signature, that report is
@@ -40,15 +40,15 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 		return s.refuseApproved(ctx, refusal(bus.KindDenied, "the log names another signature on the decision at entry %d; "+
 			"a signer's statement key may be stolen", w.named.Index))
 	}
-	made, err := attest.ApprovedSigned{
+	report, err := attest.ApprovedSigned{
 		Signer: s.key.Name(), Decision: w.named.Statement, LogIndex: w.named.Index, Certificate: d.Certificate, Signature: attest.SHA256(signature),
 	}.Seal(s.key)
 	if err != nil {
 		return s.refuseApproved(ctx, refusal(bus.KindInternal, "%w", err))
 	}
-	s.ledger.Own(translog.OwnLeaf(made, s.key.VerifierKey))
-	s.logger.InfoContext(ctx, "signed by approval", approval, named, slog.String("subject", w.named.Approval.Subject()), slog.String("certificate", d.Certificate))
-	return bus.SignReply{Signatures: signatures, Made: made, Certificate: w.certificate.encoded()}
+	s.ledger.Own(translog.OwnLeaf(report, s.key.VerifierKey))
+	s.logger.InfoContext(ctx, "signed by approval", approval, decisionAttr, slog.String("subject", w.named.Approval.Subject()), slog.String("certificate", d.Certificate))
+	return bus.SignReply{Signatures: signatures, Made: report, Certificate: w.certificate.encoded()}
 }
 
 // approvedWarrant is the [warrant], the verified permission to sign, for one approved file
@@ -64,17 +64,17 @@ type approvedWarrant struct {
 // approvedWarrant looks up the decision in the envelope sealed in the signer's copy of the
 // log, checks its approval again, and returns the warrant to sign. Since the decision, the
 // approval may have been withdrawn or may have expired.
-func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {
-	if sealed == nil {
+func (s *Signer) approvedWarrant(ctx context.Context, envelope *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {
+	if envelope == nil {
 		return nil, refusal(bus.KindInvalid, "decision missing")
 	}
 	// Parsing is enough here. The decision counts only if the log has it, and the ledger verified its
 	// signature when it read the entry.
-	decision, err := attest.ParseApprovedDecision(sealed.Payload)
+	decision, err := attest.ParseApprovedDecision(envelope.Payload)
 	if err != nil {
 		return nil, err
 	}
-	statement := sealed.Digest()
+	statement := envelope.Digest()
 	isPublished := func(v ledger.View) bool {
 		_, found := v.ApprovedDecision(statement)
 		return found
@@ -119,8 +119,8 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 	// that the log can account for the device's signature count. The signer trusts the
 	// log's report of a signature only if it has promised this decision itself, because the
 	// statement key of any earlier policy can write such a report.
-	own, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
-	if own.Statement == d.Statement {
+	ownPromise, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
+	if ownPromise.Statement == d.Statement {
 		w.signed = d.Signed || s.cache.has(w.order().cacheKey())
 	}
 	var err error

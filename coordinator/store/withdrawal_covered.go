@@ -41,8 +41,8 @@ func scanCovered(row pgx.CollectableRow) (covered, error) {
 func (r *reservation) coveredFiles(ctx context.Context, tx pgx.Tx) ([]covered, error) {
 	c := nameColumns(r.wanted)
 	// Usually no file is withdrawn, which a cheaper query can establish.
-	var some bool
-	if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM withdrawn_files WHERE sha256 = ANY($1))`, c.sha256s).Scan(&some); err != nil || !some {
+	var anyWithdrawn bool
+	if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM withdrawn_files WHERE sha256 = ANY($1))`, c.sha256s).Scan(&anyWithdrawn); err != nil || !anyWithdrawn {
 		return nil, err
 	}
 	rows, err := tx.Query(ctx, `
@@ -70,17 +70,17 @@ func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) 
 	if err != nil || len(problems) == 0 {
 		return closed, err
 	}
-	var left []coordinator.Undecided
+	var remaining []coordinator.Undecided
 	var ended transitions
 	for _, u := range closed {
 		if p, blocked := problems[u.Release]; blocked {
 			// The problem is permanent, so its transition does not use the time.
 			ended = append(ended, move{release: u.Release, Transition: p.transition(0)})
 		} else {
-			left = append(left, u)
+			remaining = append(remaining, u)
 		}
 	}
-	return left, ended.apply(ctx, tx)
+	return remaining, ended.apply(ctx, tx)
 }
 
 // problem returns the permanent problem that c causes for its release.

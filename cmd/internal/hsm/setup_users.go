@@ -137,14 +137,14 @@ func (s *survey) provision(ctx context.Context) error {
 			passphrases[kind] = list[0]
 		}
 	}
-	held, err := ceremony.Hold(ctx, ceremony.Device{
+	session, err := ceremony.Hold(ctx, ceremony.Device{
 		URL: s.Settings.NetHSM.URL, Trust: s.trust, Namespace: s.Wanted.Namespace, User: s.Wanted.Operator, Tag: s.Wanted.Tag, Step: s.step,
 		Unlock: fixedPassphrase(passphrases[Unlock]), Administrator: fixedPassphrase(passphrases[Admin]), NamespaceAdmin: fixedPassphrase(passphrases[namespaceAdminKind]), Operator: fixedPassphrase(operator),
 	})
 	if err != nil {
 		return err
 	}
-	held.Close()
+	session.Close()
 	s.isProvisioned = true
 	return s.recordDeviceID(ctx) // creating a key later ends with a backup, which includes this ID
 }

@@ -131,12 +131,12 @@ func (d *Device) applyNewestPassphrases(ctx context.Context) error {
 	}
 	newest := d.vault.Generations[0]
 	if user := d.Wanted.NamespaceAdmin; user != administrator {
-		inside, err := d.NamespaceAdmin(ctx)
+		namespaceAdmin, err := d.NamespaceAdmin(ctx)
 		if err != nil {
 			return err
 		}
 		delete(d.accepted, user) // if the response is lost, either passphrase may be valid
-		if err := inside.SetUserPassphrase(ctx, user, newest[NamespaceAdmin]); err != nil {
+		if err := namespaceAdmin.SetUserPassphrase(ctx, user, newest[NamespaceAdmin]); err != nil {
 			return err
 		}
 	}
@@ -153,11 +153,11 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 	if err != nil {
 		return err
 	}
-	list, next := append(v.all(kind), d.exposure.Former[kind]...), v.Generations[0][kind]
+	candidates, next := append(v.all(kind), d.exposure.Former[kind]...), v.Generations[0][kind]
 	if kind == Backup {
-		list = slices.Insert(list, 1, "") // the device may have none
+		candidates = slices.Insert(candidates, 1, "") // the device may have none
 	}
-	_, err = tryEach(ctx, list, nethsm.ErrWrongPassphrase, func(current string) error { return set(ctx, current, next) })
+	_, err = tryEach(ctx, candidates, nethsm.ErrWrongPassphrase, func(current string) error { return set(ctx, current, next) })
 	if !errors.Is(err, nethsm.ErrWrongPassphrase) {
 		return err
 	}
