@@ -19,9 +19,10 @@ import (
 // decision about the approval is in the log. state is the file's hash state. A repeated
 // call that succeeds returns the same signature.
 //
-// Before it signs, the signer stores a promise: a record on disk of the decision that its
-// signature over these bytes names. If it has promised an earlier decision, the signature
-// and the statement that reports it name that one, unless a restore of the log has lost it.
+// Each signature names one decision. Before it signs, the signer stores a promise: a record
+// on disk of which decision that is for these bytes. If it has already promised an earlier
+// decision, the signature and the statement that reports it name that one, unless a restore
+// of the log has lost it.
 func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) bus.SignReply {
 	w, err := s.approvedWarrant(ctx, decision, state)
 	if err != nil {
@@ -46,6 +47,7 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 	if err != nil {
 		return s.refuseApproved(ctx, refusal(bus.KindInternal, "%w", err))
 	}
+	// Spare the ledger from verifying the report's signature when it reads it in the log.
 	s.ledger.Own(translog.OwnLeaf(report, s.key.VerifierKey))
 	s.logger.InfoContext(ctx, "signed by approval", approval, decisionAttr, slog.String("subject", w.named.Approval.Subject()), slog.String("certificate", d.Certificate))
 	return bus.SignReply{Signatures: signatures, Made: report, Certificate: w.certificate.encoded()}
@@ -61,7 +63,7 @@ type approvedWarrant struct {
 	state       attest.State
 }
 
-// approvedWarrant looks up the decision in the envelope sealed in the signer's copy of the
+// approvedWarrant looks up the decision that envelope holds in the signer's copy of the
 // log, checks its approval again, and returns the warrant to sign. Since the decision, the
 // approval may have been withdrawn or may have expired.
 func (s *Signer) approvedWarrant(ctx context.Context, envelope *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {

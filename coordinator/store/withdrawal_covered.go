@@ -101,7 +101,8 @@ func suspendJobs(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 // UnpublishedWithdrawal reports whether signing must wait, because the published log may
 // lack an entry that the signer has to know: an admin's withdrawal of files, the lifting of
 // a withdrawal, a rollback, a revocation, or an item that was lost in a restore. It looks
-// for such entries from the oldest unpublished leaf on.
+// for such entries from the oldest unpublished leaf on. OFFSET 0 keeps the planner from
+// flattening its subquery.
 //
 // Publishers' withdrawals do not count, because one publisher could otherwise block all
 // signing with a steady stream of them.

@@ -95,6 +95,7 @@ func (x *Index) defaultRoot() (string, error) {
 	if x.format.SignerReadsPackages {
 		return filepath.Dir(indexDir), nil
 	}
+	// An old version of the hook script keeps a pacman database in ROOT/.NAME/XXXXXXXX.
 	if inCopyOfOldHook(x.path) {
 		return filepath.Join(indexDir, "..", ".."), nil
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// hasUser reports whether the survey, the comparison of the NetHSM with the signer's
-// settings, considers user to exist.
+// hasUser reports whether the survey considers user to exist. A survey compares the NetHSM
+// with the signer's settings, and plans the changes.
 func (s *survey) hasUser(user string) bool { return slices.Contains(s.users, user) }
 
 // assumeMissing makes the rest of the survey treat user as missing.
@@ -137,6 +137,7 @@ func (s *survey) provision(ctx context.Context) error {
 			passphrases[kind] = list[0]
 		}
 	}
+	// The setup ceremony does the work on the device.
 	session, err := ceremony.Hold(ctx, ceremony.Device{
 		URL: s.Settings.NetHSM.URL, Trust: s.trust, Namespace: s.Wanted.Namespace, User: s.Wanted.Operator, Tag: s.Wanted.Tag, Step: s.step,
 		Unlock: fixedPassphrase(passphrases[Unlock]), Administrator: fixedPassphrase(passphrases[Admin]), NamespaceAdmin: fixedPassphrase(passphrases[namespaceAdminKind]), Operator: fixedPassphrase(operator),

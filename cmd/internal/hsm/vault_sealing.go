@@ -84,10 +84,10 @@ func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 	return s.createVault(content, holders)
 }
 
-// compareSealedPassphrases plans to give the device the newest sealed passphrases if they
-// are about to be sealed, or if an administrator has logged in with another passphrase. It
-// also plans to delete the passphrase files that sealing makes obsolete, and reports an
-// interrupted [Device.Rotate].
+// compareSealedPassphrases plans to give the device the newest sealed passphrases,
+// Generations[0]. It does so if an existing device's passphrases are about to be sealed, or
+// if an administrator has logged in with another passphrase. It also plans to delete the
+// passphrase files that sealing makes obsolete, and reports an interrupted [Device.Rotate].
 func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 	if !s.sealsNow && !s.isSealed() {
 		return nil
@@ -153,6 +153,7 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 	if err != nil {
 		return err
 	}
+	// Try the sealed passphrases, and those from plain files that were since replaced.
 	candidates, next := append(v.all(kind), d.exposure.Former[kind]...), v.Generations[0][kind]
 	if kind == Backup {
 		candidates = slices.Insert(candidates, 1, "") // the device may have none

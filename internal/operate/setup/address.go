@@ -105,7 +105,8 @@ type move struct {
 	// formerHosts lists the hosts that count as the installation's address in a setting,
 	// where "" stands for all interfaces. The first is the address that init has stored.
 	// The list also has the host in the coordinator's settings, to recognize the address of
-	// an interrupted move. These settings are therefore written before the other settings.
+	// an interrupted move. The coordinator's settings are therefore written before the
+	// other settings.
 	formerHosts     []string
 	listeners       []string // new listen addresses, whose ports must be free
 	formerWebSocket string
@@ -310,9 +311,9 @@ func (m *move) usesBus(f *settingsFile) bool {
 	return u.Hostname() == loopback && slices.Contains(m.formerHosts, "") || m.isFormerHost(f, "nats.url", u.Hostname())
 }
 
-// moveListener replaces the host in the HOST:PORT setting name with to, and returns the
-// port. If the setting does not name the installation's address, it changes nothing and
-// returns "".
+// moveListener changes the setting called name, which has the form HOST:PORT, to the host
+// to, and returns the port. If the setting does not name the installation's address, it
+// changes nothing and returns "".
 func (m *move) moveListener(f *settingsFile, name, to string) string {
 	from, port, err := net.SplitHostPort(f.get(name))
 	if err != nil || !m.isFormerHost(f, name, from) {
@@ -333,8 +334,8 @@ func mayOverlap(a, b string) bool {
 	return a == b || isNameOrWildcard(a) || isNameOrWildcard(b)
 }
 
-// moveURL replaces the host in the URL setting name with the new address, if that host is a
-// former address. It keeps an https URL with a host name.
+// moveURL changes the host of the URL in the setting called name to the new address, if
+// that host is a former address. It keeps an https URL with a host name.
 func (m *move) moveURL(f *settingsFile, name string) {
 	u, err := url.Parse(f.get(name))
 	if err != nil || u.Host == "" || !m.isFormerHost(f, name, u.Hostname()) {
@@ -402,6 +403,7 @@ func (m *move) updateAnswers() error {
 		return err
 	}
 	f.set("address", m.Address)
+	// Only [Installer.MoveBus] changes this value.
 	f.set("bus", m.Answers.Bus)
 	return m.addFile(f)
 }

@@ -74,4 +74,5 @@ func readExactly(r io.Reader, n int) ([]byte, error) {
 	return data, nil
 }
 
+// damaged returns an error about a corrupt stream of the compression format method.
 func damaged(method, what string) error { return fmt.Errorf("%s: %s", method, what) }
