@@ -156,6 +156,7 @@ const reloadDelay = time.Second
 
 // busParties tracks the policy for whose parties the bus has been set up.
 type busParties struct {
+	// onPolicy is [Config].OnPolicy, and may be nil.
 	onPolicy func(context.Context, *policy.Version) error
 	first    uint64 // the serial that the bus was started with
 

@@ -125,7 +125,8 @@ func (x *losses) add(at int64, lost attest.Lost) {
 }
 
 // Recall makes the follower enforce losses that the caller knows of from another source, as
-// if the last entry had reported them. It does not affect any fact.
+// if the last entry had reported them. They do not count as logged, and appear in no
+// [Fact].
 func (f *Follower) Recall(lost attest.Lost) { f.state.losses.add(f.Size()-1, lost) }
 
 // Lacks returns the items of lost that are missing from the log: it has neither reported

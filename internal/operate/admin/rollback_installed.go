@@ -67,10 +67,10 @@ func (x *indexRollback) hintDowngrades() {
 	}
 }
 
-// findUsersArchitectures returns the architectures whose users may need to downgrade. It
-// leaves out AnyArchitecture, which stands for all other machines, if the program was built
-// only for specific architectures, and the other machines could get just a keyring or data
-// package.
+// findUsersArchitectures returns the architectures whose users may need to downgrade. In
+// the result, AnyArchitecture stands for all other machines. It is left out if the program
+// was built only for specific architectures, because the other machines could then install
+// only a keyring or data package.
 func (x *indexRollback) findUsersArchitectures() []string {
 	var architectures []string
 	for _, c := range x.sortedOffers() {
@@ -156,9 +156,10 @@ func (x *indexRollback) mayBeInstalled(f offer.File) bool {
 	return host == nil || slices.Contains(host.Served, f) || host.Evidence[f.SHA256] && slices.Contains(x.plan.Bad, f)
 }
 
-// findDowngrades returns NAME=VERSION for each package that the machines of an architecture must downgrade.
-// That includes a keyring package: it keeps its newer keys, and would otherwise miss the keys of a later
-// release whose version is below the bad version.
+// findDowngrades returns NAME=VERSION for each package that the machines of an architecture
+// must downgrade. That includes a keyring package. It keeps its newer keys when it is
+// downgraded. Without the downgrade, it would not be upgraded by a later release whose
+// version is below the bad version, and would miss that release's keys.
 func (x *indexRollback) findDowngrades(stuck []offer.Change, architecture string) []string {
 	var versions []string
 	for _, c := range stuck {
