@@ -128,7 +128,7 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 // the wait, because the policy may have changed in the meantime.
 func (c *Client) prepareForUsers(ctx context.Context, results []WaitResult) {
 	newestTrust := sync.OnceValues(func() (*NewestTrust, error) { return c.NewestTrust(ctx) })
-	proven := map[attest.Digest][]byte{} // several targets may name one release
+	withProof := map[attest.Digest][]byte{} // several targets may name one release
 	for i := range results {
 		r := &results[i]
 		if r.Report == nil || r.Err != nil {
@@ -144,10 +144,10 @@ func (c *Client) prepareForUsers(ctx context.Context, results []WaitResult) {
 			continue // Only evidence of an ended policy can need a proof.
 		}
 		release := r.Report.Release
-		if proven[release] == nil {
-			proven[release], r.Err = newest.AddProof(ctx, r.Release.Title(), r.bundle)
+		if withProof[release] == nil {
+			withProof[release], r.Err = newest.AddProof(ctx, r.Release.Title(), r.bundle)
 		}
-		r.bundle = proven[release]
+		r.bundle = withProof[release]
 	}
 }
 

@@ -90,19 +90,19 @@ func (k *hsmKey) requestSignature(ctx context.Context, message []byte) ([]byte, 
 	if attempt := k.client.config.Attempt; attempt != nil {
 		r.beforeSend = func() error { return attempt(k.id) }
 	}
-	a, err := k.client.do(ctx, r)
+	response, err := k.client.do(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	made, err := decodeResponse[struct {
+	decoded, err := decodeResponse[struct {
 		Signature string `json:"signature"`
-	}](a)
+	}](response)
 	if err != nil {
 		return nil, err
 	}
 	// The device's base64 may set unused bits, which a strict decoder would refuse. A lenient decoder is safe here,
 	// because the caller verifies the signature.
-	signature, err := base64.StdEncoding.DecodeString(made.Signature)
+	signature, err := base64.StdEncoding.DecodeString(decoded.Signature)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the answer is not base64", key.ErrWrongSignature)
 	}
