@@ -62,8 +62,8 @@ If it is interrupted, run it again, and it continues.`,
 	return cmd
 }
 
-// installationDir returns named, the directory that the user gave, unless it is empty. Then
-// it returns the directory of the configuration file if reprosign init created an
+// installationDir returns named, the directory that the user gave, if it is not empty. The
+// default is the directory of the configuration file, if reprosign init created an
 // installation there, outside /etc/reprosign. Otherwise it returns "", which selects the
 // default place.
 func (a *app) installationDir(named string) string {

@@ -58,8 +58,9 @@ func releasesOf(batch []coordinator.Incoming) []attest.Digest {
 	return slices.Compact(ids)
 }
 
-// lockBallots locks releases, and reads each release with all statements about it. The result is current as of
-// the time of the lock. It has no entry for an unknown release. lockBallots also returns the database's time.
+// lockBallots locks the releases in ids, and returns a [ballot] for each: the release with
+// all statements about it, as of the time of the lock. The result has no entry for an
+// unknown release. lockBallots also returns the database's time.
 func lockBallots(ctx context.Context, tx pgx.Tx, ids []attest.Digest) (map[attest.Digest]*ballot, time.Time, error) {
 	var now time.Time
 	ballots := make(map[attest.Digest]*ballot, len(ids))
@@ -133,8 +134,8 @@ func newIngestWrites(now time.Time) *ingestWrites {
 	return &ingestWrites{now: now, lists: map[attest.Digest]artifactList{}, due: map[attest.Digest]time.Time{}}
 }
 
-// addStatement decides the disposition of a statement, and collects the rows to write for it. k is nil if the
-// release is unknown.
+// addStatement decides the disposition of the statement in, and collects the rows to write
+// for it. k is the ballot of its release, or nil if the release is unknown.
 func (w *ingestWrites) addStatement(k *ballot, in coordinator.Incoming) coordinator.Disposition {
 	if k == nil {
 		return coordinator.UnknownRelease

@@ -32,9 +32,9 @@ const followedAtOnce = 128
 // WaitOptions say what [Client.Wait] waits for.
 type WaitOptions struct {
 	Until string // the state to wait for: agreed, logged or signed
-	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. A bundle
-	// with rpm signatures in the short form, which older verifiers reject, has these only
-	// in a second file, RELEASE.rpm-evidence.json. The directory is created if needed.
+	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. Older
+	// verifiers reject rpm signatures in the short form, so such signatures go only into a
+	// second file, RELEASE.rpm-evidence.json. The directory is created if needed.
 	EvidenceDir string
 	// Directories holds the directories that the user has named as targets
 	// ([Targets].Directories). If EvidenceDir or OutDir is one of them, the verified files
@@ -277,8 +277,8 @@ func (r WaitResult) saveEvidence(dir string) error {
 }
 
 // saveEvidenceFile writes f to root. It keeps an existing file that equals f, or that only
-// adds a proof to f. It replaces a file that differs from f only in its proof, and does not
-// overwrite any other file.
+// adds a proof to f (see [Client.prepareForUsers]). It replaces a file that differs from f
+// only in its proof, and does not overwrite any other file.
 func saveEvidenceFile(root *os.Root, f export.File) error {
 	old, err := root.ReadFile(f.Name)
 	if err == nil && (bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data)) {

@@ -5,9 +5,10 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// RecallPolicies adds the policies from the ledger (the signer's copy of the log) in
-// directory to trust, a chain that ends with the policy that the operator has pinned. It
-// does nothing if there is no ledger. Like [ReadFacts], it is only for reports.
+// RecallPolicies reads the policies from the ledger (the signer's copy of the log) in
+// directory, and adds them to trust, a chain that ends with the policy that the operator
+// has pinned. It does nothing if there is no ledger. Use it only for reports, because
+// [ReadFacts] does not verify the ledger.
 func RecallPolicies(directory string, trust *policy.Chain) error {
 	begun, err := Begun(directory)
 	if err != nil {

@@ -70,9 +70,9 @@ func (s *sampler) read(name string, content io.Reader) ([]byte, error) {
 	return start, nil
 }
 
-// compareContents reads both archives a second time to compare the contents of the members
-// in rewritten. The first pass keeps no content, because it does not know yet which members
-// differ.
+// compareContents reads both archives a second time to compare the members in rewritten,
+// whose content differs. The first pass keeps no content, because it does not know yet
+// which members differ.
 func (d *Difference) compareContents(ctx context.Context, file, reference *io.SectionReader, rewritten []pair) error {
 	if len(rewritten) == 0 {
 		return nil

@@ -21,8 +21,8 @@ var (
 	urlAddress = regexp.MustCompile(`^([a-zA-Z][a-zA-Z0-9+.-]*://)([^/]*@)?([^/@]*)(/.*)$`)
 	sshAddress = regexp.MustCompile(`^()([^/:]*@)?([^/@:]+:)([^:].*)$`)
 	validHost  = regexp.MustCompile(`^([^:]*|\[[^\]]*\])(:\d+)?$`)
-	// credentials matches a URL in a text from "://" on. Its two groups capture all but the
-	// user, the password and the query.
+	// credentials matches a URL in a text, starting at "://". Its two groups capture
+	// everything except the user, the password and the query.
 	credentials = regexp.MustCompile(`(://)(?:[^/\s]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?`)
 )
 
