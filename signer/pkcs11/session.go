@@ -154,29 +154,29 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	}
 	// The guard takes the number of tries left. A token reports only whether it has counted
 	// a wrong PIN, so 1 stands for none counted, and 0 for some.
-	left := 1
+	triesLeft := 1
 	if s.token.Flags&ckfUserPINCountLow != 0 {
-		left = 0
+		triesLeft = 0
 	}
-	try, err := guard.Begin(ctx, secret, left)
+	try, err := guard.Begin(ctx, secret, triesLeft)
 	if err != nil {
 		return guardError(err)
 	}
 	// Closing the device does not cancel the login: with an unknown outcome, the guard
 	// could withhold the PIN until a person intervenes.
 	_, err = s.call(context.WithoutCancel(ctx), "logging in", cryptoki.Request{Call: cryptoki.Login, User: user, Data: secret})
-	withheld := try.End(outcome(err))
+	withheldErr := try.End(outcome(err))
 	switch e, ok := errors.AsType[*moduleError](err); {
-	case withheld == nil && hasCode(err, ckrUserAlreadyLoggedIn):
+	case withheldErr == nil && hasCode(err, ckrUserAlreadyLoggedIn):
 		return nil
-	case withheld == nil:
+	case withheldErr == nil:
 		return err
 	case hasCode(err, ckrPINLocked, ckrPINExpired):
-		return fmt.Errorf("%w; %w", err, withheld)
+		return fmt.Errorf("%w; %w", err, withheldErr)
 	case ok:
-		return guardError(fmt.Errorf("token %q answered %s: %w", s.token.Label, e.name, withheld))
+		return guardError(fmt.Errorf("token %q answered %s: %w", s.token.Label, e.name, withheldErr))
 	default:
-		return guardError(withheld)
+		return guardError(withheldErr)
 	}
 }
 

@@ -130,8 +130,8 @@ func (c caller) runAptConfig(ctx context.Context, scratch installcheck.Scratch, 
 // machine's.
 func (c caller) mayChangeDirectories() bool {
 	isAboutFiles := func(option string) bool {
-		tree, _, _ := strings.Cut(strings.ToLower(option), "=")
-		return option == "-c" || tree == "rootdir" || tree == "dir" || strings.HasPrefix(tree, "dir::")
+		name, _, _ := strings.Cut(strings.ToLower(option), "=")
+		return option == "-c" || name == "rootdir" || name == "dir" || strings.HasPrefix(name, "dir::")
 	}
 	return slices.ContainsFunc(c.options(), isAboutFiles)
 }

@@ -120,8 +120,8 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 	}
 	// Read source=() and the list for this architecture, such as source_x86_64=(). Each has
 	// its own lists of checksums, in the same order.
-	for _, end := range []string{"", "_" + architecture} {
-		for i, entry := range values["source"+end] {
+	for _, suffix := range []string{"", "_" + architecture} {
+		for i, entry := range values["source"+suffix] {
 			if entry == "" {
 				continue
 			}
@@ -133,7 +133,7 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 				return srcInfo{}, fmt.Errorf("source %.200q: %w", entry, err)
 			}
 			for algorithm := range checksums {
-				if sums := values[algorithm+"sums"+end]; i < len(sums) && sums[i] != "SKIP" {
+				if sums := values[algorithm+"sums"+suffix]; i < len(sums) && sums[i] != "SKIP" {
 					source.sums[algorithm] = strings.ToLower(sums[i])
 				}
 			}
