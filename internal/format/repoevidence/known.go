@@ -91,7 +91,8 @@ func (k *Known) learnWithdrawal(notice Withdrawal, chain *policy.Chain) {
 	}
 }
 
-// openWithdrawal verifies a withdrawal with each key that its author has had.
+// openWithdrawal verifies a withdrawal, and reports whether any key that its author has had
+// in chain signed it.
 func openWithdrawal(e *attest.Envelope, chain *policy.Chain) (attest.Withdrawal, bool) {
 	claimed, err := attest.ParseWithdrawal(e.Payload)
 	if err != nil {

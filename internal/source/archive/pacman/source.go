@@ -35,8 +35,9 @@ type srcInfo struct {
 type source struct {
 	name string // of the file
 	url  string // empty for a file that comes with the PKGBUILD
-	// git is true if url is a Git repository. name is then the name of an optional bundle
-	// of it. Without that file, the recipe lists commit IDs that rebuilders download.
+	// git is true if url is a Git repository. name is then the file name of an optional Git
+	// bundle of that repository. Without that file, the recipe lists commit IDs that
+	// rebuilders download.
 	git  bool
 	sums map[string]string // checksums in hex, by algorithm, such as sha256; may be empty
 
@@ -55,8 +56,8 @@ const (
 	gitBundle = ".git.bundle"
 )
 
-// checksums are the algorithms that the planner verifies. makepkg verifies its other
-// algorithms too.
+// checksums are the algorithms that this package verifies when it plans a build. makepkg
+// also verifies the other algorithms that it supports.
 var checksums = map[string]func() hash.Hash{
 	"sha224": sha256.New224, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New,
 	"b2": func() hash.Hash {

@@ -36,7 +36,7 @@ func Sesame(t *testing.T) (*Repository, archive.Config) {
 	return r, archive.Config{Archives: []policy.Archive{r.Archive}, Keyring: r.KeyringFile(), Cache: t.TempDir(), Packaging: dir}
 }
 
-// SrcInfo returns the .SRCINFO of sesame, with more lines.
+// SrcInfo returns the .SRCINFO of sesame, with lines added to its pkgbase section.
 func SrcInfo(lines ...string) string {
 	return "pkgbase = sesame\n\tpkgver = 2.0\n\tpkgrel = 1\n\tepoch = 1\n\tarch = x86_64\n\t" + strings.Join(lines, "\n\t") + "\n\npkgname = sesame\n"
 }
