@@ -165,7 +165,8 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	// Closing the device does not cancel the login: with an unknown outcome, the guard
 	// could withhold the PIN until a person intervenes.
 	_, err = s.call(context.WithoutCancel(ctx), "logging in", cryptoki.Request{Call: cryptoki.Login, User: user, Data: secret})
-	// End returns an error if the guard withholds the PIN from now on.
+	// End returns an error if the guard withholds the PIN from now on, or cannot update its
+	// record.
 	withheldErr := try.End(outcome(err))
 	switch e, ok := errors.AsType[*moduleError](err); {
 	case withheldErr == nil && hasCode(err, ckrUserAlreadyLoggedIn):
