@@ -70,11 +70,11 @@ func besideFile(file, path string) string {
 // the current directory is a checkout that many people can change, and it must not be able
 // to override the trust file.
 func ResolvePaths(file string, settings any) {
-	all := reflect.ValueOf(settings).Elem()
-	for _, data := range findTagged(all, "", "data") {
+	root := reflect.ValueOf(settings).Elem()
+	for _, data := range findTagged(root, "", "data") {
 		data.SetString(DataPath(file, data.String()))
 	}
-	inputs := findTagged(all, "", "input")
+	inputs := findTagged(root, "", "input")
 	preferBeside := slices.ContainsFunc(inputs, func(input reflect.Value) bool { return isOnlyBeside(file, input.String()) })
 	for _, input := range inputs {
 		if preferBeside || !osfile.NameExists(input.String()) {

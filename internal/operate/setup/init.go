@@ -148,15 +148,15 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 // and the flags given. Until a signing key or the policy exists, flags may correct the
 // answers about a signer's device and key, because no file depends on them yet. It saves
 // such corrections unless dryRun is set. Other contradicting flags are an error.
-func (i Installer) resume(ctx context.Context, place Place, earlier, given Answers, dryRun bool) (a Answers, err error) {
-	if !earlier.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: earlier}).hasKey() {
-		return earlier, earlier.checkFlags(given)
+func (i Installer) resume(ctx context.Context, place Place, stored, given Answers, dryRun bool) (a Answers, err error) {
+	if !stored.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: stored}).hasKey() {
+		return stored, stored.checkFlags(given)
 	}
-	a, err = i.applyCorrections(ctx, place, earlier, given)
+	a, err = i.applyCorrections(ctx, place, stored, given)
 	if err != nil {
 		return a, err
 	}
-	if a == earlier || dryRun {
+	if a == stored || dryRun {
 		return a, nil
 	}
 	return a, a.save(place.Public(AnswersFile))
@@ -164,8 +164,8 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 
 // applyCorrections returns earlier, updated with the answers about the device and the key
 // in given.
-func (i Installer) applyCorrections(ctx context.Context, place Place, earlier, given Answers) (a Answers, err error) {
-	a = earlier
+func (i Installer) applyCorrections(ctx context.Context, place Place, stored, given Answers) (a Answers, err error) {
+	a = stored
 	a.UserID = cmp.Or(given.UserID, a.UserID)
 	a.KeyType = cmp.Or(given.KeyType, a.KeyType)
 	a.Imported = a.Imported || given.Imported

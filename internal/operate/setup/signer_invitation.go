@@ -114,8 +114,8 @@ func (x *signerSecrets) check() error {
 
 // inviteSigner adds the secrets of the signer at p to the invitation to, for an additional
 // signer.
-func inviteSigner(_ context.Context, _ Installer, p Place, to *Invitation) (err error) {
-	to.Signer, err = p.readSignerSecrets(false)
+func inviteSigner(_ context.Context, _ Installer, p Place, invitation *Invitation) (err error) {
+	invitation.Signer, err = p.readSignerSecrets(false)
 	return err
 }
 
@@ -137,9 +137,9 @@ func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
 	if err := x.readKeys(s.Uses()); err != nil {
 		return nil, err
 	}
-	for _, it := range p.signerItems(s.State) {
-		if move || !it.onlyMoved {
-			if err := x.readItem(s, it); err != nil {
+	for _, item := range p.signerItems(s.State) {
+		if move || !item.onlyMoved {
+			if err := x.readItem(s, item); err != nil {
 				return nil, err
 			}
 		}
@@ -167,19 +167,19 @@ func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
 // passphrase and the link key (the signer's setting link_key), and only if the settings
 // name them. These two are read from the path in the settings, unless that is a systemd
 // credential.
-func (x *signerSecrets) readItem(s *Signer, it signerItem) error {
+func (x *signerSecrets) readItem(s *Signer, item signerItem) error {
 	switch {
-	case it.name == passphraseItem && s.OperatorPassphrase() == "": // the device needs none
-		x.Items[it.name] = []byte{}
+	case item.name == passphraseItem && s.OperatorPassphrase() == "": // the device needs none
+		x.Items[item.name] = []byte{}
 		return nil
-	case it.name == passphraseItem:
-		it.path = s.OperatorPassphrase()
-	case it.name != linkKeyItem || s.LinkKey == "":
-		return osfile.IgnoreMissing(x.Items.read(it.name, it.path))
+	case item.name == passphraseItem:
+		item.path = s.OperatorPassphrase()
+	case item.name != linkKeyItem || s.LinkKey == "":
+		return osfile.IgnoreMissing(x.Items.read(item.name, item.path))
 	case !strings.HasPrefix(s.LinkKey, "credential:"):
-		it.path = s.LinkKey
+		item.path = s.LinkKey
 	}
-	return failure.Advise(x.Items.read(it.name, it.path),
+	return failure.Advise(x.Items.read(item.name, item.path),
 		"run this as the user who installed the signer; decrypt an encrypted credential first (docs/operate/signer-host.md)")
 }
 
