@@ -52,9 +52,10 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declar
 			return nil, err
 		}
 	}
-	// The list of packages of a build environment must be uploaded for any back-end.
+	// The build needs uploads if its back-end is one of backendsNeedingUploads. With any
+	// back-end, it also does if the list of packages of its build environment has no URL.
 	if len(files) == 0 && !slices.Contains(backendsNeedingUploads, r.Recipe.Backend) && !slices.ContainsFunc(withoutURL, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
-		return nil, nil // the back-end gets them elsewhere, as Go modules from a proxy
+		return nil, nil // the back-end gets its sources elsewhere, such as Go modules from a proxy
 	}
 	for _, s := range withoutURL {
 		if f := (bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}); !slices.Contains(files, f) {

@@ -30,7 +30,9 @@ var ErrNoArchives = errors.New("has no package archives in the policy")
 
 // ArchiveOptions say how package archives are read. See [archive.Config].
 type ArchiveOptions struct {
-	Cache              string // required as soon as an archive is read
+	Cache string // directory for downloads; required as soon as an archive is read
+	// Keyring is a file with the archives' certificates. Packaging is a directory or URL
+	// with the build scripts that an archive lacks, such as PKGBUILDs. Both may be empty.
 	Keyring, Packaging string
 	Trust              string // the path of the trust file, if there is one
 }

@@ -59,6 +59,7 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if err := i.chooseAccess(ctx, &in, o.Seal, o.PIN); err != nil {
 		return in, out, err
 	}
+	// Add Debian's services for snapshots and .buildinfo files to its archives.
 	if _, err := in.Services.addTo(in.Archives, keyrings); err != nil {
 		return in, out, err
 	}
@@ -76,7 +77,9 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	case !in.System() || o.DryRun:
 	case in.OwnBus():
 		err = i.Start(ctx, in.Units())
-	default: // nothing can be ready before the hosts of the bus have joined
+	// The bus runs on other hosts, and no service can be ready before they have joined. So
+	// start the services without waiting.
+	default:
 		err = i.launch(ctx, in.Units())
 	}
 	return in, out, err
@@ -144,10 +147,11 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 	return nil
 }
 
-// resume returns the answers for a repeated run of init, from the stored answers earlier
-// and the flags given. Until a signing key or the policy exists, flags may correct the
-// answers about a signer's device and key, because no file depends on them yet. It saves
-// such corrections unless dryRun is set. Other contradicting flags are an error.
+// resume returns the answers for a repeated run of init, from the stored answers and from
+// given, the answers in this run's flags. Until a signing key or the policy exists, flags
+// may correct the answers about a signer's device and key, because no file depends on them
+// yet. It saves such corrections unless dryRun is set. Other contradicting flags are an
+// error.
 func (i Installer) resume(ctx context.Context, place Place, stored, given Answers, dryRun bool) (a Answers, err error) {
 	if !stored.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: stored}).hasKey() {
 		return stored, stored.checkFlags(given)
@@ -162,8 +166,8 @@ func (i Installer) resume(ctx context.Context, place Place, stored, given Answer
 	return a, a.save(place.Public(AnswersFile))
 }
 
-// applyCorrections returns earlier, updated with the answers about the device and the key
-// in given.
+// applyCorrections returns stored, updated with the answers about the device and the key in
+// given.
 func (i Installer) applyCorrections(ctx context.Context, place Place, stored, given Answers) (a Answers, err error) {
 	a = stored
 	a.UserID = cmp.Or(given.UserID, a.UserID)

@@ -112,8 +112,8 @@ func (x *signerSecrets) check() error {
 	return nil
 }
 
-// inviteSigner adds the secrets of the signer at p to the invitation to, for an additional
-// signer.
+// inviteSigner adds the secrets of the signer at p to invitation, which is for an
+// additional signer.
 func inviteSigner(_ context.Context, _ Installer, p Place, invitation *Invitation) (err error) {
 	invitation.Signer, err = p.readSignerSecrets(false)
 	return err
@@ -150,8 +150,9 @@ func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
 	return x, err
 }
 
-// readKeys adds the keys in uses and their certificates to x, together with any joined
-// certificate files in the same directories.
+// readKeys adds the keys in uses and their certificates to x. From the certificates'
+// directories it also adds the joined files, each of which holds a primary key with all its
+// subkeys.
 func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
 	for n, k := range slices.Concat(uses.OpenPGP, uses.SecureBoot) {
 		name := filepath.Base(k.File)
@@ -164,9 +165,9 @@ func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
 }
 
 // readItem reads an item's file into x.Items. A missing file is an error only for the
-// passphrase and the link key (the signer's setting link_key), and only if the settings
-// name them. These two are read from the path in the settings, unless that is a systemd
-// credential.
+// passphrase and the link key (which signs attestations for repro-threshold), and only if
+// the settings name them. These two are read from the path in the settings, unless that is
+// a systemd credential.
 func (x *signerSecrets) readItem(s *Signer, item signerItem) error {
 	switch {
 	case item.name == passphraseItem && s.OperatorPassphrase() == "": // the device needs none
