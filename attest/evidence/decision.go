@@ -101,18 +101,18 @@ func (v *verifier) checkVerdict() (string, error) {
 // log key of the release's policy: the log's origin may have changed since, but its tree is
 // continuous.
 func (v *verifier) checkEarlierDecisions() (string, error) {
-	var older strings.Builder
+	var olderNotes strings.Builder
 	for i, s := range v.bundle.Earlier {
 		if s.Envelope == nil {
 			return "", malformed("the envelope does not contain a decision")
 		}
-		claimed, err := attest.ParseDecision(s.Envelope.Payload)
+		unverified, err := attest.ParseDecision(s.Envelope.Payload)
 		if err != nil {
 			return "", err
 		}
 		p := v.policyCase.Policy
-		if older, known := v.chain.ByDigest(claimed.Policy); known {
-			p = older
+		if ownPolicy, known := v.chain.ByDigest(unverified.Policy); known {
+			p = ownPolicy
 		}
 		d, proof, err := s.Open(p.SignerKey, v.policyCase.Policy.Log.Key)
 		if err != nil {
@@ -128,7 +128,7 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 			return "", malformed("earlier decision at entry %d is out of order or listed twice", proof.Index)
 		}
 		if p.Serial < v.pinned.Serial {
-			fmt.Fprintf(&older, "; entry %d was decided under policy %d, older than the pinned policy %d", proof.Index, p.Serial, v.pinned.Serial)
+			fmt.Fprintf(&olderNotes, "; entry %d was decided under policy %d, older than the pinned policy %d", proof.Index, p.Serial, v.pinned.Serial)
 		}
 		v.report.Insecure = v.report.Insecure || p.Insecure
 		v.earlier = append(v.earlier, decided{Decision: d, digest: s.Envelope.Digest(), index: proof.Index, origin: p.Log.Origin})
@@ -137,7 +137,7 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 		return "none needed", nil
 	}
 	v.report.decidedBefore = v.filesDecidedBefore()
-	return fmt.Sprintf("%d in the log, before this one%s", len(v.earlier), older.String()), nil
+	return fmt.Sprintf("%d in the log, before this one%s", len(v.earlier), olderNotes.String()), nil
 }
 
 // filesDecidedBefore returns the short names of the release's files whose digests one of

@@ -96,7 +96,7 @@ func (c *Client) listedVersions(ctx context.Context, wanted attest.Request, proj
 		return nil, err
 	}
 	versions := map[listedVersion][]bus.FileDecision{}
-	isOwn := map[string]bool{} // by source
+	belongsToProject := map[string]bool{} // by source
 	isProject := func(source string, origin attest.GitSource) bool {
 		if wanted.Source != "" {
 			return source == wanted.Source
@@ -118,11 +118,11 @@ func (c *Client) listedVersions(ctx context.Context, wanted attest.Request, proj
 		}
 		v := listedVersion{q.Source, q.Version, q.Architecture}
 		versions[v] = append(versions[v], d)
-		isOwn[q.Source] = isOwn[q.Source] || isProject(q.Source, origin)
+		belongsToProject[q.Source] = belongsToProject[q.Source] || isProject(q.Source, origin)
 	}
-	maps.DeleteFunc(versions, func(v listedVersion, _ []bus.FileDecision) bool { return !isOwn[v.source] })
+	maps.DeleteFunc(versions, func(v listedVersion, _ []bus.FileDecision) bool { return !belongsToProject[v.source] })
 	if len(versions) == 0 {
-		return nil, nothingListed(cmp.Or(wanted.Source, project.Name()), wanted.Suite, slices.Sorted(maps.Keys(isOwn)))
+		return nil, nothingListed(cmp.Or(wanted.Source, project.Name()), wanted.Suite, slices.Sorted(maps.Keys(belongsToProject)))
 	}
 	return versions, nil
 }

@@ -112,10 +112,10 @@ func (p Approver) beginFile(ctx context.Context, a *Approval, path string) (*Res
 	}
 	defer f.Close()
 	return p.approve(ctx, a, "", func() ([]string, error) {
-		own, _, err := f.hash(ctx, a.Name, lookalike.CheckStrictly, p.Progress)
-		a.Size = own.Size
-		a.SHA256 = own.SHA256
-		a.SHA512 = own.SHA512
+		hashed, _, err := f.hash(ctx, a.Name, lookalike.CheckStrictly, p.Progress)
+		a.Size = hashed.Size
+		a.SHA256 = hashed.SHA256
+		a.SHA512 = hashed.SHA512
 		return a.describeFile(path), err
 	})
 }
@@ -179,11 +179,11 @@ func (a *Approval) reviewTag(ctx context.Context, repository *gitsource.Local, r
 		return nil, err
 	}
 	if revision != "" {
-		switch own, _, err := repository.Commit(ctx, revision); {
+		switch resolved, _, err := repository.Commit(ctx, revision); {
 		case err != nil:
 			return nil, err
-		case own != commit:
-			return nil, a.refusal(fmt.Errorf("it names the commit %s, but %s is %s here", commit, revision, own))
+		case resolved != commit:
+			return nil, a.refusal(fmt.Errorf("it names the commit %s, but %s is %s here", commit, revision, resolved))
 		}
 	}
 	return a.describeTag(commit, subject), nil

@@ -82,14 +82,14 @@ const maxURLs = 8
 
 // readSources parses a Sources list. It skips entries whose names are unsafe to use as
 // paths or arguments.
-func readSources(r io.Reader, of *list) ([]*source, error) {
+func readSources(r io.Reader, from *list) ([]*source, error) {
 	var all []*source
 	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {
 		if p.IrregularSource() != "" {
 			return nil
 		}
 		all = append(all, &source{
-			list: of, name: p.Get("Package"), version: p.Get("Version"), directory: path.Clean(p.Get("Directory")), checksums: p.Get("Checksums-Sha256"),
+			list: from, name: p.Get("Package"), version: p.Get("Version"), directory: path.Clean(p.Get("Directory")), checksums: p.Get("Checksums-Sha256"),
 			extraSourceOnly: p.Get("Extra-Source-Only") == "yes", installer: strings.Contains(p.Get("Package-List"), " udeb "),
 			binaries: p.Get("Binary"), needs: needsOf(p.Get),
 		})
@@ -136,11 +136,11 @@ func (n *needs) asPackage(source string, packages archive.Packages, architecture
 			return nil, fmt.Errorf("source %s: %w", source, err)
 		}
 		var words []string
-		for _, some := range relations {
+		for _, alts := range relations {
 			if f.to == &b.depends {
-				some = some.preferred()
+				alts = alts.preferred()
 			}
-			words = append(words, some.String())
+			words = append(words, alts.String())
 		}
 		*f.to = strings.Join(words, ", ")
 	}

@@ -92,11 +92,11 @@ func (l *loop) condition(s step) string {
 	if len(s.blocks) == len(l.plans) {
 		return ""
 	}
-	has := map[*plan]bool{}
+	hasStep := map[*plan]bool{}
 	for _, p := range l.plans {
-		has[p] = s.blocks[p] != nil
+		hasStep[p] = s.blocks[p] != nil
 	}
-	key, cases := keyFor(has)
+	key, cases := keyFor(hasStep)
 	maps.DeleteFunc(cases, func(_ string, has bool) bool { return !has })
 	return "case $" + string(key) + " in " + strings.Join(slices.Sorted(maps.Keys(cases)), " | ") + ")"
 }
