@@ -18,7 +18,7 @@ import (
 const (
 	// smallIndex is the number of entries up to which the machine gets the evidence of all packages.
 	smallIndex = 256
-	// maxUpcoming bounds the packages of a larger index.
+	// maxUpcoming limits the packages of a larger index whose evidence is downloaded.
 	maxUpcoming = 4096
 )
 
@@ -62,8 +62,8 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	return nil
 }
 
-// obtainEvidenceInAdvance is like [repository.obtainEvidence], but does not verify evidence
-// again if [receipts], a cache of earlier results, shows that it has verified.
+// obtainEvidenceInAdvance is like [repository.obtainEvidence], but skips the verification
+// of evidence that has passed before, according to the cache [receipts].
 func (x *source) obtainEvidenceInAdvance(ctx context.Context, files []attest.Digest) map[attest.Digest]error {
 	earlier := x.readReceipts()
 	verified := map[attest.Digest]attest.Digest{}
@@ -83,7 +83,9 @@ func (x *source) obtainEvidenceInAdvance(ctx context.Context, files []attest.Dig
 	return failures
 }
 
-// mustHaveEvidence reports whether an honest repository serves evidence for an entry.
+// mustHaveEvidence reports whether an honest repository serves evidence for an entry: the
+// policy requires it for all packages of the index, and the admins have not exempted this
+// one.
 func (x *source) mustHaveEvidence(e repoindex.Entry) bool {
 	_, err := x.exemptionOf(e)
 	return x.rules.Rule == attest.IndexAll && err != nil

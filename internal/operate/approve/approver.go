@@ -25,8 +25,8 @@ type Approver struct {
 	Dir  string   // where the repository of a tag is looked for
 
 	// Policy determines who may approve. Only [Approver.Begin] requires it. Newest is true
-	// if Policy is known to be the newest policy. Otherwise it is only a warning if Policy
-	// does not provide for such an approval, and the signer decides.
+	// if Policy is known to be the newest policy. If it is false and Policy does not allow
+	// such an approval, the user only gets a warning, and the signer decides.
 	Policy *policy.Version
 	Newest bool
 

@@ -32,10 +32,11 @@ type source struct {
 // String returns name and version.
 func (s *source) String() string { return s.name + " " + s.version }
 
-// replacedBy returns a newer package that has replaced a package of the given build and
-// kind of s, or nil. build is the source's version, with the suffix of a binary-only
-// rebuild such as +b1. listed holds the packages of all versions of the source in one
-// index.
+// replacedBy returns a newer package that has replaced one of the packages of s, or nil. It
+// considers only the packages of the given kind (architecture-dependent, independent or
+// both) from the given build. build is the source's version, with the suffix of a
+// binary-only rebuild such as +b1. listed holds the packages of all versions of the source
+// in one index.
 //
 // A build can be replaced in part: an archive keeps an old library or kernel that is still
 // in use, and replaces the other packages.
@@ -114,7 +115,7 @@ func needsOf(get func(field string) string) needs {
 
 // asPackage returns a dummy package whose dependencies and conflicts are those for building
 // the given kind of packages from the source. Debian's builders install build dependencies
-// the same way.
+// the same way. source is the source's name and version, for messages.
 func (n *needs) asPackage(source string, packages archive.Packages, architecture string) (*binary, error) {
 	depends := []string{n.depends}
 	conflicts := []string{n.conflicts}
