@@ -35,34 +35,34 @@ const (
 //
 // If v is not empty, it is a signed fault report to publish. The agent reports the first
 // fault, that it gives up, and, within maxReports, a change of the cause or finding.
-func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (v bus.EncodedVote, again time.Duration) {
+func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (v bus.EncodedVote, pause time.Duration) {
 	log := a.Log.With(slog.Any("release", j.id))
 	t, err := a.Spool.tries(j.id)
 	if err != nil {
 		log.ErrorContext(ctx, "reading the record of earlier attempts failed", slog.Any("reason", err))
 	}
-	again = retry.Backoff(a.Retry, longestRetry, min(t.Failed, 10))
-	next := time.Now().Add(again)
+	pause = retry.Backoff(a.Retry, longestRetry, min(t.Failed, 10))
+	next := time.Now().Add(pause)
 	t.Failed = t.Failed + 1
 	t.Running = false
 	t.Next = attest.At(next)
 	t.Took += int64(report.Finished.Sub(report.Started))
 	if !next.Before(buildDeadline(j.opening)) || time.Duration(t.Took) >= a.Timeout {
-		again, t.Next = 0, 0
+		pause, t.Next = 0, 0
 	}
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	a.metrics.faults.WithLabelValues(string(cause)).Inc()
 	log.WarnContext(ctx, "build not completed", slog.String("reason", describeCause(cause)), slog.Any("cause", cause),
-		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", again))
+		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", pause))
 
-	if t.Reports == 0 || again == 0 || t.Reports < maxReports && (cause != t.Cause || a.hasNewFinding(j, report)) {
+	if t.Reports == 0 || pause == 0 || t.Reports < maxReports && (cause != t.Cause || a.hasNewFinding(j, report)) {
 		t.Reports, t.Cause = t.Reports+1, cause
 		v = a.signFaultReport(ctx, j, report, t.Next)
 	}
 	if err := a.Spool.putTries(j.id, t); err != nil {
 		log.ErrorContext(ctx, "storing the record of attempts failed, it is lost at the next restart", slog.Any("reason", err))
 	}
-	return v, again
+	return v, pause
 }
 
 // describeCause returns a phrase for cause to use in messages. A failed download gets its

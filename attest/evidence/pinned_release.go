@@ -47,8 +47,8 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 	c.Policy = v.backdated(rules, *suite)
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
 		key, err := v.own.RebuilderKey(vote.Rebuilder)
-		now, rulesErr := rules.RebuilderKey(vote.Rebuilder)
-		return err != nil || rulesErr != nil || !sameKey(key, now) || !counts(key)
+		keyInRules, rulesErr := rules.RebuilderKey(vote.Rebuilder)
+		return err != nil || rulesErr != nil || !sameKey(key, keyInRules) || !counts(key)
 	})
 	if err := checkAgreed(policy.Evaluate(c, v.decided.Decided), v.decided.Set); err != nil {
 		return err
@@ -81,8 +81,8 @@ func (v *verifier) operators() []string {
 		_, stolen := v.stolenAt(key, v.decided.index)
 		return stolen
 	})
-	left := policy.Evaluate(c, v.decided.Decided).Agree
-	return slices.DeleteFunc(agree, func(operator string) bool { return !slices.Contains(left, operator) })
+	stillAgree := policy.Evaluate(c, v.decided.Decided).Agree
+	return slices.DeleteFunc(agree, func(operator string) bool { return !slices.Contains(stillAgree, operator) })
 }
 
 // checkAgreed returns an error unless v is an agreement on set. It words most errors
@@ -104,23 +104,23 @@ func checkAgreed(v policy.Verdict, set attest.Digest) error {
 // release's own policy. Its settle time, the wait for further votes, is zero, because the
 // release has already waited for the rebuilders that were invited then.
 func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
-	then := &policy.Version{Policy: *rules, Digest: v.own.Digest}
-	then.Serial = v.own.Serial
-	then.Issued = v.own.Issued
-	then.Expires = v.own.Expires
+	p := &policy.Version{Policy: *rules, Digest: v.own.Digest}
+	p.Serial = v.own.Serial
+	p.Issued = v.own.Issued
+	p.Expires = v.own.Expires
 	suite.Deadline = v.suite.Deadline
 	suite.Retries = v.suite.Retries
 	suite.Settle = 0
-	then.Suites, then.Rebuilders = []policy.Suite{suite}, slices.Clone(rules.Rebuilders)
-	for i := range then.Rebuilders {
-		r := &then.Rebuilders[i]
+	p.Suites, p.Rebuilders = []policy.Suite{suite}, slices.Clone(rules.Rebuilders)
+	for i := range p.Rebuilders {
+		r := &p.Rebuilders[i]
 		if own, err := v.own.Rebuilder(r.Key.Name()); err == nil {
 			// Use the earlier end, because the admins may have retired a key by moving the
 			// end of its validity back.
 			r.ValidFrom, r.ValidUntil = own.ValidFrom, min(own.ValidUntil, r.ValidUntil)
 		}
 	}
-	return then
+	return p
 }
 
 // witnessTimes returns the times at which witnesses saw the opening and the decision.

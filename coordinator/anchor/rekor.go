@@ -169,15 +169,15 @@ func (s *server) prove(ctx context.Context, decision *attest.Envelope, signerKey
 // proofOf extracts the unverified inclusion proof from the body of an addResponse, which
 // must be about leaf.
 func proofOf(body, leaf []byte) (translog.Proof, error) {
-	var a addResponse
-	if err := json.Unmarshal(body, &a); err != nil {
+	var resp addResponse
+	if err := json.Unmarshal(body, &resp); err != nil {
 		return translog.Proof{}, fmt.Errorf("%w: reading its entry: %w", errUntrusted, err)
 	}
-	if !bytes.Equal(a.Body, leaf) {
+	if !bytes.Equal(resp.Body, leaf) {
 		return translog.Proof{}, fmt.Errorf("%w: it is for another entry than the one that was sent", errUntrusted)
 	}
-	proof := translog.Proof{Index: a.Index, Checkpoint: []byte(a.InclusionProof.Checkpoint.Envelope)}
-	for _, h := range a.InclusionProof.Hashes {
+	proof := translog.Proof{Index: resp.Index, Checkpoint: []byte(resp.InclusionProof.Checkpoint.Envelope)}
+	for _, h := range resp.InclusionProof.Hashes {
 		if len(h) != tlog.HashSize {
 			return translog.Proof{}, fmt.Errorf("%w: hash of %d bytes in its inclusion proof", errUntrusted, len(h))
 		}
@@ -265,19 +265,19 @@ func (s *server) do(ctx context.Context, method, url string, body []byte, limit 
 	if body != nil {
 		q.Header.Set("Content-Type", "application/json")
 	}
-	a, err := s.http.Do(q)
+	resp, err := s.http.Do(q)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnavailable, err)
 	}
-	defer a.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(a.Body, int64(limit)+1))
+	defer resp.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnavailable, err)
 	}
 	if len(data) > limit {
 		return nil, fmt.Errorf("%w: more than %d bytes", errUntrusted, limit)
 	}
-	return &response{a.StatusCode, a.Header, data}, nil
+	return &response{resp.StatusCode, resp.Header, data}, nil
 }
 
 // refusal returns the error for an unsuccessful response: errUnavailable if a retry may
@@ -317,11 +317,11 @@ func statementKey(decision *attest.Envelope, leaf []byte) (attest.VerifierKey, e
 	if err != nil {
 		return attest.VerifierKey{}, err
 	}
-	made, err := translog.Leaf(decision, key)
+	expected, err := translog.Leaf(decision, key)
 	if err != nil {
 		return attest.VerifierKey{}, err
 	}
-	if !bytes.Equal(made, leaf) {
+	if !bytes.Equal(expected, leaf) {
 		return attest.VerifierKey{}, errors.New("log leaf belongs to another decision")
 	}
 	return key, nil

@@ -161,9 +161,9 @@ func (s *stream) add(events []event, caughtUp bool) {
 	}
 	s.recent = slices.Concat(s.recent, events)
 	s.last = events[len(events)-1].Sequence
-	if more := len(s.recent) - maxRecent; more > 0 {
-		s.since = s.recent[more-1].Sequence
-		s.recent = s.recent[more:]
+	if excess := len(s.recent) - maxRecent; excess > 0 {
+		s.since = s.recent[excess-1].Sequence
+		s.recent = s.recent[excess:]
 	}
 }
 
