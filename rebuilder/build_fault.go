@@ -19,22 +19,23 @@ const DefaultRetry = time.Minute
 
 const (
 	longestRetry = 30 * time.Minute
-	// maxReports limits an agent's fault reports about one release, apart from the report
-	// that it gives up. A coordinator accepts 15 reports from all agents of a rebuilder
-	// together, plus a vote.
+	// maxReports limits an agent's fault reports about one release, not counting the final
+	// report with which it gives up. A coordinator accepts 15 reports from all agents of a
+	// rebuilder together, plus a vote.
 	maxReports = 3
 )
 
 // scheduleRetry records that a fault of this machine prevented a build, and returns how
-// long to wait before the agent tries the build again. The pause doubles with each fault,
-// up to longestRetry. It is zero if the agent gives up, as it does when the next try would
-// start too close to the release's deadline.
+// long to wait before the agent (the rebuilder's process) tries the build again. The pause
+// doubles with each fault, up to longestRetry. It is zero if the agent gives up, as it does
+// when the next try would start too close to the release's deadline.
 //
 // A malicious source can fake a fault in order to be built forever. So the agent also gives
 // up once all tries together have taken as long as one build may take.
 //
 // If v is not empty, it is a signed fault report to publish. The agent reports the first
-// fault, that it gives up, and, within maxReports, a change of the cause or finding.
+// fault, and reports when it gives up. Up to maxReports, it also reports a fault whose
+// cause or finding has changed.
 func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (v bus.EncodedVote, pause time.Duration) {
 	log := a.Log.With(slog.Any("release", j.id))
 	t, err := a.Spool.tries(j.id)
@@ -112,6 +113,7 @@ func (a *Agent) signFaultReport(ctx context.Context, j *job, report backend.Repo
 }
 
 // The faults that are reported when a stop or crash of the rebuilder interrupts a build.
+// The first text of each is the remedy for the operator.
 var (
 	errDrained = backend.Fault(attest.CauseRestart, "nothing, or give builds more time when the rebuilder stops (drain)",
 		errors.New("the rebuilder is stopping and its drain time is over"))

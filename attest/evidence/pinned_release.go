@@ -21,8 +21,8 @@ func (v *verifier) loggedDecision() loggedDecision {
 // checkUnder implements [decidedCase]: it checks the decision about a release again under
 // rules, which may be a newer policy than v.own, the release's own policy. rules must
 // permit the artifacts, the keys that sign Git tags and the certificates. The votes must
-// still agree on the decided files without the keys that counts rejects, such as stolen
-// keys.
+// still agree on the decided files if only the keys for which counts returns true are
+// counted. That excludes stolen keys, for example.
 func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	suite, err := rules.Suite(v.suite.Name)
 	if err != nil {
@@ -31,8 +31,8 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 	if err := suite.CheckRelease(v.policyCase.Request.Source, v.bundle.Artifacts); err != nil {
 		return err
 	}
-	// The evidence shows only that some tag key of the own policy signed the tag, so rules
-	// must accept all of these keys.
+	// The evidence shows only that one of the tag keys of v.own signed the Git tag, so
+	// rules must accept all of these keys.
 	if rule := suite.TagRule(v.policyCase.Request.Source); rule != nil && !rule.HasAll(v.suite.TagKeys(v.policyCase.Request.Source)) {
 		return errors.New("its tag may lack a signature by the keys that are now required")
 	}
@@ -99,10 +99,10 @@ func checkAgreed(v policy.Verdict, set attest.Digest) error {
 	return nil
 }
 
-// backdated returns a policy for evaluating the release again. It has the keys and rules of
-// rules, with suite as its only suite, but the digest, serial and time limits of the
-// release's own policy. Its settle time, the wait for further votes, is zero, because the
-// release has already waited for the rebuilders that were invited then.
+// backdated returns a policy for evaluating the release again. It is a copy of rules with
+// suite as its only suite, but with the digest, serial and time limits of the release's own
+// policy. Its settle time, the wait for further votes, is zero, because the release has
+// already waited for the rebuilders that were invited then.
 func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
 	p := &policy.Version{Policy: *rules, Digest: v.own.Digest}
 	p.Serial = v.own.Serial

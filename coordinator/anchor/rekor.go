@@ -60,6 +60,8 @@ type server struct {
 	key   attest.VerifierKey
 }
 
+// newServer returns a client for the server at the URL base. tiles is the URL from which
+// the log is read; if it is empty, the log is read from the same server.
 func newServer(base, tiles string, key attest.VerifierKey) (*server, error) {
 	write, err := checkURL(base)
 	if err != nil {

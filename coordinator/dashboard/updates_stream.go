@@ -208,8 +208,9 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 	if len(events) > 0 {
 		since = max(since, events[len(events)-1].Sequence)
 	}
-	// The database has no more updates, so continue at the buffer's start at the earliest.
-	// The numbers before it may belong to deleted updates.
+	// The database has no more updates, so continue from the last one that was read or from
+	// the buffer's start, whichever is later. The numbers in between may belong to deleted
+	// updates.
 	return events, since, err
 }
 
@@ -285,7 +286,7 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 	return nil
 }
 
-// sendEvents writes the body of a stream: the updates that match f, and keep-alive
+// sendEvents writes the body of a stream: the updates that match sub, and keep-alive
 // messages.
 func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, sub subscription) {
 	connection := http.NewResponseController(w)
