@@ -13,7 +13,7 @@ import (
 // have waited for at least the duration longer: their number, and the one that has waited
 // longest. It does not cover builds, which may take long, or releases whose signing is
 // being retried, which [Writer.Unsignable] reports.
-func (w *Writer) Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error) {
+func (w *Writer) Waits(ctx context.Context, minWait time.Duration) ([]health.Wait, error) {
 	// The CTE lists every waiting item with its step. The main query keeps the oldest item
 	// of each step, and looks up the name and reason if that item is a release.
 	rows, err := w.pool.Query(ctx, `
@@ -38,7 +38,7 @@ func (w *Writer) Waits(ctx context.Context, longer time.Duration) ([]health.Wait
 		SELECT w.kind, w.step, w.count, COALESCE(w.name, r.source || ' ' || r.version), COALESCE(w.reason, r.reason), now() - w.since
 		  FROM (SELECT DISTINCT ON (kind, step) *, count(*) OVER (PARTITION BY kind, step)
 		          FROM waiting WHERE since <= now() - $1::interval ORDER BY kind, step, since) w
-		  LEFT JOIN LATERAL (SELECT source, version, reason FROM public_face.releases WHERE id = w.release LIMIT 1) r ON true`, longer)
+		  LEFT JOIN LATERAL (SELECT source, version, reason FROM public_face.releases WHERE id = w.release LIMIT 1) r ON true`, minWait)
 	waits, err := collect(rows, err, pgx.RowToStructByPos[health.Wait])
 	return waits, wrap("looking for long waits", err)
 }

@@ -220,7 +220,7 @@ func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []R
 	stolen, err := r.stolenAmong(ctx, doubts)
 	for i := range rows {
 		release, state := fields(&rows[i])
-		if _, is := stolen[release]; is {
+		if _, isStolen := stolen[release]; isStolen {
 			*state = State(coordinator.Stolen)
 		}
 	}
@@ -253,9 +253,9 @@ func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.
 func (r *Reader) countStolen(ctx context.Context, counts map[string]map[coordinator.State]int) error {
 	stolen, err := r.allStolen(ctx)
 	for _, s := range stolen {
-		if of := counts[s.suite]; of[s.stored] > 0 { // its state may have changed since the count
-			of[s.stored]--
-			of[coordinator.Stolen]++
+		if byState := counts[s.suite]; byState[s.stored] > 0 { // its state may have changed since the count
+			byState[s.stored]--
+			byState[coordinator.Stolen]++
 		}
 	}
 	return err

@@ -84,10 +84,10 @@ func (s site) checkpoint(ctx context.Context, p *policy.Version) ([]byte, error)
 
 // openUnder parses the checkpoint signed. It verifies that p's log has signed it, and that
 // enough of p's witnesses, if p has any, have cosigned it.
-func openUnder(p *policy.Version, signed []byte) (translog.Checkpoint, error) {
-	c, err := translog.OpenCheckpoint(signed, p.Log.Key)
+func openUnder(p *policy.Version, note []byte) (translog.Checkpoint, error) {
+	c, err := translog.OpenCheckpoint(note, p.Log.Key)
 	if err == nil && !p.Witnesses.IsZero() {
-		_, _, err = translog.WitnessesOf(p.Witnesses).Time(signed)
+		_, _, err = translog.WitnessesOf(p.Witnesses).Time(note)
 	}
 	return c, err
 }

@@ -113,10 +113,10 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 // policy or a trust file. bus is the URL of the bus, and is empty unless the file is an
 // invitation.
 func readOfferedPolicies(o JoinOptions) (offered *policy.Chain, bus string, err error) {
-	i, _, err := o.readInvitation()
+	invitation, _, err := o.readInvitation()
 	if err == nil {
-		offered, err = policy.Pin(i.Policy)
-		return offered, i.Bus, err
+		offered, err = policy.Pin(invitation.Policy)
+		return offered, invitation.Bus, err
 	}
 	if !errors.Is(err, errNoInvitation) {
 		return nil, "", err
@@ -355,7 +355,7 @@ func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chai
 	for _, key := range endedLogs(append(offered.Since(0), pinned)) {
 		f.removeFromList("logs", key.String())
 	}
-	pin, err := encodePolicy(w.trusted.Envelope)
+	encodedPolicy, err := encodePolicy(w.trusted.Envelope)
 	if f.err != nil {
 		err = f.err
 	}
@@ -363,7 +363,7 @@ func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chai
 		changed, err = rewrite(f.content())
 	}
 	if err == nil {
-		_, err = rewrite(fileContent{Path: w.witnessFile(policyFile), Data: pin, Mode: public})
+		_, err = rewrite(fileContent{Path: w.witnessFile(policyFile), Data: encodedPolicy, Mode: public})
 	}
 	return changed, err
 }
