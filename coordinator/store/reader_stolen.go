@@ -16,8 +16,8 @@ import (
 )
 
 // doubtfulFile is a file of a release whose decision needed a key that the policy now
-// declares stolen. Another logged release confirms the file if it has the same bytes and
-// needed no stolen key.
+// declares stolen. Another logged release confirms the file if that release has the same
+// bytes and needed no stolen key.
 type doubtfulFile struct {
 	theft.File // ConfirmedIn lists the suites of all confirming releases
 
@@ -28,6 +28,7 @@ type doubtfulFile struct {
 }
 
 // doubtfulFiles returns the files of the releases in causes, each with its confirmations.
+// causes maps each release to the stolen key that it needed.
 func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest.Digest]*theft.Cause) ([]doubtfulFile, error) {
 	if len(causes) == 0 {
 		return nil, nil
@@ -281,9 +282,9 @@ func (r *Reader) confirmingRelease(ctx context.Context, release, file attest.Dig
 	return release, err
 }
 
-// StolenFiles returns the files whose quorum needed a stolen key, and that no release of
-// their suite has confirmed. It returns a [bus.KindNotReady] error if the database does not
-// have the policy with the given serial yet.
+// StolenFiles returns the files on which too few operators agree without the stolen keys,
+// and that no release of their suite has confirmed. It returns a [bus.KindNotReady] error
+// if the database does not have the policy with the given serial yet.
 func (r *Reader) StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error) {
 	files, newest, err := r.allDoubtfulFiles(ctx)
 	if err != nil {

@@ -82,8 +82,8 @@ func (s site) checkpoint(ctx context.Context, p *policy.Version) ([]byte, error)
 	return signed, nil
 }
 
-// openUnder parses the checkpoint signed. It verifies that p's log has signed it, and that
-// enough of p's witnesses, if p has any, have cosigned it.
+// openUnder parses note, a signed checkpoint. It verifies that p's log has signed it, and
+// that enough of p's witnesses, if p has any, have cosigned it.
 func openUnder(p *policy.Version, note []byte) (translog.Checkpoint, error) {
 	c, err := translog.OpenCheckpoint(note, p.Log.Key)
 	if err == nil && !p.Witnesses.IsZero() {

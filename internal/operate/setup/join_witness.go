@@ -43,9 +43,9 @@ type witnessInstall struct {
 	trusted         *policy.Version
 }
 
-// witnessFile returns the path of the witness's file name. In the system's directory the
-// name gets a prefix, because a rebuilder or another installation there has files with the
-// same names.
+// witnessFile returns the path of the witness's file with the given name. In the system's
+// directory the name gets a prefix, because a rebuilder or another installation there has
+// files with the same names.
 func (p Place) witnessFile(name string) string {
 	if p.System() {
 		name = witnessName + "-" + name
@@ -55,6 +55,7 @@ func (p Place) witnessFile(name string) string {
 
 func (p Place) witnessKey() string { return p.Private(witnessName, "witness.pem") }
 
+// hasOnlyWitness reports whether p has a witness and no rebuilder.
 func (p Place) hasOnlyWitness() bool {
 	return osfile.NameExists(p.Public(witnessSettings)) && !osfile.NameExists(p.Private(rebuilderName, seedFile))
 }
@@ -87,7 +88,8 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 			return j, err
 		}
 	}
-	// For an installed witness, these flags replace its request to the admins.
+	// If the witness is already installed, --url, --address or --operator rewrites its
+	// request to the admins.
 	if len(j.Outcome.Missing) == 0 && o.URL+o.Address+o.Operator != "" {
 		request, err := w.request(ctx)
 		if err == nil {
@@ -340,9 +342,10 @@ func (w witnessInstall) verifyOffered(offered *policy.Chain) (pinned, newest *po
 }
 
 // applyPolicy does nothing if w.trusted is the pinned policy. Otherwise it adds the log key
-// of w.trusted to the witness's settings, and pins that policy. It returns the settings
-// file if that changed. The witness keeps its other log keys, because the policy may not be
-// in force yet. It drops only the keys of logs that a restore has ended.
+// of w.trusted to the witness's settings, and pins that policy. It returns the path of the
+// settings file if that changed. The witness keeps its other log keys, because the policy
+// may not be in force yet. It drops only the keys of logs that a restore from a backup has
+// ended.
 func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chain) (changed []string, err error) {
 	if w.trusted.Digest == pinned.Digest {
 		return nil, nil
