@@ -233,10 +233,10 @@ func (p *Rebuilder) addCharts(byDay map[string][]Answer, now time.Time) {
 				values[1]++ // count an equivocation as differing
 			}
 		}
-		median, slow := percentiles(took)
+		median, p95 := percentiles(took)
 		minutes := func(s policy.Seconds) int { return int((s.Duration() + time.Minute - 1) / time.Minute) }
 		p.Chart.Columns = append(p.Chart.Columns, ChartColumn{day, values})
-		p.Times.Columns = append(p.Times.Columns, ChartColumn{day, []int{minutes(median), minutes(slow) - minutes(median)}})
+		p.Times.Columns = append(p.Times.Columns, ChartColumn{day, []int{minutes(median), minutes(p95) - minutes(median)}})
 	}
 }
 

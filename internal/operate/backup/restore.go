@@ -216,8 +216,8 @@ func (r *restore) checkPlace(ctx context.Context, settings []string) error {
 	begun := !r.progress.Backup.IsZero()
 	r.keepsFiles = r.progress.KeepsFiles
 	onlyDatabase := r.replacesDatabase || r.Database != "" && (!begun || r.keepsFiles)
-	if here, err := setup.ReadExisting(in.Place); err == nil && here.RunsCoordinator() && onlyDatabase {
-		return r.checkSurvivor(ctx, here)
+	if existing, err := setup.ReadExisting(in.Place); err == nil && existing.RunsCoordinator() && onlyDatabase {
+		return r.checkSurvivor(ctx, existing)
 	}
 	switch {
 	case r.DryRun && !in.FromInit(): // any machine can test a backup
@@ -265,13 +265,13 @@ func (r *restore) readIdentities(place setup.Place) (string, error) {
 // verify reads the backup without storing it, and returns its settings files by their names.
 func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err error) {
 	r.Note("checking the backup")
-	device := hsmbackup.Copies{}
+	hsmBackups := hsmbackup.Copies{}
 	r.manifest, err = r.read(ctx, skipDump, func(e entry) (err error) {
 		switch e.area {
 		case settingsArea, unitsArea:
 			err = r.kept.add(e)
 		case deviceArea:
-			err = device.Add(e.path, e.content)
+			err = hsmBackups.Add(e.path, e.content)
 		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", errDamaged, err)
@@ -281,7 +281,7 @@ func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err erro
 	if err != nil {
 		return nil, err
 	}
-	if err := device.Check(); err != nil { // the rest of the backup is still useful as long as the HSM works
+	if err := hsmBackups.Check(); err != nil { // the rest of the backup is still useful as long as the HSM works
 		r.Warn("the HSM cannot be restored from this backup: %v; run reprosign hsm backup while the HSM works, or use an earlier backup", err)
 	}
 	return r.kept.settings(), nil
@@ -372,11 +372,11 @@ func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 	if err != nil {
 		return Restored{}, err
 	}
-	begun, err := readProgress(place)
+	earlier, err := readProgress(place)
 	if err != nil {
 		return Restored{}, err
 	}
-	if !begun.Backup.IsZero() && !begun.Unpacked {
+	if !earlier.Backup.IsZero() && !earlier.Unpacked {
 		return Restored{}, failure.Advise(failure.Usagef("%s contains only a part of a backup", place.Public("")), "run reprosign restore with that file again")
 	}
 	in, err := setup.ReadExisting(place)
@@ -388,7 +388,7 @@ func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 		return Restored{}, err
 	}
 	defer lock.Close()
-	result := Restored{Existing: in, Made: begun.Backup, Units: unitsToStart(in, begun)}
+	result := Restored{Existing: in, Made: earlier.Backup, Units: unitsToStart(in, earlier)}
 	if in.RunsCoordinator() {
 		err = o.beginNextLog(ctx, &result, o.Database)
 	} else {

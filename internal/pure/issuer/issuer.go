@@ -167,13 +167,13 @@ func issuersOfV3(body cryptobyte.String) ([]KeyID, error) {
 // readArea consumes one subpacket area from body: a big-endian length of lengthSize bytes,
 // followed by the subpackets.
 func readArea(body *cryptobyte.String, lengthSize int) ([]*packet.OpaqueSubpacket, error) {
-	var digits, area []byte
-	if !body.ReadBytes(&digits, lengthSize) {
+	var lengthBytes, area []byte
+	if !body.ReadBytes(&lengthBytes, lengthSize) {
 		return nil, errTruncated
 	}
 	length := 0
-	for _, digit := range digits {
-		length = length<<8 | int(digit)
+	for _, b := range lengthBytes {
+		length = length<<8 | int(b)
 	}
 	if !body.ReadBytes(&area, length) {
 		return nil, errTruncated

@@ -108,7 +108,7 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	}
 	staged := func(member string) string { return t.scratch(path.Join(".archive", wrap, path.Clean("/"+member))) }
 	inPlace, moves := t.archiveFiles(s, a.Get("files"), staged)
-	renamed := wrap != "" || moves != nil
+	needsStaging := wrap != "" || moves != nil
 	var b block
 	var members []string
 	for _, built := range programs {
@@ -118,12 +118,12 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 		}
 		b.add("install -D", built.path, staged(member))
 		members = append(members, member)
-		renamed = renamed || built.path != t.scratch(member)
+		needsStaging = needsStaging || built.path != t.scratch(member)
 	}
 	file := t.out(name + "." + format)
 	// If all files keep their paths, pack them from where they are. Otherwise, copy them
 	// into a staging directory first.
-	if !renamed && !slices.ContainsFunc(slices.Concat(inPlace, members), likeOption.MatchString) {
+	if !needsStaging && !slices.ContainsFunc(slices.Concat(inPlace, members), likeOption.MatchString) {
 		var direct block
 		direct.add(packCommand, file)
 		direct.extend(strings.Join(append(inPlace, `-C "$work"`), " "), members...)
