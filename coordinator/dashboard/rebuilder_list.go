@@ -15,7 +15,7 @@ import (
 const (
 	// rebuilderReleases is how many releases the page of a rebuilder looks at.
 	rebuilderReleases = 100
-	// rebuilderAnswers limits the lists Apart and Newest of that page.
+	// rebuilderAnswers limits the lists [Rebuilder].Apart and [Rebuilder].Newest.
 	rebuilderAnswers = 30
 )
 
@@ -93,7 +93,7 @@ type Answer struct {
 	Took         policy.Seconds `json:"tookSeconds,omitzero"`
 	Now          Doing          `json:"now,omitzero"`   // its activity, while the release waits for it
 	Cause        attest.Cause   `json:"cause,omitzero"` // of a fault of its machine or a failed download
-	Compared     bool           `json:"-"`              // its statement is public, so the page that compares the builds is too
+	Compared     bool           `json:"-"`              // its statement is public, and so is the page that compares the builds
 
 	ended bool // the release is no longer being built
 	alone bool // no other rebuilder built the same files

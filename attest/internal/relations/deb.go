@@ -17,7 +17,7 @@ const (
 	list                    // the value is a list of packages and their versions
 )
 
-// debFields lists the fields that the text includes, in their order in the text.
+// debFields lists the fields that [Deb.Text] includes, in its order.
 var debFields = [...]struct {
 	name   string
 	syntax syntax
@@ -137,9 +137,12 @@ func trimValue(value []byte) []byte {
 	return value
 }
 
-// appendList appends a list of packages in canonical form: "a (>=1) | b" becomes "a(>=
-// 1)|b". It keeps the blanks within names and versions. It also keeps the order, because
-// apt prefers what comes first.
+// appendList appends a list of packages in canonical form:
+//
+//	a (>=1) | b  becomes  a(>= 1)|b
+//
+// It keeps the blanks within names and versions. It also keeps the order, because apt
+// prefers what comes first.
 func appendList(text, value []byte) []byte {
 	for {
 		end := slices.IndexFunc(value, func(c byte) bool { return c == ',' || c == '|' || c == '(' })

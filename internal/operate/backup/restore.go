@@ -75,10 +75,10 @@ type Restored struct {
 	Follows string
 }
 
-// Restore recreates a machine at an empty place from the backup in file. If the coordinator
-// at that place has survived, only its database is restored: onto the server that
-// o.Database names, or in place of a private database (one that the coordinator runs
-// itself) that does not start.
+// Restore recreates a machine from the backup in file. The place (the directories of the
+// installation) must be empty. If the coordinator at that place has survived, only its
+// database is restored: onto the server that o.Database names, or in place of a private
+// database (one that the coordinator runs itself) that does not start.
 //
 // A backup may lack the log's newest entries. So except in a planned move, a restored
 // database ends the log and begins a next log with a new key, whose policy the admins must
@@ -119,7 +119,7 @@ type restore struct {
 
 	file       *os.File
 	identities []age.Identity
-	chunks     []attest.Digest // digests of the first pass, which later passes must match
+	chunks     []attest.Digest // digests of the archive's chunks on the first pass, which later passes must match
 	manifest   manifest
 	// kept holds the backup's settings, systemd drop-ins and executables, for checking.
 	kept     keptFiles
@@ -148,7 +148,9 @@ func (r *restore) check(ctx context.Context) error {
 	if err := r.findDamaged(ctx, place); err != nil {
 		return err
 	}
-	if r.progress.Backup.IsZero() && !r.DryRun && r.Database == "" && !r.replacesDatabase { // before a large file is read
+	// If no restore has begun and all files will be written, the place must be empty. Check
+	// that before a large file is read.
+	if r.progress.Backup.IsZero() && !r.DryRun && r.Database == "" && !r.replacesDatabase {
 		if err := checkEmpty(place); err != nil {
 			return err
 		}
@@ -201,8 +203,8 @@ func (r *restore) checkPolicies() (err error) {
 	}
 	r.result.Before = r.policies.Newest()
 	// Treat a move as an ordinary restore in two cases. A later policy shows that the move
-	// was abandoned and the old installation continued. And if a separate database is
-	// copied, no ticket stops other coordinators from continuing with the original.
+	// was abandoned and the old installation continued. And if a database on a separate
+	// server is copied, nothing stops other coordinators from continuing with the original.
 	if r.result.Before != own || r.Database != "" && !r.result.PrivateDatabase() {
 		r.result.Moved = false
 	}

@@ -14,6 +14,7 @@ const (
 	variantSuffix  = `{{with .Arm}}v{{.}}{{end}}{{with .Mips}}_{{.}}{{end}}{{if ne .Amd64 "v1"}}{{.Amd64}}{{end}}`
 )
 
+// archiveSettings lists the settings of a goreleaser archive that cause no warning.
 const archiveSettings = `id ids builds name_template format formats format_overrides files wrap_in_directory replacements
 	strip_binary_directory strip_parent_binary_folder builds_info allow_different_binary_count rlcp meta`
 
@@ -21,12 +22,12 @@ const archiveSettings = `id ids builds name_template format formats format_overr
 var archiveFormats = []string{"tar", "tar.gz", "tgz", "tar.xz", "txz", "tar.zst", "tzst", "zip"}
 
 // packCommand creates an archive. It leaves the order, times and owners of members to the
-// build file's setting normalize, which makes them reproducible. It must drop the host's
-// extended attributes itself, because normalize keeps them.
+// build file's "normalize" setting, which makes them reproducible. It must drop the host's
+// extended attributes itself, because normalizing keeps them.
 const packCommand = "bsdtar --no-xattrs -caf"
 
-// planArchives translates goreleaser's section archives into shell commands, and adds them
-// to p, the plan for one target platform. Without that section, goreleaser makes one
+// planArchives translates goreleaser's "archives" section into shell commands, and adds
+// them to p, the plan for one target platform. Without that section, goreleaser makes one
 // archive with default settings.
 func (t *translator) planArchives(p *plan) {
 	for _, a := range cmp.Or(t.config.Get("archives", "archive"), &node{}).Items() {
@@ -89,8 +90,8 @@ func (t *translator) planSingleFiles(p *plan, a *node, programs []program, forma
 	}
 }
 
-// planArchive packs programs and the files of a, an entry of the section archives, into one
-// archive.
+// planArchive packs programs and the files of a, an entry of the "archives" section, into
+// one archive.
 func (t *translator) planArchive(p *plan, a *node, programs []program, format string) {
 	s := p.scopeFor(a, programs[0])
 	name := s.archiveName(a)
