@@ -98,8 +98,8 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	if s.Kind == attest.Authenticode {
 		return v.openAuthenticode(s, a)
 	}
-	c := slices.IndexFunc(v.certificates, func(c certificate) bool { return c.Fingerprint() == s.Certificate })
-	if c < 0 {
+	i := slices.IndexFunc(v.certificates, func(c certificate) bool { return c.Fingerprint() == s.Certificate })
+	if i < 0 {
 		return signature{}, malformed("certificate %.40q is not in the bundle", s.Certificate)
 	}
 	parsed, err := openpgp.ParseSignature(s.Signature)
@@ -109,14 +109,14 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	if parsed.IssuerFingerprint != s.Certificate {
 		return signature{}, fmt.Errorf("%w: it is by %s, listed under %s", openpgp.ErrOtherKey, parsed.IssuerFingerprint, s.Certificate)
 	}
-	by := &v.certificates[c]
-	by.used = true
+	cert := &v.certificates[i]
+	cert.used = true
 	d := v.findNamedDecision(a, func(d *decided) bool { return d.isNamedBy(parsed, a) })
 	if d == nil {
 		return signature{}, fmt.Errorf("the signature's time and notations name no decision in this bundle about the artifact; it has the notations %v, and was created at %v",
 			parsed.Notations, attest.At(parsed.Created))
 	}
-	return signature{Signature: s, certificate: by.Certificate, holder: by.UserIDs()[0], created: d.Decided, reused: d != &v.decided}, nil
+	return signature{Signature: s, certificate: cert.Certificate, holder: cert.UserIDs()[0], created: d.Decided, reused: d != &v.decided}, nil
 }
 
 // isNamedBy reports whether s has exactly the creation time and OpenPGP notations that d
@@ -150,11 +150,11 @@ func (v *verifier) findNamedDecision(a attest.Artifact, matches func(*decided) b
 // checkSignatureFields checks that s names by as its issuer, was created at the time
 // decided, and has exactly the given notations. It does not verify the signature
 // cryptographically.
-func checkSignatureFields(s *openpgp.Signature, by *openpgp.Certificate, decided attest.Time, notations []openpgp.Notation) error {
-	if s.IssuerFingerprint != by.Fingerprint() {
+func checkSignatureFields(s *openpgp.Signature, cert *openpgp.Certificate, decidedAt attest.Time, notations []openpgp.Notation) error {
+	if s.IssuerFingerprint != cert.Fingerprint() {
 		return fmt.Errorf("%w: it is by %s", openpgp.ErrOtherKey, s.IssuerFingerprint)
 	}
-	if attest.At(s.Created) != decided || !slices.Equal(s.Notations, notations) {
+	if attest.At(s.Created) != decidedAt || !slices.Equal(s.Notations, notations) {
 		return fmt.Errorf("the signature's time and notations do not name this decision; it has the notations %v, and was created at %v", s.Notations, attest.At(s.Created))
 	}
 	return nil
@@ -163,7 +163,7 @@ func checkSignatureFields(s *openpgp.Signature, by *openpgp.Certificate, decided
 // checkDetached returns an error unless signature, binary or armored, equals packets, the
 // signatures in the evidence. It always fails if packets is nil, as it is in a report that
 // did not come from a verification. by names the signers in the error.
-func checkDetached(signature, packets []byte, by string) error {
+func checkDetached(signature, packets []byte, signers string) error {
 	if bytes.HasPrefix(signature, []byte("-----BEGIN")) {
 		var err error
 		if signature, err = openpgp.Dearmor(signature); err != nil {
@@ -171,7 +171,7 @@ func checkDetached(signature, packets []byte, by string) error {
 		}
 	}
 	if packets == nil || !bytes.Equal(signature, packets) {
-		return notVerified("detached signature", fmt.Errorf("it differs from the signature in the evidence, which is by %s", by))
+		return notVerified("detached signature", fmt.Errorf("it differs from the signature in the evidence, which is by %s", signers))
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 		return l, err
 	}
 	// Find the files that the admin named, and the withdrawals that cover them.
-	limit, named, err := scopeOfTarget(ctx, conn, t)
+	liftScope, named, err := scopeOfTarget(ctx, conn, t)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	}
 	l.isLimited = slices.ContainsFunc(l.effect.stillWithdrawn(), func(f affectedFile) bool { return !named.has(f.sha256) })
 	if l.isLimited && reason != "" { // newApproval refuses an empty reason
-		a.Reason = fmt.Sprintf(scopeFormat, reason, limit)
+		a.Reason = fmt.Sprintf(scopeFormat, reason, liftScope)
 	}
 	l.approval, err = newApproval(a)
 	return l, err
@@ -230,18 +230,18 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.V
 		l.withdrawals = append(l.withdrawals, found.Withdrawals[0])
 	}
 	c.Note("the reason that others signed: %s", a.Reason)
-	limit, err := scopeOf(a.Reason)
+	liftScope, err := scopeOf(a.Reason)
 	if err != nil {
 		return nil, err
 	}
-	l.isLimited = !limit.target.IsZero()
+	l.isLimited = !liftScope.target.IsZero()
 	covered, err := l.coveredFiles(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	named := covered
 	if l.isLimited {
-		if named, err = limit.files(ctx, conn); err != nil {
+		if named, err = liftScope.files(ctx, conn); err != nil {
 			return nil, err
 		}
 	}

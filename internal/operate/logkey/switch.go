@@ -149,18 +149,18 @@ func (s *change) report(kind Kind, format string, args ...any) {
 // pause sleeps between two polls. If deadline ends first, it returns an error that wraps
 // waiting, which describes the condition being waited for. The deadline interrupts only
 // these pauses, never a request in flight.
-func (s *change) pause(deadline context.Context, waiting error) error {
+func (s *change) pause(deadline context.Context, waitErr error) error {
 	const between = 3 * time.Second
 	if retry.Sleep(deadline, between) == nil {
 		return nil
 	}
 	if !errors.Is(deadline.Err(), context.DeadlineExceeded) {
-		return waiting
+		return waitErr
 	}
 	status := failure.Timeout
-	if errors.Is(waiting, monitor.ErrUnreachable) {
+	if errors.Is(waitErr, monitor.ErrUnreachable) {
 		status = failure.Unavailable
 	}
-	return failure.Advise(failure.Newf(status, "timeout after %v: %w", s.Timeout, waiting),
+	return failure.Advise(failure.Newf(status, "timeout after %v: %w", s.Timeout, waitErr),
 		"%s; run the command again to continue", s.progress)
 }
