@@ -147,9 +147,8 @@ func (v *verifier) findNamedDecision(a attest.Artifact, matches func(*decided) b
 	return nil
 }
 
-// checkSignatureFields checks that s names by as its issuer, was created at the time
-// decided, and has exactly the given notations. It does not verify the signature
-// cryptographically.
+// checkSignatureFields checks that s names cert as its issuer, was created at decidedAt,
+// and has exactly the given notations. It does not verify the signature cryptographically.
 func checkSignatureFields(s *openpgp.Signature, cert *openpgp.Certificate, decidedAt attest.Time, notations []openpgp.Notation) error {
 	if s.IssuerFingerprint != cert.Fingerprint() {
 		return fmt.Errorf("%w: it is by %s", openpgp.ErrOtherKey, s.IssuerFingerprint)
@@ -162,7 +161,7 @@ func checkSignatureFields(s *openpgp.Signature, cert *openpgp.Certificate, decid
 
 // checkDetached returns an error unless signature, binary or armored, equals packets, the
 // signatures in the evidence. It always fails if packets is nil, as it is in a report that
-// did not come from a verification. by names the signers in the error.
+// did not come from a verification. signers is used only in the error.
 func checkDetached(signature, packets []byte, signers string) error {
 	if bytes.HasPrefix(signature, []byte("-----BEGIN")) {
 		var err error

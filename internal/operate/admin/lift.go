@@ -20,11 +20,11 @@ import (
 // must be empty.
 //
 // A withdrawal can only be lifted as a whole, but may cover more files than the first admin
-// named. To keep those withdrawn, Lift first uses keys[0] to withdraw each of them that has
-// no other withdrawal of its own.
+// named. To keep those files withdrawn, Lift first uses keys[0] to withdraw each of them
+// separately, unless it already has such a withdrawal.
 //
-// If arg is the digest of a withdrawal that only the admins of an earlier policy have
-// lifted, Lift renews that lift.
+// Arg may also be the digest of a withdrawal that only the admins of an earlier policy have
+// lifted. Lift then renews that lift.
 func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*Approval, error) {
 	if len(keys) == 0 {
 		return nil, failure.Usagef("no key; pass an admin's key with --key FILE")
@@ -143,8 +143,8 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 }
 
 // scopeOfTarget returns the scope to which a lift of t is limited, and the files in that
-// scope. The scope can name a derived value: something that rebuilders compute from a built
-// file and vote on, such as an rpm header, and that attaching a signature does not change.
+// scope. The scope can name a derived value, such as an rpm header. Rebuilders compute such
+// a value from a built file and vote on it, and attaching a signature does not change it.
 func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, affectedFiles, error) {
 	s := scope{target: t.Digest}
 	named, err := s.files(ctx, conn)
@@ -193,8 +193,8 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named af
 	return all[:min(len(all), attest.MaxApproved)], nil
 }
 
-// reviewLift shows the withdrawals that a lifts, and computes the lift's effect. a was read
-// from file, and other admins have signed it.
+// reviewLift shows the withdrawals that the approval a would lift, and computes its effect.
+// The approval was read from file, and other admins have signed it.
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, file string, a *Approval) (*lift, error) {
 	if l, err := c.reviewRenewal(ctx, conn, newest, file, a); l != nil || err != nil {
 		return l, err

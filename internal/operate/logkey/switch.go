@@ -147,7 +147,7 @@ func (s *change) report(kind Kind, format string, args ...any) {
 }
 
 // pause sleeps between two polls. If deadline ends first, it returns an error that wraps
-// waiting, which describes the condition being waited for. The deadline interrupts only
+// waitErr, which describes the condition being waited for. The deadline interrupts only
 // these pauses, never a request in flight.
 func (s *change) pause(deadline context.Context, waitErr error) error {
 	const between = 3 * time.Second

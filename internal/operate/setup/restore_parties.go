@@ -27,8 +27,8 @@ func (p Place) edit(name string, change func(*settingsFile)) error {
 	return Rewrite(f.content())
 }
 
-// Pin writes trust to the file with the policy that a coordinator's machine trusts, and
-// points the settings of the local coordinator, signer, rebuilder and command to that file.
+// Pin replaces the trusted policy file of a coordinator's machine with trust. It points the
+// settings of the local coordinator, signer, rebuilder and reprosign command to that file.
 func (p Place) Pin(trust []byte) error {
 	file := p.Public(policyFile)
 	if err := durable.Install(file, trust, public); err != nil {
@@ -57,7 +57,8 @@ func (p Place) ReplaceLogKey(key []byte) error {
 	})
 }
 
-// ConfirmedLog returns the origin that [Place.ConfirmLog] has stored, or "".
+// ConfirmedLog returns the origin (the log's name) that [Place.ConfirmLog] has stored, or
+// "".
 func (e Existing) ConfirmedLog() string { return e.get(signerName, "next_log") }
 
 // ConfirmLog permits the signer to follow the new log named origin, even if that log lacks

@@ -53,7 +53,7 @@ type Requested struct {
 	Release attest.Digest `json:"release"`
 	Source  string        `json:"source"`
 	Version string        `json:"version"`
-	Build   string        `json:"build,omitzero"` // any or all, for a Debian source
+	Build   string        `json:"build,omitzero"` // "any" or "all": the architecture-specific or -independent packages of a Debian source
 	Way     archive.Way   `json:"way,omitzero"`   // how it is built, unless in the usual way
 	// Replaces is set for a further try. It is the release whose conflict caused the try.
 	Replaces attest.Digest `json:"replaces,omitzero"`
@@ -161,8 +161,9 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 		return nil, err
 	}
 	defer sf.Close()
-	// Record the starting point of the first run. Without any sources, that lets a later
-	// run with o.Changed treat every source as new.
+	// On the first run with o.Changed, record what is already published. Also do so if
+	// there are no sources yet, so that a later run with o.Changed treats every source as
+	// new.
 	if fresh && (o.Changed || len(sources) == 0) {
 		if err := sf.start(sources); err != nil {
 			return nil, err

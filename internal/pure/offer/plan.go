@@ -25,15 +25,15 @@ type Plan struct {
 	Fallbacks []Fallback
 
 	Reasons []Reason // why the target is not simply the version before the bad version
-	// Mismatches are the packages of a target's release that machines do not get along with
-	// it.
+	// Mismatches lists the other packages of a target's release that machines will not get
+	// in that release's version.
 	Mismatches []CompanionMismatch
-	// Lacking are the releases that another index goes back to, but of which this history
-	// has no file. The caller should add their packages for this index to
-	// [History].Unlisted, and call [Choose] again.
+	// Lacking are the releases that another index of the repository rolls back to, but of
+	// which this index's history has no file. The caller should add their packages for this
+	// index to [History].Unlisted, and call [Choose] again.
 	Lacking []Release
-	// Unrecorded are the slots for which a better target may have left the index before the
-	// history begins.
+	// Unrecorded are the slots for which a better target may have left the index before its
+	// recorded history begins.
 	Unrecorded []Slot
 
 	after []Span // the files that the index lists afterwards

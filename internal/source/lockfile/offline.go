@@ -4,9 +4,10 @@ import (
 	"path"
 )
 
-// fillNPMCache is the first of the shell fragments from which [Set.Offline] builds its
-// script. In all of them, $1 is the download directory. It copies the downloaded cache,
-// since npm also writes to its cache.
+// fillNPMCache copies the downloaded cache, since npm also writes to its cache.
+//
+// It is the first of the shell fragments from which [Set.Offline] builds its script. In all
+// of them, $1 is the download directory.
 const fillNPMCache = `cp -R "$1/` + npmDir + `" "$npm_config_cache"
 `
 
