@@ -64,8 +64,8 @@ func (c *Coordinator) decideClaimed(ctx context.Context, claimed []Undecided) er
 	}
 	for len(claimed) > 0 {
 		n := countFitting(claimed, encodedSize, decideBytes)
-		held, stopHolding := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return c.extendLeases(ctx, claimed, until) })
-		results, err := c.requestDecisions(held, claimed[:n])
+		leaseCtx, stopHolding := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return c.extendLeases(ctx, claimed, until) })
+		results, err := c.requestDecisions(leaseCtx, claimed[:n])
 		stopHolding()
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -116,10 +116,10 @@ func (c *Coordinator) dropSuperseded(ctx context.Context, cases []Undecided) ([]
 // countFitting returns how many of the first items fit into a message of limit bytes. The first item always
 // counts, even if it is too large.
 func countFitting[T any](items []T, size func(T) int, limit int) int {
-	bytes := 0
+	total := 0
 	for i, item := range items {
-		bytes += size(item)
-		if i > 0 && bytes > limit {
+		total += size(item)
+		if i > 0 && total > limit {
 			return i
 		}
 	}

@@ -17,20 +17,20 @@ import (
 // [key.ErrNoCount]. It fails if the key cannot sign, as far as that can be detected without
 // signing. It sends no PIN.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
-	grip := strings.ToUpper(id)
+	keygrip := strings.ToUpper(id)
 	var count uint64
 	err := d.withKeySession(ctx, id, func(ctx context.Context, s *session) error {
-		storage, err := s.locate(grip)
+		storage, err := s.locate(keygrip)
 		if err != nil {
 			return err
 		}
-		if err := d.checkUnlockable(ctx, storage, grip); err != nil {
+		if err := d.checkUnlockable(ctx, storage, keygrip); err != nil {
 			return err
 		}
 		if !storage.counts {
 			return key.ErrNoCount
 		}
-		count, err = s.count(grip)
+		count, err = s.count(keygrip)
 		return err
 	})
 	if err != nil {
@@ -41,7 +41,7 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 
 // checkUnlockable returns an error if the next signature is likely to fail for lack of a
 // usable PIN or a touch.
-func (d *Device) checkUnlockable(ctx context.Context, storage keyStorage, grip string) error {
+func (d *Device) checkUnlockable(ctx context.Context, storage keyStorage, keygrip string) error {
 	if !storage.locked {
 		return nil
 	}
@@ -55,14 +55,14 @@ func (d *Device) checkUnlockable(ctx context.Context, storage keyStorage, grip s
 	if storage.tries == 1 && len(secret) > 0 {
 		return errLastTry
 	}
-	return d.recentFailure(grip, len(secret) > 0)
+	return d.recentFailure(keygrip, len(secret) > 0)
 }
 
 // count reads the signature counter that every OpenPGP card has; scdaemon does not cache
 // it. A failure is never [key.ErrNoCount], because monitors would then discard the count
 // that they know.
-func (s *session) count(grip string) (uint64, error) {
-	r, err := s.command("SCD GETATTR SIG-COUNTER "+grip, nil)
+func (s *session) count(keygrip string) (uint64, error) {
+	r, err := s.command("SCD GETATTR SIG-COUNTER "+keygrip, nil)
 	if err != nil {
 		return 0, fmt.Errorf("reading the card's count of signatures: %w", err)
 	}

@@ -134,8 +134,8 @@ func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
 // and otherwise saves it to a.file. If that file has an equivalent approval from an earlier
 // run, it continues with that approval.
 func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedApproval, error) {
-	if begun := parseApproval(a.file); begun != nil && begun.canStandInFor(a.Approval) {
-		a.Approval = begun // It has collected signatures already.
+	if saved := parseApproval(a.file); saved != nil && saved.canStandInFor(a.Approval) {
+		a.Approval = saved // It has collected signatures already.
 	}
 	a.Effect = "permitted"
 	err := a.approve(ctx, s.conn, s.publisher.Policy, s.signingKeys())
