@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// These limit the requests for decisions, and set the pauses before the coordinator tries again.
+// Limits of the requests for decisions, and pauses before the coordinator tries again.
 const (
 	// decideBatch is the maximum number of releases that are leased at once.
 	decideBatch = 256
@@ -105,6 +105,7 @@ func (c *Coordinator) dropSuperseded(ctx context.Context, cases []Undecided) ([]
 			current = append(current, u)
 			continue
 		}
+		// The last argument asks for another attempt at the request.
 		err := c.store.Expire(ctx, u.Release, u.Fence, supersededReason(version, newest), policy.ReasonOther, true)
 		if err := c.ignoreLostLease(err); err != nil {
 			return nil, err
@@ -131,6 +132,7 @@ func countFitting[T any](items []T, size func(T) int, limit int) int {
 func encodedSize(u Undecided) int {
 	const perArtifact = 500
 	size := perArtifact * len(u.Artifacts)
+	// Beside omits the claim's files if they equal the agreed files.
 	if claim := u.Claim.Beside(u.Artifacts); claim != nil && claim.Files != nil {
 		size += perArtifact * len(*claim.Files)
 	}
@@ -339,6 +341,7 @@ func (c *Coordinator) postponeOrExpire(ctx context.Context, cases []Undecided, w
 			message = c.withDelay(message)
 		}
 		if expire {
+			// The last argument asks for another attempt at the request.
 			err = c.store.Expire(ctx, u.Release, u.Fence, message, policy.ReasonDeadline, true)
 		} else {
 			err = c.store.Postpone(ctx, u.Release, u.Fence, message, now.Add(retry.Jitter(2*pause)))

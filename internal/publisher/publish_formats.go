@@ -30,9 +30,9 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Without files, the formats come from the indexes in the directory. If the user names
-	// an index of another format that can share that directory, as when restoring a missing
-	// second index, use that index's format instead.
+	// Without files, the formats come from the indexes in the directory. But the user may
+	// name an index that is not there yet, as when restoring a missing second index. Use
+	// that index's format if it can share the directory.
 	if named := targetsOf(&c.Policy.Policy, "").filter(p.Name.matches); p.Name.Index != "" && len(named) == 1 {
 		if format := named[0].Index.Format; len(p.Add)+len(p.Remove) == 0 && indexformat.CanShareDirectory(formats[0], format) {
 			formats = []policy.IndexFormat{format}
@@ -74,6 +74,7 @@ func (c *Client) newRuns(p Publication, targets []IndexTarget) ([]*publishRun, e
 	var runs []*publishRun
 	for _, t := range targets {
 		part := p
+		// Fields are for apt's Release file, so the other index does not get them.
 		if len(targets) > 1 && t.Index.Format != policy.IndexApt {
 			part.Fields = nil
 		}
@@ -133,7 +134,7 @@ func (c *Client) keepFormatsWithIndex(p Publication, formats []policy.IndexForma
 		return formats
 	}
 	for _, name := range lacking {
-		format, _ := indexformat.Lookup(name) // The publication has taken the name from the list of formats.
+		format, _ := indexformat.Lookup(name) // cannot fail, because name came from indexformat.All
 		if files := packagesFor(format, slices.Concat(p.Add, p.Remove)); len(files) > 0 {
 			c.Progress.Warnf("the %s files are left out, because %s; %s", format.PackageEnding, describeMissingIndex(name, p.Name), c.missingIndexAdvice(name, p.Name))
 		}
@@ -198,8 +199,8 @@ func checkIsPackage(file string) error {
 
 // prepareFiles prepares the run's packages for adding. It embeds the signatures of rpm
 // packages and, for a remote repository, downloads the stored files that the run must
-// compare or restore. isOneOfSeveral is true if the publication has other runs. Packages of
-// other formats are then checked now, before any index changes. A single run checks them
+// compare or restore. isOneOfSeveral is true if the publication has other runs. Packages
+// other than rpms are then checked now, before any index changes. A single run checks them
 // when it adds them.
 func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
 	var err error

@@ -39,7 +39,7 @@ func (k *keys) keyringOf(fingerprints []string) joined {
 // names, such as those that signed before the key was imported.
 func (k *keys) keyringWithUnnamed(fingerprints []string) joined {
 	all := k.keyringOf(fingerprints)
-	named := historyOf(k.policies).fingerprints() // k.history may lack the keys for approvals
+	named := historyOf(k.policies).fingerprints() // AddSubkeys skips these; k.history may lack the keys for approvals
 	for _, c := range all {
 		for _, found := range k.found {
 			c.AddSubkeys(found, named...)

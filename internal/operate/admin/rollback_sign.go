@@ -43,6 +43,7 @@ func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*
 	if len(r.signingKeys()) == 0 {
 		return nil, r.errNoAdminKey()
 	}
+	// Load every key, so that a bad one fails early. The first signs the withdrawals.
 	for i, file := range r.signingKeys() {
 		key, err := loadKey(file, r.publisher.Policy, attest.RoleAdmin)
 		if err != nil {
@@ -149,13 +150,14 @@ func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedAp
 // from f's source, so that a later run finds the collected signatures. The rpm index has a
 // separate name, because one command can write approvals for both debs and rpms.
 func (x *indexRollback) approvalFile(f offer.File) string {
-	// This property identifies the rpm format.
+	// Only rpm has SignerReadsPackages.
 	if x.format.SignerReadsPackages {
 		return "rollback-" + x.nameOfSource(f) + "-rpm.json"
 	}
 	return "rollback-" + x.nameOfSource(f) + ".json"
 }
 
+// signingKeys returns the files with the admin keys to sign with.
 func (r *rollback) signingKeys() []string {
 	if len(r.Keys) > 0 {
 		return r.Keys

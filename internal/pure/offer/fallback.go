@@ -33,6 +33,7 @@ func (c *choice) findFallbacks(offers []Change, after []Span) []Fallback {
 // architecture-independent files.
 func (c *choice) findPreferred(slot Slot, spans []Span) *Span {
 	family := c.Format.ArchitectureFamily(slot.Architecture)
+	// family is in order of preference. Start at the machines' own architecture.
 	own := slices.Index(family, slot.Architecture)
 	if own < 0 {
 		return nil

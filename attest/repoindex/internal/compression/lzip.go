@@ -16,6 +16,7 @@ func newLzip(r *bufio.Reader) (io.Reader, error) {
 	begun := false
 	return &concatReader{next: func() (io.Reader, error) {
 		if begun {
+			// The trailer has the CRC-32 in 4 bytes, and then two sizes of 8 bytes each.
 			trailer, err := readExactly(r, 20)
 			if err != nil {
 				return nil, err
@@ -36,6 +37,7 @@ func newLzip(r *bufio.Reader) (io.Reader, error) {
 
 // openLzipMember reads the header of a member, and returns a reader of the member's content.
 func openLzipMember(r *bufio.Reader) (io.Reader, error) {
+	// The header is "LZIP", the version 1, and one byte for the dictionary size.
 	head, err := readExactly(r, 6)
 	if err != nil {
 		return nil, err
