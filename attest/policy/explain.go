@@ -77,12 +77,12 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 		}
 	}
 	if detailed {
-		differ := t.dissentersByPhrase()
-		code.Differ = len(differ) > 0 || len(t.lateOperators(lateDiffers)) > 0
-		for _, how := range slices.Sorted(maps.Keys(differ)) {
+		dissenters := t.dissentersByPhrase()
+		code.Differ = len(dissenters) > 0 || len(t.lateOperators(lateDiffers)) > 0
+		for _, how := range slices.Sorted(maps.Keys(dissenters)) {
 			// Only a group can differ "from one another", so the singular drops that
 			// phrase.
-			add(differ[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
+			add(dissenters[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
 		}
 		add(v.Equivocated, "voted for two sets", "voted for two sets")
 		recanted := t.operatorNames(func(o *operator) bool { return o.voted && o.class != classEquivocated && o.late == lateEquivocates })
@@ -110,17 +110,17 @@ const fromOneAnother = " from one another"
 // or claimed set) by the result of [tally.describeDifference]. The names in each group are
 // sorted.
 func (t *tally) dissentersByPhrase() map[string][]string {
-	by := map[string][]string{}
+	byPhrase := map[string][]string{}
 	for i := range t.operators {
 		if o := &t.operators[i]; o.class == classDiffer {
 			how := t.describeDifference(o.set)
-			by[how] = append(by[how], o.name)
+			byPhrase[how] = append(byPhrase[how], o.name)
 		}
 	}
-	for _, names := range by {
+	for _, names := range byPhrase {
 		slices.Sort(names)
 	}
-	return by
+	return byPhrase
 }
 
 // describeDifference returns the phrase that follows "differs" in an explanation, such as

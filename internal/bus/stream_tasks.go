@@ -46,21 +46,21 @@ func (t TaskMessage) Later(d time.Duration) { t.conn.logAckError(t.msg, t.msg.Na
 func (c *Conn) Tasks(ctx context.Context, rebuilder string, slots int, handle func(context.Context, TaskMessage)) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	free := make(chan struct{}, slots)
+	busy := make(chan struct{}, slots)
 	return c.consume(ctx, StreamTasks, tasksConsumer(rebuilder), func(ctx context.Context, consumer jetstream.Consumer) error {
 		for {
 			select {
-			case free <- struct{}{}:
+			case busy <- struct{}{}:
 			case <-ctx.Done():
 				return ctx.Err()
 			}
 			m, err := nextTask(ctx, consumer)
 			if err != nil {
-				<-free
+				<-busy
 				return err
 			}
 			running.Go(func() {
-				defer func() { <-free }()
+				defer func() { <-busy }()
 				if task := c.readTask(ctx, m); task != nil {
 					handle(ctx, *task)
 				}
