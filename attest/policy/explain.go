@@ -51,7 +51,7 @@ const maxNames = 6
 
 // explain returns one sentence that explains v, and the matching reason code. The sentence
 // states how the outcome came about, who failed to build and why, and what the release is
-// waiting for.
+// waiting for. A "set" in it is the set of files that an operator voted for.
 //
 // If detailed is false, the sentence is safe to show before the release is decided: it
 // omits who agrees with whom, and the parts of reports that may quote built files. The
@@ -154,8 +154,8 @@ func (t *tally) describeDifference(set attest.Digest) string {
 	return ""
 }
 
-// onlyUnclaimed reports whether set has all claimed files, but also unclaimed files, which
-// a suite of confirmed builds forbids.
+// onlyUnclaimed reports whether the only fault of set is that it has files beyond the
+// claimed ones, in a suite that forbids this (a suite of confirmed builds).
 func (t *tally) onlyUnclaimed(set attest.Digest) bool {
 	built := t.c.Lists[set]
 	return len(t.suite.unclaimed(t.c.Claim, built)) > 0 && len(t.c.Claim.Contradicted(built)) == 0
@@ -324,6 +324,7 @@ func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonC
 	operatorsByReason := map[string][]string{}
 	for i := range t.operators {
 		o := &t.operators[i]
+		// The values above lateFailure are the kinds of late votes.
 		if o.class != classFailed && o.class != classErrored || o.late > lateFailure {
 			continue
 		}
@@ -465,9 +466,9 @@ func joinNames(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames-1], ", "), len(names)-maxNames+1)
 }
 
-// operatorsWithVerb returns the end of a phrase such as "2 of 3 operators agree", from "3"
-// on. In this example, subjects is 2 and all is 3. The verb is the singular, one, if either
-// number is 1, and otherwise the plural, many.
+// operatorsWithVerb returns "3 operators agree" for the phrase "2 of 3 operators agree", in
+// which subjects is 2 and all is 3. It uses the singular verb, one, if either number is 1,
+// and otherwise the plural verb, many.
 func operatorsWithVerb(all, subjects int, one, many string) string {
 	if subjects == 1 || all == 1 {
 		many = one

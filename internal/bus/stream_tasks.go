@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// takeWait is how long the request of [Conn.TakeTask] stays at the server.
+// takeWait is how long [Conn.TakeTask] waits for a task.
 const takeWait = 250 * time.Millisecond
 
 // TaskMessage is a request to build a release, as JetStream delivered it to a rebuilder.

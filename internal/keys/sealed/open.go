@@ -26,7 +26,8 @@ type Shares struct {
 	// Ask prompts a person for a share if the files have too few. An empty answer or
 	// [prompt.ErrNoTerminal] ends the prompting. It may be nil.
 	Ask func(ctx context.Context, question string) ([]byte, error)
-	// Warn is called for each invalid share that no prompt or error reports. It may be nil.
+	// Warn is called for each invalid share that was not already reported in a prompt or in
+	// the error. It may be nil.
 	Warn func(format string, args ...any)
 	// Opened is called with the file once the shares have opened it. It should show the
 	// fingerprint and threshold, because a dishonest holder can substitute a file that
@@ -35,8 +36,9 @@ type Shares struct {
 }
 
 // Open decrypts the file. Bad shares do no harm if there are enough good ones. Otherwise
-// the error wraps [ErrTooFewShares], and names the holders whose share is missing, and the
-// bad shares that no answered prompt has reported. The caller must close the result.
+// the error wraps [ErrTooFewShares]. It names the holders whose share is missing, and the
+// bad shares, except those that were shown in a prompt that the user answered. The caller
+// must close the result.
 func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 	if err := forbidCoreDumps(); err != nil {
 		return nil, err

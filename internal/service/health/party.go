@@ -23,8 +23,9 @@ func (f Finding) About(role Role, party string) Finding {
 	return f
 }
 
-// isOwnFault reports whether f describes a fault of the process that reported it, rather
-// than a state of the whole installation or a wait for other processes.
+// isOwnFault reports whether f describes a fault of the process that reported it. That
+// excludes the topics about the whole installation (the policy, the log and alarms), and
+// Process, which may mean a wait for other processes.
 func (f Finding) isOwnFault() bool {
 	return f.Level.AtLeast(Warning) && !f.FromPolicy() && !slices.Contains([]Topic{Process, Log, Alarm}, f.Topic)
 }
