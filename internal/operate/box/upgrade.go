@@ -65,11 +65,11 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 
 // copyInto runs pg_upgrade to copy the data into the new cluster in p.unfinished().
 func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
-	upgrading, err := lockUpgrade(p.dir, unix.LOCK_EX)
+	upgradeLock, err := lockUpgrade(p.dir, unix.LOCK_EX)
 	if err != nil {
 		return fmt.Errorf("locking %s for the upgrade: %w", p.dir, err)
 	}
-	defer upgrading.Close()
+	defer upgradeLock.Close()
 	cmd := p.as.command(p.unfinished(), filepath.Join(newer.dir, "pg_upgrade"),
 		"--old-bindir", p.programs.dir, "--new-bindir", newer.dir, "--old-datadir", p.data(), "--new-datadir", p.unfinished(),
 		"--username", superuser, "--socketdir", p.dir)

@@ -22,11 +22,11 @@ func (s *change) finish(ctx, deadline context.Context) error {
 	if err != nil {
 		return err
 	}
-	by := ""
+	cosigners := ""
 	if r.FirstBy != "" {
-		by = ", and cosigned by " + r.FirstBy
+		cosigners = ", and cosigned by " + r.FirstBy
 	}
-	s.report(Done, "the checkpoint of %d entries is signed with the key of %s%s", r.First.Size, s.next.Log.Key, by)
+	s.report(Done, "the checkpoint of %d entries is signed with the key of %s%s", r.First.Size, s.next.Log.Key, cosigners)
 	if r.Continues {
 		s.report(Done, "it continues the last checkpoint under the old key, of %d entries", r.Last.Size)
 	}
@@ -46,14 +46,14 @@ func (s *change) finish(ctx, deadline context.Context) error {
 // the old key. They replace s.last, unless the user has named its sources in LastSeen.
 func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 	for reported := false; ; reported = true {
-		signed, err := s.Checkpoint(ctx)
+		note, err := s.Checkpoint(ctx)
 		var old translog.Checkpoint
 		if err == nil {
-			_, err = openUnder(s.next, signed)
+			_, err = openUnder(s.next, note)
 			if err == nil {
-				return signed, nil
+				return note, nil
 			}
-			old, _ = openUnder(s.before, signed)
+			old, _ = openUnder(s.before, note)
 		}
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("waiting for the first checkpoint under policy %d: %w", s.next.Serial, ctx.Err())
@@ -61,7 +61,7 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 		// A non-empty origin means that the old key has signed the checkpoint.
 		if old.Origin != "" && len(s.LastSeen) == 0 {
 			// Only a split history is fatal. After any other error, s.last stays unchanged.
-			if err := s.advanceLast(ctx, signed); failure.StatusOf(err) == failure.Unverified {
+			if err := s.advanceLast(ctx, note); failure.StatusOf(err) == failure.Unverified {
 				return nil, err
 			}
 		}
@@ -79,27 +79,27 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 // smaller. If signed does not continue s.last, the old key has signed two histories,
 // perhaps because it was stolen. Then advanceLast writes both checkpoints to s.Dir as
 // proof, and returns an error with the status [failure.Unverified].
-func (s *change) advanceLast(ctx context.Context, signed []byte) error {
-	was, err := openUnder(s.before, s.last)
+func (s *change) advanceLast(ctx context.Context, note []byte) error {
+	last, err := openUnder(s.before, s.last)
 	if err != nil {
 		return err
 	}
-	now, err := openUnder(s.before, signed)
-	if err != nil || now.Size < was.Size {
+	latest, err := openUnder(s.before, note)
+	if err != nil || latest.Size < last.Size {
 		return err
 	}
-	root, err := s.Tree(now).Root(ctx, was.Size)
+	root, err := s.Tree(latest).Root(ctx, last.Size)
 	if err != nil {
-		return fmt.Errorf("checking that the log of %d entries continues the log of %d: %w", now.Size, was.Size, err)
+		return fmt.Errorf("checking that the log of %d entries continues the log of %d: %w", latest.Size, last.Size, err)
 	}
-	if root == was.Root {
-		s.last = signed
+	if root == last.Root {
+		s.last = note
 		return nil
 	}
-	if err := s.write(file{fileLast, s.last}, file{fileRival, signed}); err != nil {
+	if err := s.write(file{fileLast, s.last}, file{fileRival, note}); err != nil {
 		return err
 	}
-	return failure.Advise(failure.Newf(failure.Unverified, "the old key signed two histories: the log of %d entries does not continue the log of %d", now.Size, was.Size),
+	return failure.Advise(failure.Newf(failure.Unverified, "the old key signed two histories: the log of %d entries does not continue the log of %d", latest.Size, last.Size),
 		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
 }
 
