@@ -17,8 +17,8 @@ import (
 
 const (
 	// maxUnconfirmedBytes limits the total size of one rebuilder's copies (the built files
-	// that it uploads) that are incomplete, or that no decision names yet. It allows for
-	// the largest delivery.
+	// that it uploads) that are incomplete, or that no decision names yet. It is large
+	// enough for the largest download by a publisher, [bus.MaxDelivery].
 	maxUnconfirmedBytes = 8 << 30
 	// maxCopyBytes limits the total size of the agreed copies, those that a decision names.
 	// It applies separately to releases that are built from Git and to all other releases.

@@ -26,6 +26,7 @@ const (
 )
 
 func (r Release) topic() string {
+	// A finished release still changes while a comparison of its builds is pending.
 	if r.Final && (r.Differences == nil || !r.Differences.Pending) {
 		return ""
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 )
 
-// kinds are the passphrases in a sealed file.
+// kinds are the kinds of passphrases that the sealed file holds; see [secrets].
 var kinds = []Kind{Unlock, Backup, NamespaceAdmin, Admin}
 
 // secrets is the content of the sealed file, which stores the NetHSM's administrative

@@ -65,6 +65,8 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 
 // copyInto runs pg_upgrade to copy the data into the new cluster in p.unfinished().
 func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
+	// This lock keeps [stopAbandonedUpgrade] from stopping pg_upgrade's servers while this
+	// process is alive.
 	upgradeLock, err := lockUpgrade(p.dir, unix.LOCK_EX)
 	if err != nil {
 		return fmt.Errorf("locking %s for the upgrade: %w", p.dir, err)
@@ -82,7 +84,8 @@ func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
 	if err := upgrade.wait(ctx); err != nil {
 		return errors.Join(fmt.Errorf("pg_upgrade: %w\n%s", err, p.output.Last()), p.stopLeftOver(p.programs, p.data()), p.stopLeftOver(newer, p.unfinished()))
 	}
-	// pg_upgrade's script would delete the path that the new data is about to get.
+	// Remove pg_upgrade's script for deleting the old cluster. It would delete the path
+	// that the new data is about to get.
 	return os.Remove(filepath.Join(p.unfinished(), "delete_old_cluster.sh"))
 }
 

@@ -43,7 +43,8 @@ func (s *change) finish(ctx, deadline context.Context) error {
 
 // awaitFirst polls the log until it serves a checkpoint that is valid under the next
 // policy, and returns that checkpoint. Until then the log may serve newer checkpoints under
-// the old key. They replace s.last, unless the user has named its sources in LastSeen.
+// the old key. They replace s.last, unless the user has said in s.LastSeen where to get the
+// last checkpoint.
 func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 	for reported := false; ; reported = true {
 		note, err := s.Checkpoint(ctx)
@@ -75,10 +76,10 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 	}
 }
 
-// advanceLast replaces s.last with signed, a checkpoint under the old key, unless signed is
-// smaller. If signed does not continue s.last, the old key has signed two histories,
-// perhaps because it was stolen. Then advanceLast writes both checkpoints to s.Dir as
-// proof, and returns an error with the status [failure.Unverified].
+// advanceLast replaces s.last with note, a signed checkpoint under the old key, unless note
+// has fewer entries. If note does not continue s.last, the old key has signed two
+// histories, perhaps because it was stolen. Then advanceLast writes both checkpoints to
+// s.Dir as proof, and returns an error with the status [failure.Unverified].
 func (s *change) advanceLast(ctx context.Context, note []byte) error {
 	last, err := openUnder(s.before, s.last)
 	if err != nil {

@@ -124,9 +124,9 @@ func (r *record) lastSpanOf(s Span) Span {
 	return s
 }
 
-// wasPushedOut reports whether the index in which s left had at least s.Keep higher
-// versions in slot, and so had no room for s. Only the files for which counts returns true
-// are counted.
+// wasPushedOut reports whether s was dropped to make room: the first index without s had at
+// least s.Keep higher versions in slot, the number of versions that it was configured to
+// keep. Only the files for which counts returns true are counted.
 func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	newer := map[string]bool{}
 	for _, other := range r.listedIn(slot, s.Left) {
@@ -137,10 +137,10 @@ func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	return len(newer) >= s.Keep
 }
 
-// wasRemoved reports whether the publisher removed s: it left although the index had room
-// for it in some slot. A removal also deletes the file from the [Host], the server of the
-// repository. So if the host still has the file, it has only left an index that was never
-// served, and does not count as removed.
+// wasRemoved reports whether the publisher removed s: it left the index although there was
+// room for it in some slot. A removal also deletes the file from the [Host], the server of
+// the repository. So if the host still has the file, the index without it was never served,
+// and it does not count as removed.
 func (r *record) wasRemoved(s Span) bool {
 	hadRoom := func(slot Slot) bool { return !r.wasPushedOut(s, slot, func(Span) bool { return true }) }
 	return !s.IsListed() && !r.Host.holds(s.File) && slices.ContainsFunc(r.slotsOf(s), hadRoom)
