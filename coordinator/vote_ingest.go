@@ -233,28 +233,28 @@ func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []chec
 		if r.refusal == nil {
 			continue
 		}
-		j := Rejected{
+		rejected := Rejected{
 			Subject: r.subject, Rebuilder: r.rebuilder, Statement: r.statement, Size: r.size,
 			Code: attest.RejectedMalformed, Reason: attest.CleanReason(r.refusal.Error()),
 		}
 		var why *rejectionError
 		if errors.As(r.refusal, &why) {
-			j.Code = why.code
+			rejected.Code = why.code
 		}
 		_, err := c.trust.Newest().Rebuilder(r.rebuilder)
 		isRebuilder := err == nil
 		if isRebuilder && !errors.Is(r.refusal, errUnstorable) {
-			j.Envelope, err = attest.Rejection{
+			rejected.Envelope, err = attest.Rejection{
 				Coordinator: c.key.Name(), Rebuilder: r.rebuilder, Issued: at,
-				Statement: r.statement, Code: j.Code, Reason: j.Reason,
+				Statement: r.statement, Code: rejected.Code, Reason: rejected.Reason,
 			}.Seal(c.key)
 			if err != nil {
 				return err
 			}
 		}
-		c.metrics.rejected.WithLabelValues(string(j.Code)).Inc()
-		c.log.WarnContext(ctx, "statement rejected", slog.Any("rebuilder", j.Rebuilder), slog.Any("statement", j.Statement), slog.Any("code", j.Code), slog.Any("reason", j.Reason))
-		rejections = append(rejections, j)
+		c.metrics.rejected.WithLabelValues(string(rejected.Code)).Inc()
+		c.log.WarnContext(ctx, "statement rejected", slog.Any("rebuilder", rejected.Rebuilder), slog.Any("statement", rejected.Statement), slog.Any("code", rejected.Code), slog.Any("reason", rejected.Reason))
+		rejections = append(rejections, rejected)
 	}
 	if len(rejections) == 0 {
 		return nil
@@ -263,9 +263,9 @@ func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []chec
 		return err
 	}
 	answers := map[string][]*attest.Envelope{}
-	for _, j := range rejections {
-		if j.Envelope != nil {
-			answers[j.Rebuilder] = append(answers[j.Rebuilder], j.Envelope)
+	for _, rejected := range rejections {
+		if rejected.Envelope != nil {
+			answers[rejected.Rebuilder] = append(answers[rejected.Rebuilder], rejected.Envelope)
 		}
 	}
 	for rebuilder, sealed := range answers {

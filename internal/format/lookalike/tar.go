@@ -109,8 +109,8 @@ func (m *tarMember) applyHeader(h []byte, size int64) error {
 		m.names = append(m.names, strings.TrimSuffix(prefix, "/")+"/"+name)
 	}
 	regular := kind == 0 || kind == '0' || kind == '7'
-	slash := slices.ContainsFunc(m.names, func(s string) bool { return strings.HasSuffix(s, "/") })
-	m.isFile = regular && !slash // a slash at the end makes a directory
+	endsInSlash := slices.ContainsFunc(m.names, func(s string) bool { return strings.HasSuffix(s, "/") })
+	m.isFile = regular && !endsInSlash // a slash at the end makes a directory
 	// Types '1' to '6' are links, devices, directories and FIFOs. Parsers disagree on
 	// unknown types, and on whether a member that is not a regular file has content.
 	if !regular && (kind < '1' || kind > '6') || !m.isFile && size != 0 {

@@ -61,9 +61,9 @@ func (u *update) keepWithdrawals(ctx context.Context, path string, served []repo
 		if current[statement] {
 			continue
 		}
-		var verified repoevidence.Known
-		verified.Learn(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{w}}, u.chain)
-		files := newSortedSet(slices.Collect(maps.Keys(verified.Withdrawals)))
+		var known repoevidence.Known
+		known.Learn(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{w}}, u.chain)
+		files := newSortedSet(slices.Collect(maps.Keys(known.Withdrawals)))
 		if len(files) == 0 {
 			continue // Clients ignore it too.
 		}
@@ -75,7 +75,7 @@ func (u *update) keepWithdrawals(ctx context.Context, path string, served []repo
 			kept = append(kept, w)
 		} else if !lifted[statement] {
 			kept = append(kept, w)
-			u.warnUnknownWithdrawal(path, verified.Withdrawals[files[0]][0], files[0])
+			u.warnUnknownWithdrawal(path, known.Withdrawals[files[0]][0], files[0])
 		}
 	}
 	u.notices.Withdrawals = append(kept, u.notices.Withdrawals...)

@@ -42,8 +42,8 @@ type Policies func(ctx context.Context, digest attest.Digest) (*policy.Policy, e
 
 // Run executes the query against x. A search by name lists each release once, and a search
 // by prefix lists each digest once.
-func (q Query) Run(ctx context.Context, x Index, policies Policies) (bus.Found, error) {
-	rows, err := q.rows(ctx, x)
+func (q Query) Run(ctx context.Context, index Index, policies Policies) (bus.Found, error) {
+	rows, err := q.rows(ctx, index)
 	if err != nil {
 		return bus.Found{}, err
 	}
@@ -62,8 +62,8 @@ func (q Query) Run(ctx context.Context, x Index, policies Policies) (bus.Found, 
 		if note != "" && !slices.Contains(found.Notes, note) {
 			found.Notes = append(found.Notes, note)
 		}
-		listed := func(m bus.Match) bool { return m.Digest == row.Digest && (q.Prefix != "" || m.Release == row.Release) }
-		if fits && len(found.Matches) < MaxMatches && !slices.ContainsFunc(found.Matches, listed) {
+		isDuplicate := func(m bus.Match) bool { return m.Digest == row.Digest && (q.Prefix != "" || m.Release == row.Release) }
+		if fits && len(found.Matches) < MaxMatches && !slices.ContainsFunc(found.Matches, isDuplicate) {
 			row.Doubtful = note != ""
 			found.Matches = append(found.Matches, row.Match)
 		}
@@ -71,11 +71,11 @@ func (q Query) Run(ctx context.Context, x Index, policies Policies) (bus.Found, 
 	return found, nil
 }
 
-func (q Query) rows(ctx context.Context, x Index) ([]Row, error) {
+func (q Query) rows(ctx context.Context, index Index) ([]Row, error) {
 	if q.Prefix != "" {
-		return x.MatchDigests(ctx, padded(q.Prefix, "0"), padded(q.Prefix, "f"), MaxMatches)
+		return index.MatchDigests(ctx, padded(q.Prefix, "0"), padded(q.Prefix, "f"), MaxMatches)
 	}
-	rows, err := x.MatchName(ctx, q.Name, q.Version, MaxMatches)
+	rows, err := index.MatchName(ctx, q.Name, q.Version, MaxMatches)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (q Query) rows(ctx context.Context, x Index) ([]Row, error) {
 	if q.Version == "" {
 		rows = highestVersions(rows)
 	}
-	return withOpenTries(ctx, x, rows)
+	return withOpenTries(ctx, index, rows)
 }
 
 // padded returns the digest that consists of prefix followed by repetitions of digit.
@@ -109,7 +109,7 @@ func highestVersions(rows []Row) []Row {
 // are still under embargo. A try is another release that builds the same packages, and
 // during its embargo its files are secret. A search by package name cannot find it then, so
 // it is looked up by source name.
-func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
+func withOpenTries(ctx context.Context, index Index, rows []Row) ([]Row, error) {
 	var open []Row
 	searched := map[[2]string]bool{}
 	for _, r := range rows {
@@ -117,7 +117,7 @@ func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
 			continue
 		}
 		searched[[2]string{r.Source, r.Version}] = true
-		tries, err := x.MatchName(ctx, r.Source, r.Version, MaxMatches)
+		tries, err := index.MatchName(ctx, r.Source, r.Version, MaxMatches)
 		if err != nil {
 			return nil, err
 		}
