@@ -22,7 +22,7 @@ const ingestBatch = 1000
 // it.
 type checkedMessage struct {
 	rebuilder string // the rebuilder on whose subject the message arrived
-	// the NATS subject
+	// subject is the NATS subject of the message.
 	subject   string
 	size      int
 	incoming  Incoming
@@ -225,8 +225,8 @@ func (c *Coordinator) addToReceipt(r *checkedMessage, d Disposition, receipts ma
 }
 
 // storeAndSendRejections records the refused messages in results, and sends a signed
-// rejection for each. A message is only recorded if it was refused with errUnstorable, or
-// if its sender is not a rebuilder of the policy.
+// rejection for each. It sends none for a message that was refused with errUnstorable, or
+// whose sender is not a rebuilder of the policy.
 func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []checkedMessage, at attest.Time) error {
 	var rejections []Rejected
 	for _, r := range results {

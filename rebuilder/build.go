@@ -14,8 +14,8 @@ import (
 )
 
 // A build must end shortly before the release's deadline, so that a report of the timeout
-// arrives in time. The coordinator would not count a later report. The margin is the
-// smaller of these two.
+// arrives in time. The coordinator would not count a later report. The margin is
+// 1/deadlineShare of the release's time, but at most deadlineMargin.
 const (
 	deadlineShare  = 20 // one twentieth of the time from the opening to the deadline
 	deadlineMargin = time.Minute
@@ -108,9 +108,9 @@ func (a *Agent) signReport(j *job, report backend.Report) (bus.EncodedVote, erro
 	return a.signResult(j, res)
 }
 
-// signResult signs a build's result as the statement about the job's release. The statement has the times of
-// the build, even if the build ran for an earlier attempt, before this release was opened. An agent that has
-// halted signs nothing.
+// signResult signs a build's result as the statement about the job's release. The statement
+// has the times of the build, even if the build ran for an earlier attempt, before this
+// release was opened. It fails if the agent has halted; see [Agent.Ready].
 func (a *Agent) signResult(j *job, res result) (bus.EncodedVote, error) {
 	if err := a.Ready(context.Background()); err != nil {
 		return bus.EncodedVote{}, err

@@ -23,8 +23,9 @@ const (
 var errUnusual = errors.New("unusual header")
 
 // checkTar rejects a tar archive that pacman could use as a repository database, because
-// the signature of such a file would also sign an index. pacman rejects a database that has
-// a file whose path does not name a package, so the search ends at such a file.
+// the signature of such a file would also sign an index. It accepts the archive at the
+// first file whose path does not name a package, because pacman rejects a database with
+// such a file.
 //
 // It does not use archive/tar, which resolves conflicting names and sizes of a member
 // differently from pacman's libarchive.

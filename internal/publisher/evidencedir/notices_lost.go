@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// keepServedNotices copies into u.notices the withdrawals and lifts of the existing notices
-// file at path that the coordinator has lost in a restore from backup. A lift is the
+// keepServedNotices copies into u.notices the withdrawals and lifts that the existing
+// notices file at path has, but that the coordinator has lost in a restore from backup. The
+// notices file tells a repository's clients which files are withdrawn. A lift is the
 // admins' approval that ends a withdrawal. Clients and the next restore can get these
 // notices only from this file.
 func (u *update) keepServedNotices(ctx context.Context, path string) error {
@@ -61,6 +62,7 @@ func (u *update) keepWithdrawals(ctx context.Context, path string, served []repo
 		if current[statement] {
 			continue
 		}
+		// Verify w as a client would, which also yields the files that it covers.
 		var known repoevidence.Known
 		known.Learn(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{w}}, u.chain)
 		files := newSortedSet(slices.Collect(maps.Keys(known.Withdrawals)))

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// MaxMatches is the maximum number of matches that [Query.Run] returns, and the limit for
-// each lookup of items.
+// MaxMatches is the maximum number of matches that [Query.Run] returns. It is also the
+// limit that Run passes to the methods of [Index].
 const MaxMatches = 200
 
 // Row is a match as the database returns it.
@@ -21,7 +21,7 @@ type Row struct {
 	bus.Match
 
 	Policy    attest.Digest // the release's policy; zero for a withdrawn file that is in no release
-	Disclosed bool          // the embargo of the release is over
+	Disclosed bool          // the release's digests are public: its embargo is over
 	// Package is derived from the file name, if the query matched a package.
 	Package struct{ Kind, Architecture string }
 }
@@ -40,8 +40,8 @@ type Index interface {
 // Policies returns the policy that has the given digest.
 type Policies func(ctx context.Context, digest attest.Digest) (*policy.Policy, error)
 
-// Run executes the query against x. A search by name lists each release once, and a search
-// by prefix lists each digest once.
+// Run executes the query against index. A search by name lists each release once, and a
+// search by prefix lists each digest once.
 func (q Query) Run(ctx context.Context, index Index, policies Policies) (bus.Found, error) {
 	rows, err := q.rows(ctx, index)
 	if err != nil {
@@ -134,8 +134,8 @@ func withOpenTries(ctx context.Context, index Index, rows []Row) ([]Row, error) 
 // SameBuild reports whether two releases are tries to build the same packages.
 func SameBuild(a, b bus.Match) bool { return SameSource(a, b) && a.Part == b.Part }
 
-// SameSource reports whether two releases build the same version of a source for the same suite
-// and architecture, though perhaps other packages of it.
+// SameSource reports whether two releases build the same version of a source for the same
+// suite and architecture. They may build different packages of that source.
 func SameSource(a, b bus.Match) bool {
 	return a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && a.Architecture == b.Architecture
 }
