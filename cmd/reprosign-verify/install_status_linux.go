@@ -93,13 +93,13 @@ func (a *app) printStatus(s *installcheck.Status) {
 	if s.Witnessed {
 		required += " and independent witnesses"
 	}
-	otherwise := "refused"
+	onFailure := "refused"
 	if s.Warn {
-		otherwise = "reported, and installed"
+		onFailure = "reported, and installed"
 	}
 	a.Printf("%s: %s repository %s, suite %s", s.Name, s.Manager, s.Location, s.Suite)
 	a.Printf("  trusts policy %d of %s, with the checksum %v", s.Policy, s.Log, s.Checksum)
-	a.Printf("  requires %s; a package that fails the check is %s", required, otherwise)
+	a.Printf("  requires %s; a package that fails the check is %s", required, onFailure)
 	switch s.RefuseExempt {
 	case installcheck.RefuseNames:
 		a.Printf("  accepts no exemption by name")

@@ -103,7 +103,7 @@ func (s *Store) findRoots(ctx context.Context) error {
 // directory. The caller holds r.making.
 func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(dir string) error) error {
 	m.Boot, m.Method = s.boot, installMethod
-	marked, err := json.Marshal(m)
+	markerData, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}
@@ -121,8 +121,8 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 		err = os.Rename(dir, s.rootDir(r.key))
 	}
 	if err == nil {
-		dir = s.rootDir(r.key)                                           // remove it if the marker fails, or it blocks the next attempt
-		err = os.WriteFile(s.rootDir(r.key)+markerSuffix, marked, 0o644) // a partly written marker does not parse
+		dir = s.rootDir(r.key)                                               // remove it if the marker fails, or it blocks the next attempt
+		err = os.WriteFile(s.rootDir(r.key)+markerSuffix, markerData, 0o644) // a partly written marker does not parse
 	}
 	if err != nil {
 		return errors.Join(err, sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
@@ -186,9 +186,9 @@ func (s *Store) detachEvictable(limit int) (dir string, err error) {
 // is none. The caller holds s.mu.
 func (s *Store) nextEvictable(limit int) *root {
 	var oldest *root
-	kept, bases := 0, map[attest.Digest]bool{}
+	kept, usedBases := 0, map[attest.Digest]bool{}
 	for _, r := range s.roots {
-		bases[r.base] = true
+		usedBases[r.base] = true
 		if !r.ready || r.shared {
 			continue
 		}
@@ -202,7 +202,7 @@ func (s *Store) nextEvictable(limit int) *root {
 		return oldest
 	}
 	for _, r := range s.roots {
-		if r.shared && r.users == 0 && !bases[r.key] {
+		if r.shared && r.users == 0 && !usedBases[r.key] {
 			return r
 		}
 	}

@@ -50,13 +50,13 @@ func (h heldBackError) Error() string {
 
 // holdsBack returns a [heldBackError] if a held-back package would satisfy one of the
 // alternatives, and nil otherwise.
-func (p *pool) holdsBack(some alternatives) error {
+func (p *pool) holdsBack(alts alternatives) error {
 	var best *binary
 	for _, b := range p.held {
 		provides, _ := parseRelations(b.provides, p.architecture) // poolOf reports the error if b is used
-		satisfies := slices.ContainsFunc(some, func(r relation) bool {
+		satisfies := slices.ContainsFunc(alts, func(r relation) bool {
 			return r.name == b.name && r.admits(b.version) ||
-				slices.ContainsFunc(provides, func(as alternatives) bool { return r.name == as[0].name && r.admits(as[0].version) })
+				slices.ContainsFunc(provides, func(provided alternatives) bool { return r.name == provided[0].name && r.admits(provided[0].version) })
 		})
 		if satisfies && (best == nil || b.isPreferredTo(best)) {
 			best = b
