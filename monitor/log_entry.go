@@ -13,9 +13,9 @@ import (
 
 // Entries returns the entries for leaves, which start at index first, and fetches their
 // bodies: the signed envelope that each leaf names by digest, and the envelopes that this
-// one refers to. A body that is missing or malformed is left out, for the reader of the
-// entry to report. Entries fails only if the log is unreachable ([ErrUnreachable]) or ctx
-// has ended.
+// envelope refers to. A body that is missing or malformed is left out, for the reader of
+// the entry to report. Entries fails only if the log is unreachable ([ErrUnreachable]) or
+// ctx has ended.
 func (l *Log) Entries(ctx context.Context, first int64, leaves [][]byte) ([]translog.Entry, error) {
 	entries := make([]translog.Entry, len(leaves))
 	group, ctx := errgroup.WithContext(ctx)

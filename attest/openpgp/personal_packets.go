@@ -7,13 +7,13 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// readablePackets returns the certificate in data without packets that gpg ignores but that
-// would make go-crypto refuse the whole certificate: subkeys that cannot be parsed or have
-// no binding (the primary key's signature on them), and misplaced signatures, which old key
-// servers added. It also omits pictures and unsigned user ids.
+// readablePackets returns the certificate in data without the packets that gpg ignores but
+// that would make go-crypto refuse the whole certificate. These are subkeys that cannot be
+// parsed or have no binding (the primary key's signature on them), and misplaced
+// signatures, which old key servers added. It also omits pictures and unsigned user ids.
 //
-// A revocation of the primary key is kept wherever it occurs. A subkey is omitted with all
-// signatures that follow it.
+// A revocation of the primary key is kept wherever it occurs. If a subkey is omitted, so
+// are its signatures.
 func readablePackets(data []byte) ([]byte, error) {
 	var parts []part
 	for len(data) > 0 {

@@ -25,14 +25,14 @@ const (
 	markerSuffix = ".vouched"
 	bootIDFile   = "/proc/sys/kernel/random/boot_id"
 	// installMethod is the version of the installation procedure. Change it when the same
-	// list would give a different root directory, so that updated rebuilders do not reuse
-	// the directories of older versions.
+	// package list would give a different root directory, so that updated rebuilders do not
+	// reuse the directories of older versions.
 	installMethod = 2
 )
 
-// rootMarker marks a root directory as complete, and describes it. A root directory is
-// either one that builds run in, or a base: an intermediate result of an installation, from
-// which other root directories are derived.
+// rootMarker marks a root directory, a file system with a list of packages installed, as
+// complete, and describes it. A root directory is either one that builds run in, or a base:
+// an intermediate result of an installation, from which other root directories are derived.
 type rootMarker struct {
 	// Boot is the machine's boot ID. The directory's files are not synced to disk, so they
 	// may be incomplete after a reboot.
@@ -162,7 +162,7 @@ func (s *Store) dropRoot(ctx context.Context, limit int) (dropped bool, _ error)
 
 // detachEvictable removes the next evictable root directory from the store, and returns the
 // path that the caller must delete, or "" if there is none. It renames the directory under
-// the lock, because a build may request the same list at any moment.
+// the lock, because a build may request the same package list at any moment.
 func (s *Store) detachEvictable(limit int) (dir string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/revocations"
 )
 
-// currentKeys returns a function that reads the OpenPGP keys from the settings. While the settings
-// cannot be read, the function returns the last keys that it has read.
+// currentKeys returns a function that reads the OpenPGP keys from the settings. While the
+// settings cannot be read, the function returns the last keys that it has read, or at first
+// keys.
 func currentKeys(file settingsFile, keys []signingkey.Key) func() []signingkey.Key {
 	return func() []signingkey.Key {
 		if s, err := file.read(); err == nil {
@@ -26,7 +27,7 @@ func currentKeys(file settingsFile, keys []signingkey.Key) func() []signingkey.K
 func (e *examiner) examineRevocations(ctx context.Context, keys []signingkey.Key) []health.Finding {
 	logged, err := e.logCopy.Revocations(ctx)
 	if err != nil {
-		return nil // examineLog reports an unresponsive ledger.
+		return nil // examineLog reports that the copy of the log does not respond.
 	}
 	var findings []health.Finding
 	for _, r := range revocations.FindUnlogged(keys, signingkey.State(e.settings.State), logged) {

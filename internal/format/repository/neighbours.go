@@ -42,6 +42,7 @@ func (r *Repository) pendingIndexes() []string {
 	var indexes []string
 	for _, found := range Find(r.dir, r.format.Name) {
 		other, _ := locate(r.dir, r.format.Name, found.Name) // The format is known.
+		// A positive number means that an index was written and is pending.
 		if c, err := other.readChange(); err == nil && c.Number > 0 {
 			indexes = append(indexes, filepath.Join(other.indexDir(c.Number), other.writer.indexName()))
 		}
