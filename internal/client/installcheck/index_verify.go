@@ -45,8 +45,8 @@ func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 	x.owner = owner
 	x.pinned = owner.chain.Newest().Digest
 	x.rules = rules
-	kept := owner.storedCopy(x.Index)
-	if !sameFiles(x.Index, kept) {
+	ownCopy := owner.storedCopy(x.Index)
+	if !sameFiles(x.Index, ownCopy) {
 		// The hook checks the copy, because the package manager may replace the original at any time.
 		checkCopy := func(copied *Index) error { return s.checkLists(copied, signed) }
 		if err := owner.storeCopy(x.Index, checkCopy); err != nil {
@@ -54,8 +54,8 @@ func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 		}
 		x.isNew = true
 	}
-	kept.Checked = true
-	x.verified = kept
+	ownCopy.Checked = true
+	x.verified = ownCopy
 	return nil
 }
 
@@ -125,9 +125,9 @@ func (x *source) findOwner(ctx context.Context, signed *signedIndex) (*repositor
 	if !errors.Is(reason, ErrMissing) {
 		return nil, nil, reason
 	}
-	otherSuite := x.candidates[0].checkOtherSuites(ctx, x.Index, signed)
-	if otherSuite != nil {
-		return nil, nil, otherSuite
+	otherSuiteErr := x.candidates[0].checkOtherSuites(ctx, x.Index, signed)
+	if otherSuiteErr != nil {
+		return nil, nil, otherSuiteErr
 	}
 	return nil, nil, reason
 }

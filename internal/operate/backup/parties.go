@@ -31,32 +31,32 @@ const endedSuffix = ".ended"
 // log with a next log under a new key, which the signer beside the coordinator then reads
 // from its first entry. The signer uses the renamed copy to find out what it has signed for
 // decisions that are now lost.
-func endLedger(in setup.Existing, origin string) error {
+func endLedger(existing setup.Existing, origin string) error {
 	for _, name := range ledgerFiles {
 		ended := name + endedSuffix
 		if name == ledgerName {
 			ended = lostnames.EndedLog(origin)
 		}
-		if err := renameSignerFile(in, name, ended); err != nil {
+		if err := renameSignerFile(existing, name, ended); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func renameSignerFile(in setup.Existing, from, to string) error {
-	return osfile.IgnoreMissing(os.Rename(filepath.Join(in.Data.Signer, from), filepath.Join(in.Data.Signer, to)))
+func renameSignerFile(existing setup.Existing, from, to string) error {
+	return osfile.IgnoreMissing(os.Rename(filepath.Join(existing.Data.Signer, from), filepath.Join(existing.Data.Signer, to)))
 }
 
 const onlyForSigners = "--evidence, and --trust with --in-place, are for the machine of a coordinator or a signer"
 
 // checkWithoutCoordinator validates o for a machine without a coordinator. It rejects
 // --database and --key, and --evidence unless the machine has a signer.
-func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
+func (o RestoreOptions) checkWithoutCoordinator(existing setup.Existing) error {
 	if o.Database != "" || len(o.Keys) > 0 {
 		return failure.Usagef("--database and --key are for a coordinator's machine")
 	}
-	if len(o.Evidence) > 0 && !in.RunsSigner() {
+	if len(o.Evidence) > 0 && !existing.RunsSigner() {
 		return failure.Usagef(onlyForSigners)
 	}
 	for _, file := range o.Trust {
@@ -71,19 +71,19 @@ func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
 // follow the next log that o.Trust begins, and unblocks a machine that a failed move or an
 // unfinished restore has blocked from starting.
 func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
-	in := r.Existing
-	if err := o.checkWithoutCoordinator(in); err != nil {
+	existing := r.Existing
+	if err := o.checkWithoutCoordinator(existing); err != nil {
 		return err
 	}
-	if len(o.Trust) > 0 && !in.RunsSigner() {
+	if len(o.Trust) > 0 && !existing.RunsSigner() {
 		return failure.Usagef(onlyForSigners)
 	}
-	blocked := checkBlocked(in) != nil
+	blocked := checkBlocked(existing) != nil
 	if !blocked && len(o.Trust) == 0 {
-		return failure.Advise(failure.Usagef("%s has no coordinator, and only a coordinator can begin a next log", in.Public("")),
+		return failure.Advise(failure.Usagef("%s has no coordinator, and only a coordinator can begin a next log", existing.Public("")),
 			"run the command on a coordinator; a signer then follows with --trust and the coordinator's policy.json")
 	}
-	if err := checkStopped(ctx, in, database{}); err != nil {
+	if err := checkStopped(ctx, existing, database{}); err != nil {
 		return err
 	}
 	if err := o.updateSigner(r); err != nil {
@@ -96,11 +96,11 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 		return nil
 	}
 	if blocked { // After a failed move, the witness may have cosigned on the other machine.
-		if err := o.renewWitness(ctx, in); err != nil {
+		if err := o.renewWitness(ctx, existing); err != nil {
 			return err
 		}
 	}
-	return unblock(in)
+	return unblock(existing)
 }
 
 // updateSigner stores, for this machine's signer, the revocations that it finds, and the
@@ -108,18 +108,18 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 // permits the signer to follow that log. It keeps the signer's copy of the log, so that a
 // second call does not let a coordinator hide entries.
 func (o RestoreOptions) updateSigner(r *Restored) (err error) {
-	in := r.Existing
-	if !in.RunsSigner() {
+	existing := r.Existing
+	if !existing.RunsSigner() {
 		return nil
 	}
 	// Do not load the pinned policy needlessly: its file may not have been in the backup.
 	if len(o.Trust)+len(o.Evidence) == 0 {
 		if !o.DryRun {
-			r.Revocations, err = o.carryRevocations(in, nil)
+			r.Revocations, err = o.carryRevocations(existing, nil)
 		}
 		return err
 	}
-	chain, err := config.LoadPolicy(in.Pinned)
+	chain, err := config.LoadPolicy(existing.Pinned)
 	if err != nil {
 		return err
 	}
@@ -133,30 +133,30 @@ func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	if o.DryRun {
 		return nil
 	}
-	if r.Revocations, err = o.carryRevocations(in, fingerprintsIn(chain)); err != nil {
+	if r.Revocations, err = o.carryRevocations(existing, fingerprintsIn(chain)); err != nil {
 		return err
 	}
 	// Keep all names, because only the database shows which are lost. The others are
 	// already reserved anyway.
-	if err := keepForSigner(in, o.collectFromEvidence(o.evidenceFiles(), chain)); err != nil {
+	if err := keepForSigner(existing, o.collectFromEvidence(o.evidenceFiles(), chain)); err != nil {
 		return err
 	}
-	if r.Follows == "" || r.Follows == in.ConfirmedLog() {
+	if r.Follows == "" || r.Follows == existing.ConfirmedLog() {
 		return nil
 	}
-	if err := renameSignerFile(in, forkedName, forkedName+endedSuffix); err != nil {
+	if err := renameSignerFile(existing, forkedName, forkedName+endedSuffix); err != nil {
 		return err
 	}
-	return in.ConfirmLog(r.Follows)
+	return existing.ConfirmLog(r.Follows)
 }
 
 // renewWitness gives the machine's witness, if it has one, a new key. With the old key and
 // an outdated state, the witness could cosign a second history.
-func (o RestoreOptions) renewWitness(ctx context.Context, in setup.Existing) error {
-	if !in.RunsWitness() {
+func (o RestoreOptions) renewWitness(ctx context.Context, existing setup.Existing) error {
+	if !existing.RunsWitness() {
 		return nil
 	}
-	request, err := in.RenewWitness(ctx)
+	request, err := existing.RenewWitness(ctx)
 	if err != nil {
 		return fmt.Errorf("giving the witness a new key: %w", err)
 	}
