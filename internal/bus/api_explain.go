@@ -144,7 +144,8 @@ type ExplainRequest struct {
 	// Working is a heartbeat, which lists the releases that one process of the rebuilder is
 	// building.
 	Working *Working `json:"working,omitzero"`
-	Offer   *Offer   `json:"offer,omitzero"`
+	// Offer offers to upload the outputs of a build, for a publisher to download.
+	Offer *Offer `json:"offer,omitzero"`
 }
 
 func (q ExplainRequest) check() *Error {

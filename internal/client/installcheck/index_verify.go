@@ -21,7 +21,8 @@ import (
 // replaces the parser's error, which would hide what has happened.
 var errOtherSigner = errors.New("it was signed by a program other than reprosign")
 
-// signedIndex is the InRelease file, the Release file or the database of a source.
+// signedIndex is the signed file of a package source: apt's InRelease or Release file, or
+// pacman's database.
 type signedIndex struct {
 	name   string
 	stored []byte
@@ -29,9 +30,10 @@ type signedIndex struct {
 }
 
 // verifyIndex verifies the evidence of an index that the package manager has downloaded,
-// and records the result in x. If the index differs from the machine's own copy, it also
-// checks its package lists and replaces the copy. It uses the network only if the machine
-// has no valid stored evidence for the index.
+// and records the result in x. reprosign-verify keeps its own copy of each verified index.
+// If the index differs from that copy, verifyIndex also checks its package lists and
+// replaces the copy. It uses the network only if the machine has no valid stored evidence
+// for the index.
 func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 	signed, err := x.readSigned()
 	if err != nil {

@@ -18,10 +18,12 @@ import (
 const maxLine = 64 << 20
 
 // InEndedLog reads the signer's copy of a log at path, to recover what a restore from
-// backup has lost. It returns the withdrawals, the signed names in the entries for which
-// isLost returns true, and the items that the log had carried over from an earlier restore.
+// backup has lost. It returns the log's withdrawals, and the names of the signed files,
+// each bound to its content. It takes names only from the entries for which isLost returns
+// true. It also returns the names and withdrawals that the log had carried over from an
+// earlier restore.
 //
-// It omits the names and files that the admins have freed again by lifting them.
+// It omits the names and withdrawals that the admins have lifted (canceled).
 func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool) (attest.Lost, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -147,8 +149,8 @@ func (l *endedLog) learnDecision(d *translog.DecisionFact, isLost bool) error {
 }
 
 // withoutLifted returns the names and withdrawals that were found, except what the admins
-// have lifted. If they lifted the withdrawal statement of a release, the withdrawal
-// remains, but covers no files.
+// have lifted. If they lifted the withdrawal statement of a release, the release stays
+// withdrawn, but its files do not.
 func (l *endedLog) withoutLifted() attest.Lost {
 	all := l.found.Withdrawals
 	for _, record := range l.withdrawals {

@@ -120,8 +120,8 @@ func (a apt) header(fields deb822.Paragraph) deb822.Paragraph {
 	return header
 }
 
-// name returns the name that was passed to [Open] for an apt or pacman index. Their
-// directory of indexes has that name with a leading dot.
+// name returns the name that was passed to [Open] for an apt or pacman index. It derives it
+// from the directory r.indexes, which has that name with a leading dot.
 func (r *Repository) name() string { return filepath.Base(r.indexes)[len("."):] }
 
 // distribution returns the directory in which apt looks for a distribution.
@@ -177,7 +177,8 @@ func (r *Repository) isCopiedLink(dir string) bool {
 	return len(listsByDigest(dir)) > 0
 }
 
-// warnIfSecondNameIsStale warns if another index of the same distribution has taken the second name.
+// warnIfSecondNameIsStale warns if the directory for the name from [Repository.secondName]
+// holds another index with the same Codename.
 func (r *Repository) warnIfSecondNameIsStale() {
 	name := r.secondName(r.fields)
 	if name == "" {

@@ -67,9 +67,9 @@ func (o RestoreOptions) checkWithoutCoordinator(existing setup.Existing) error {
 	return checkExist(o.Evidence)
 }
 
-// repairParty is [RestoreInPlace] on a machine without a coordinator. It makes the signer
-// follow the next log that o.Trust begins, and unblocks a machine that a failed move or an
-// unfinished restore has blocked from starting.
+// repairParty is [RestoreInPlace] on a machine without a coordinator. If a policy in
+// o.Trust begins a next log, it permits the signer to follow that log. It also unblocks a
+// machine that a failed move or an unfinished restore has blocked from starting.
 func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	existing := r.Existing
 	if err := o.checkWithoutCoordinator(existing); err != nil {
@@ -136,8 +136,9 @@ func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	if r.Revocations, err = o.carryRevocations(existing, fingerprintsIn(chain)); err != nil {
 		return err
 	}
-	// Keep all names, because only the database shows which are lost. The others are
-	// already reserved anyway.
+	// Keep the names of all signed files in the evidence, because only the coordinator's
+	// database shows which of them are lost. The others are already bound to their content,
+	// so keeping them does no harm.
 	if err := keepForSigner(existing, o.collectFromEvidence(o.evidenceFiles(), chain)); err != nil {
 		return err
 	}
