@@ -81,13 +81,13 @@ func (w *watch) findLoss(ctx context.Context, next translog.Checkpoint) (loss, e
 // seen, and reports whether reading can proceed. A monitor authorizes nothing, so it needs
 // nobody's consent for the switch. It raises an alarm about the lost entries, and keeps a
 // copy of its files about the ended log.
-func (w *watch) switchToNextLog(ctx context.Context, signed []byte, seen, next translog.Checkpoint) (bool, error) {
+func (w *watch) switchToNextLog(ctx context.Context, note []byte, seen, next translog.Checkpoint) (bool, error) {
 	lost, err := w.findLoss(ctx, next)
 	if err != nil {
 		w.recordUnreachable(err)
 		return false, nil
 	}
-	kept, err := w.store.keepCopy("ended-" + seen.Origin)
+	copyPath, err := w.store.keepCopy("ended-" + seen.Origin)
 	if err != nil {
 		return false, errors.Join(errors.New("keeping the state of the ended log"), err)
 	}
@@ -106,8 +106,8 @@ func (w *watch) switchToNextLog(ctx context.Context, signed []byte, seen, next t
 	}
 	w.resolveKind(Shrunk)
 	w.raiseOnce(alarm(NextLog, next.Origin, "log %s has ended; the next log %s lacks its entries %d to %d (%v); they are described in %s",
-		seen.Origin, next.Origin, lost.from, seen.Size-1, lost, kept))
-	w.state.Seen = signed
+		seen.Origin, next.Origin, lost.from, seen.Size-1, lost, copyPath))
+	w.state.Seen = note
 	w.state.First = w.time()
 	w.auditor = nil
 	w.state.forgetEntries()

@@ -12,11 +12,11 @@ import (
 // w.Local) differs from the rebuilders' files of the release d. If a release from Git
 // cannot be compared completely, it suggests the command that builds and compares the files
 // locally.
-func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d *query.Release, w submitFlags) {
-	if len(w.Local) == 0 {
+func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d *query.Release, flags submitFlags) {
+	if len(flags.Local) == 0 {
 		return
 	}
-	files, err := c.CompareWholeClaim(ctx, d, w.Local)
+	files, err := c.CompareWholeClaim(ctx, d, flags.Local)
 	for _, file := range files {
 		a.Say("differs", file.Path+", compared with the rebuilders' file")
 		for _, line := range file.Lines() {
@@ -31,9 +31,9 @@ func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d 
 		return
 	}
 	environment := []string{"--suite", d.Suite}
-	if w.noEnvironment {
+	if flags.noEnvironment {
 		environment = []string{"--no-environment"}
 	}
-	command := slices.Concat([]string{"build"}, environment, []string{"--compare"}, w.Local)
+	command := slices.Concat([]string{"build"}, environment, []string{"--compare"}, flags.Local)
 	a.Hintf("in a checkout of the tag, this builds the files and compares them with yours: %s", a.invocation().Here(command...))
 }

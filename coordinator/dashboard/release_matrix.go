@@ -57,18 +57,18 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 	if len(builds) == 0 {
 		return votes, nil, 0
 	}
-	alike, unlike := splitByAgreement(builds, digests(published))
+	same, differing := splitByAgreement(builds, digests(published))
 	// Without an agreeing build or a claim, the reference is the files that all builds
 	// share.
 	if !referenceIsComplete && !v.Claimed {
-		for _, name := range alike {
+		for _, name := range same {
 			reference[name] = builds[0][name]
 		}
 		referenceIsComplete = true
 	}
-	sortByRank(unlike, sets)
-	sortByRank(alike, sets)
-	files = append(unlike, alike...)
+	sortByRank(differing, sets)
+	sortByRank(same, sets)
+	files = append(differing, same...)
 	more = max(0, len(files)-maxMatrixFiles)
 	files = files[:len(files)-more]
 	for i := range votes {

@@ -82,7 +82,7 @@ func (b *Board) Run(ctx context.Context) {
 	defer b.pageCache.stop()
 	failing := false
 	// The timer again triggers a fetch without a change: at the start, and after a failure.
-	for again := time.After(0); ctx.Err() == nil; {
+	for retryTimer := time.After(0); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
 			return
@@ -92,15 +92,15 @@ func (b *Board) Run(ctx context.Context) {
 			b.findingsCache.invalidate()
 			b.pageCache.invalidate()
 			b.poll.notify()
-		case <-again:
+		case <-retryTimer:
 		}
-		again = nil
+		retryTimer = nil
 		err := b.updates.fetch(ctx)
 		if err != nil && ctx.Err() == nil {
 			if !failing { // one warning is enough for an outage of the database
 				b.log.WarnContext(ctx, "reading updates of releases failed, retrying", slog.Any("reason", err))
 			}
-			again = time.After(fetchRetryPause)
+			retryTimer = time.After(fetchRetryPause)
 		}
 		if err == nil && failing {
 			b.log.InfoContext(ctx, "reading updates of releases works again")
@@ -142,13 +142,13 @@ func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) 
 	defer func() { extendDeadline(w, time.Since(from)) }()
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
-	for more := true; more && err == nil && clientHas(r, f); {
+	for keepWaiting := true; keepWaiting && err == nil && clientHas(r, f); {
 		select {
 		case <-change:
 		case <-timer.C:
-			more = false // load once more, because not every change is notified
+			keepWaiting = false // load once more, because not every change is notified
 		case <-p.ended:
-			more = false
+			keepWaiting = false
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}

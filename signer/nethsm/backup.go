@@ -103,17 +103,17 @@ func restoreForm(backup []byte, passphrase string, now time.Time) (body []byte, 
 func explainRestore(passphrase string) func(*response) error {
 	return func(a *response) error {
 		// If the result is nil, the client maps the status to an error as usual.
-		switch words := deviceMessage(a.body); {
+		switch message := deviceMessage(a.body); {
 		case a.status == http.StatusUnauthorized:
 			return fmt.Errorf("%w: %w: restore to a new device, or to one after a factory reset", key.ErrMisconfigured, ErrProvisioned)
 		case a.status != http.StatusBadRequest, bytes.Contains(a.body, []byte(passphrase)):
 			return nil
-		case strings.Contains(words, "decrypt backup-version, authentication failed"): // the first encrypted field
+		case strings.Contains(message, "decrypt backup-version, authentication failed"): // the first encrypted field
 			return fmt.Errorf("%w: %w: the backup was made with another backup passphrase", key.ErrMisconfigured, ErrWrongPassphrase)
-		case strings.Contains(words, "Version mismatch on restore"):
-			return fmt.Errorf("%w: %w: update the device's firmware first (the device says: %q)", key.ErrMisconfigured, ErrNewerBackup, words)
+		case strings.Contains(message, "Version mismatch on restore"):
+			return fmt.Errorf("%w: %w: update the device's firmware first (the device says: %q)", key.ErrMisconfigured, ErrNewerBackup, message)
 		default:
-			return fmt.Errorf("%w: %w, and may have stored a part of it (the device says: %q)", key.ErrMisconfigured, ErrBadBackup, words)
+			return fmt.Errorf("%w: %w, and may have stored a part of it (the device says: %q)", key.ErrMisconfigured, ErrBadBackup, message)
 		}
 	}
 }
