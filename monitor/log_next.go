@@ -12,10 +12,10 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// isNext reports whether the verified checkpoint c belongs to a next log of the log of
-// seen. When the admins end a log, as after restoring a backup, they sign a policy that
-// names a next log with a new origin and key. That log may lack the last entries of the
-// ended log.
+// isNext reports whether the verified checkpoint c belongs to a log that succeeds the log
+// of the checkpoint seen. When the admins end a log, as after restoring a backup, they sign
+// a policy that names a next log with a new origin (name) and key. That log may lack the
+// last entries of the ended log.
 //
 // So isNext is true if a known policy has seen's origin, and neither the newest such policy
 // nor an earlier one has c's origin.
@@ -77,10 +77,11 @@ func (w *watch) findLoss(ctx context.Context, next translog.Checkpoint) (loss, e
 	return l, err
 }
 
-// switchToNextLog starts over with the log of next, which does not continue the log of
-// seen, and reports whether reading can proceed. A monitor authorizes nothing, so it needs
-// nobody's consent for the switch. It raises an alarm about the lost entries, and keeps a
-// copy of its files about the ended log.
+// switchToNextLog starts over with the log of the checkpoint next, which does not continue
+// the checkpoint seen, and reports whether reading can proceed. note is next in its signed
+// form. A monitor authorizes nothing, so it needs nobody's consent for the switch. It
+// raises an alarm about the lost entries, and keeps a copy of its files about the ended
+// log.
 func (w *watch) switchToNextLog(ctx context.Context, note []byte, seen, next translog.Checkpoint) (bool, error) {
 	lost, err := w.findLoss(ctx, next)
 	if err != nil {
@@ -92,14 +93,15 @@ func (w *watch) switchToNextLog(ctx context.Context, note []byte, seen, next tra
 		return false, errors.Join(errors.New("keeping the state of the ended log"), err)
 	}
 	for i := range w.state.Alarms {
-		// The next log reuses these entry numbers, so retire the alarms and qualify their
-		// causes.
+		// The next log reuses these entry numbers. So mark their alarms as no longer
+		// standing, and prefix Cause, which identifies an alarm, with the ended log's
+		// origin.
 		if a := &w.state.Alarms[i]; a.Entry != nil && *a.Entry >= lost.from {
 			a.Cause, a.Stands = seen.Origin+" "+a.Cause, false
 		}
 	}
-	// The HSM has counted the signatures of the lost entries, so they must remain
-	// explained.
+	// The HSM's count of signatures includes those of the lost entries. Add them to the
+	// amount by which that count may exceed the log's.
 	for certificate, record := range w.state.Device {
 		record.Explained += lost.signatures[certificate]
 		w.state.Device[certificate] = record

@@ -9,7 +9,7 @@ import (
 )
 
 // printClaimDifferences prints how the publisher's claim (the files of its own build, in
-// w.Local) differs from the rebuilders' files of the release d. If a release from Git
+// flags.Local) differs from the rebuilders' files of the release d. If a release from Git
 // cannot be compared completely, it suggests the command that builds and compares the files
 // locally.
 func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d *query.Release, flags submitFlags) {

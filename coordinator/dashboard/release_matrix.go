@@ -85,6 +85,7 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 // name is in alike if every build has it with the same content, which also equals any
 // published file of that name.
 func splitByAgreement(builds []map[string]attest.Digest, published map[string]attest.Digest) (alike, unlike []string) {
+	// contents counts, by file name and digest, the builds that have each file.
 	contents := map[string]map[attest.Digest]int{}
 	for name, digest := range published {
 		contents[name] = map[attest.Digest]int{digest: 0}

@@ -81,7 +81,7 @@ func (b *Board) Run(ctx context.Context) {
 	defer close(b.poll.ended)
 	defer b.pageCache.stop()
 	failing := false
-	// The timer again triggers a fetch without a change: at the start, and after a failure.
+	// retryTimer triggers a fetch without a change: at the start, and after a failure.
 	for retryTimer := time.After(0); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():

@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// mustHoldTrust reports whether the served trust file at path must not be updated yet,
-// because the coordinator has lost a published index in a restore from backup. It records
-// the messages for [Writer.WarnOfLostIndexes].
+// mustHoldTrust reports whether the served trust file at path, from which clients get the
+// policies, must not be updated yet, because the coordinator has lost a published index in
+// a restore from backup. It records the messages for [Writer.WarnOfLostIndexes].
 //
 // After such a restore, a new log continues the old one, and it cannot prove the lost
 // index. With the new trust file, clients would refuse the index, and so all of its
@@ -83,8 +83,8 @@ func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]stri
 	return lost, nil
 }
 
-// checkStillSuffices returns an error if clients cannot safely keep using the trust file
-// served.
+// checkStillSuffices returns an error if clients cannot safely keep using served, the trust
+// file that the repository currently serves.
 func (u *update) checkStillSuffices(served evidence.Trust) error {
 	chain, err := served.Chain()
 	if err != nil {
@@ -102,10 +102,10 @@ func (u *update) checkStillSuffices(served evidence.Trust) error {
 	return u.checkEvidenceVerifies(served)
 }
 
-// canWait reports whether clients can safely do without the policy later for a while. That
-// is so if, compared with served, it only begins another log, has other dates of issue and
-// expiry, adds rebuilders, or extends their validity. Any other change may revoke trust,
-// for example in a stolen key or a removed admin.
+// canWait reports whether clients can safely keep the policy served for a while, and do
+// without the newer policy later. That is so if later only begins another log, has other
+// dates of issue and expiry, adds rebuilders, or extends their validity. Any other change
+// may revoke trust, for example in a stolen key or a removed admin.
 func canWait(served, later policy.Policy) bool {
 	for _, r := range served.Rebuilders {
 		if !keepsRebuilder(later, r) {
@@ -132,8 +132,9 @@ func keepsRebuilder(p policy.Policy, r policy.Rebuilder) bool {
 	})
 }
 
-// checkWithdrawalsCount checks that clients with the served policies miss no withdrawal of a published
-// file. They ignore the withdrawal of a release that was decided under a later policy.
+// checkWithdrawalsCount checks that all withdrawals of published files take effect for
+// clients with the served policies. Such clients ignore the withdrawal of a release that
+// was decided under a later policy.
 func (u *update) checkWithdrawalsCount(served *policy.Chain) error {
 	var withServed, withNewest repoevidence.Known
 	withServed.Learn(u.notices, served)
