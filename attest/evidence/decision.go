@@ -140,8 +140,8 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 	return fmt.Sprintf("%d in the log, before this one%s", len(v.earlier), olderNotes.String()), nil
 }
 
-// filesDecidedBefore returns the short names of the release's files whose digests one of
-// the bundle's earlier decisions has made public.
+// filesDecidedBefore returns the short names of the release's files whose digests were
+// already public, because one of the bundle's earlier decisions lists them.
 func (v *verifier) filesDecidedBefore() []string {
 	var names []string
 	for _, a := range v.bundle.Artifacts.Files() {
