@@ -84,7 +84,7 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 // splitByAgreement divides the file names of builds and published into two sorted lists. A
 // name is in alike if every build has it with the same content, which also equals any
 // published file of that name.
-func splitByAgreement(builds []map[string]attest.Digest, published map[string]attest.Digest) (alike, unlike []string) {
+func splitByAgreement(builds []map[string]attest.Digest, published map[string]attest.Digest) (same, differing []string) {
 	// contents counts, by file name and digest, the builds that have each file.
 	contents := map[string]map[attest.Digest]int{}
 	for name, digest := range published {
@@ -100,12 +100,12 @@ func splitByAgreement(builds []map[string]attest.Digest, published map[string]at
 	}
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
 		if len(contents[name]) == 1 && slices.Contains(slices.Collect(maps.Values(contents[name])), len(builds)) {
-			alike = append(alike, name)
+			same = append(same, name)
 		} else {
-			unlike = append(unlike, name)
+			differing = append(differing, name)
 		}
 	}
-	return alike, unlike
+	return same, differing
 }
 
 // compareCell compares the file name in built with reference. If built has the file and
