@@ -82,7 +82,7 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 }
 
 // splitByAgreement divides the file names of builds and published into two sorted lists. A
-// name is in alike if every build has it with the same content, which also equals any
+// name is in same if every build has it with identical content, which also equals any
 // published file of that name.
 func splitByAgreement(builds []map[string]attest.Digest, published map[string]attest.Digest) (same, differing []string) {
 	// contents counts, by file name and digest, the builds that have each file.

@@ -21,10 +21,10 @@ import (
 //
 // A withdrawal can only be lifted as a whole, but may cover more files than the first admin
 // named. To keep those files withdrawn, Lift first uses keys[0] to withdraw each of them
-// separately, unless it already has such a withdrawal.
+// separately, unless the file already has such a withdrawal.
 //
-// Arg may also be the digest of a withdrawal that only the admins of an earlier policy have
-// lifted. Lift then renews that lift.
+// If arg is the digest of a withdrawal that only the admins of an earlier policy have
+// lifted, Lift renews that lift.
 func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*Approval, error) {
 	if len(keys) == 0 {
 		return nil, failure.Usagef("no key; pass an admin's key with --key FILE")
