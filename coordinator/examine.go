@@ -157,10 +157,10 @@ func (e *Examiner) ownFindings() []health.Finding {
 // time out.
 func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 	var streams, parties []health.Finding
-	var all sync.WaitGroup
-	all.Go(func() { streams = e.examineStreams(ctx) })
+	var wg sync.WaitGroup
+	wg.Go(func() { streams = e.examineStreams(ctx) })
 	reports := e.readReports(ctx)
-	all.Go(func() { parties = e.examineParties(ctx, reports) })
+	wg.Go(func() { parties = e.examineParties(ctx, reports) })
 	work, err := e.examineWork(ctx, reports)
 	if err != nil {
 		work = []health.Finding{{
@@ -168,7 +168,7 @@ func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 			Advice: "if PostgreSQL reports an invalid page or a missing file, restore a backup (docs/operate/backup.md)",
 		}}
 	}
-	all.Wait()
+	wg.Wait()
 	return slices.Concat(streams, parties, work)
 }
 
@@ -188,7 +188,7 @@ func (e *Examiner) compareCheckpoint(ctx context.Context, who string, checkpoint
 // to date, until ctx ends.
 func (e *Examiner) Run(ctx context.Context) error {
 	var published []health.Finding
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	// Each step has its own goroutine, so that an unresponsive server cannot delay this
 	// coordinator's report and make it look dead.
 	for _, step := range []func(){
@@ -197,14 +197,14 @@ func (e *Examiner) Run(ctx context.Context) error {
 		func() { e.report(ctx) },
 		func() { published = e.publish(ctx, published) },
 	} {
-		all.Go(func() {
+		wg.Go(func() {
 			step()
 			for retry.Sleep(ctx, health.ReportPause) == nil {
 				step()
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return ctx.Err()
 }
 

@@ -122,7 +122,7 @@ type response struct {
 // except as [client.sendWithEitherPassphrase] describes.
 func (c *client) do(ctx context.Context, r request) (*response, error) {
 	for attempt := 1; ; attempt++ {
-		a, err := c.sendWithEitherPassphrase(ctx, r)
+		resp, err := c.sendWithEitherPassphrase(ctx, r)
 		if !r.public {
 			c.metrics.updateReady(err)
 		}
@@ -130,7 +130,7 @@ func (c *client) do(ctx context.Context, r request) (*response, error) {
 		networkFailed := errors.As(err, &network)
 		mayRepeat := r.repeat && attempt < maxAttempts
 		if !networkFailed || !mayRepeat {
-			return a, err
+			return resp, err
 		}
 		c.metrics.retries.Inc()
 		c.logger.WarnContext(ctx, "retrying a request", slog.String("request", r.name), slog.Int("attempt", attempt), slog.Any("error", err))
@@ -168,21 +168,21 @@ func (c *client) sendOnce(ctx context.Context, r request) (*response, error) {
 		return nil, err
 	}
 	defer func() { <-c.slots }()
-	attempt, cancel := context.WithTimeout(ctx, max(c.config.RequestTimeout, r.timeout))
+	attemptCtx, cancel := context.WithTimeout(ctx, max(c.config.RequestTimeout, r.timeout))
 	defer cancel()
-	a, err := c.exchange(attempt, r)
+	resp, err := c.exchange(attemptCtx, r)
 	if errors.Is(err, key.ErrLocked) || errors.Is(err, key.ErrUnauthorized) {
-		err = c.explainByState(attempt, err)
+		err = c.explainByState(attemptCtx, err)
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err() // the caller's cancellation takes precedence over the network error
 	}
-	return a, err
+	return resp, err
 }
 
 // exchange sends r once, and converts an error status to an error. The caller holds a slot.
 func (c *client) exchange(ctx context.Context, r request) (*response, error) {
-	sent, passphrase, err := c.newHTTPRequest(ctx, r)
+	req, passphrase, err := c.newHTTPRequest(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -192,23 +192,23 @@ func (c *client) exchange(ctx context.Context, r request) (*response, error) {
 		}
 	}
 	started := time.Now()
-	a, err := c.roundTrip(sent, r)
-	c.metrics.observe(r.name, a, err, time.Since(started))
+	resp, err := c.roundTrip(req, r)
+	c.metrics.observe(r.name, resp, err, time.Since(started))
 	if err != nil {
 		return nil, err
 	}
-	c.recordStatus(ctx, a.status, passphrase)
+	c.recordStatus(ctx, resp.status, passphrase)
 	if r.explain != nil {
-		if err := r.explain(a); err != nil {
+		if err := r.explain(resp); err != nil {
 			return nil, err
 		}
 	}
 	// Errors are logged, so they must not quote a response that could contain a secret.
-	quotesPassphrase := passphrase != "" && bytes.Contains(a.body, []byte(passphrase))
-	if err := statusError(a, r.secret || quotesPassphrase); err != nil {
+	quotesPassphrase := passphrase != "" && bytes.Contains(resp.body, []byte(passphrase))
+	if err := statusError(resp, r.secret || quotesPassphrase); err != nil {
 		return nil, err
 	}
-	return a, nil
+	return resp, nil
 }
 
 // takeSlot waits for a free slot in c.slots, and then until c.resumeAt. If it returns nil,
@@ -237,23 +237,23 @@ func (c *client) takeSlot(ctx context.Context) error {
 
 // newHTTPRequest returns the HTTP request for r, and the passphrase in it. The passphrase is empty if r is public.
 func (c *client) newHTTPRequest(ctx context.Context, r request) (*http.Request, string, error) {
-	sent, err := http.NewRequestWithContext(ctx, r.method, c.base.Scheme+"://"+c.base.Host+apiPath+r.path, bytes.NewReader(r.body))
+	req, err := http.NewRequestWithContext(ctx, r.method, c.base.Scheme+"://"+c.base.Host+apiPath+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: building the request: %w", key.ErrMisconfigured, err)
 	}
 	if r.stream != nil {
-		sent.Body = r.stream
-		sent.GetBody = nil
-		sent.ContentLength = int64(len(r.stream.data))
+		req.Body = r.stream
+		req.GetBody = nil
+		req.ContentLength = int64(len(r.stream.data))
 	}
 	if r.contentType != "" {
-		sent.Header.Set("Content-Type", r.contentType)
+		req.Header.Set("Content-Type", r.contentType)
 	}
 	if r.accept != "" {
-		sent.Header.Set("Accept", r.accept)
+		req.Header.Set("Accept", r.accept)
 	}
 	if r.public {
-		return sent, "", nil
+		return req, "", nil
 	}
 	if err := c.config.checkUser(); err != nil {
 		return nil, "", err
@@ -269,8 +269,8 @@ func (c *client) newHTTPRequest(ctx context.Context, r request) (*http.Request, 
 	if err := checkPassphrase(passphrase); err != nil {
 		return nil, "", fmt.Errorf("user %q: %w", c.config.User, err)
 	}
-	sent.SetBasicAuth(c.config.User, passphrase)
-	return sent, passphrase, nil
+	req.SetBasicAuth(c.config.User, passphrase)
+	return req, passphrase, nil
 }
 
 // admitLogin returns an error for the passphrase that the device refused last. It still admits one request in each
@@ -290,8 +290,8 @@ func (c *client) admitLogin(passphrase string) error {
 	return nil
 }
 
-func (c *client) roundTrip(sent *http.Request, r request) (*response, error) {
-	resp, err := c.http.Do(sent)
+func (c *client) roundTrip(req *http.Request, r request) (*response, error) {
+	resp, err := c.http.Do(req)
 	if err != nil {
 		var certificate *tls.CertificateVerificationError
 		switch {
@@ -323,13 +323,13 @@ func (c *client) roundTrip(sent *http.Request, r request) (*response, error) {
 func (c *client) recordStatus(ctx context.Context, status int, passphrase string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	sent := sha256.Sum256([]byte(passphrase))
+	sentDigest := sha256.Sum256([]byte(passphrase))
 	switch {
 	case status == http.StatusUnauthorized && passphrase != "":
 		now := time.Now()
-		if c.refused != sent {
+		if c.refused != sentDigest {
 			c.refusedBefore = c.refused
-			c.refused = sent
+			c.refused = sentDigest
 			c.refusedSince = now
 		}
 		c.loginAt = now.Add(loginPause)
@@ -337,9 +337,9 @@ func (c *client) recordStatus(ctx context.Context, status int, passphrase string
 			slog.Time("since", c.refusedSince), slog.Time("again", c.loginAt))
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		c.resumeAt = time.Now().Add(overloadBackoff)
-	case succeeded(status) && c.refusedBefore == sent:
+	case succeeded(status) && c.refusedBefore == sentDigest:
 		c.refusedBefore = [sha256.Size]byte{}
-	case succeeded(status) && c.refused == sent:
+	case succeeded(status) && c.refused == sentDigest:
 		c.refused = [sha256.Size]byte{}
 		c.logger.InfoContext(ctx, "the device accepts the credentials again", slog.String("user", c.config.User))
 	}

@@ -317,10 +317,10 @@ func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, checkRel
 		return err
 	}
 	e := c.Entry
-	own, err := packaging.Relations(f, info.Size(), format.PackageKind)
+	relations, err := packaging.Relations(f, info.Size(), format.PackageKind)
 	// The relations include name, version and architecture, so equal relations settle
 	// everything.
-	if err == nil && string(own) == e.Relations {
+	if err == nil && string(relations) == e.Relations {
 		return nil
 	}
 	d, err := packaging.Read(f, info.Size(), format.PackageKind)
