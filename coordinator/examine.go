@@ -102,8 +102,8 @@ type Examiner struct {
 	lastReportsRead time.Time                 // time of the last call of readReports
 	idle            map[pendingVote]time.Time // since when the rebuilder has been idle while its vote is pending
 
-	searches map[attest.Digest]*stoppedSearch // keyed by the digest of an index's decision
-	listings map[attest.Digest]*listing       // keyed like searches
+	searches map[attest.Digest]*stoppedSearch // searches for withdrawn files and revoked certificates in signed indexes, keyed by the digest of the index's decision
+	listings map[attest.Digest]*listing       // the packages of signed indexes, keyed like searches
 }
 
 // NewExaminer returns an examiner. Call [Examiner.Run] as long as it is used.
@@ -245,6 +245,7 @@ func (e *Examiner) publish(ctx context.Context, before []health.Finding) []healt
 // Answering returns api extended with handlers for [bus.Conn.Health] and [bus.Conn.Report].
 func (e *Examiner) Answering(api bus.Coordinator) bus.Coordinator { return examined{api, e} }
 
+// examined is the coordinator's API with the handlers that [Examiner.Answering] adds.
 type examined struct {
 	bus.Coordinator
 

@@ -101,7 +101,7 @@ type request struct {
 	accept      string
 	limit       int64 // maximum size of the response body; 0 is maxResponseBytes
 	public      bool  // sent without credentials
-	repeat      bool  // may be sent again after a network error: nothing but a count changes in the device
+	repeat      bool  // may be sent again after a network error, because it changes at most a counter in the device
 	secret      bool  // the body holds a passphrase or key, so errors leave out the device's message, which could quote it
 	// beforeSend, if set, is called before each attempt. An error from it cancels the
 	// request.

@@ -39,11 +39,11 @@ func (x *source) judge(ctx context.Context, listings []*listingVerdict) {
 	if x.rules.Rule != attest.IndexAll || !x.rules.Relations {
 		return
 	}
-	// A refused file can still pass later if another source has it. But the package manager
-	// may have followed the relations (dependencies, conflicts and the like) in this
-	// index's entry for the file. If the index must cover all packages and the signer
-	// checks relations, an honest entry has the same relations as its file, so a difference
-	// makes the refusal final.
+	// A file that is refused here can still pass if another source has it. But the package
+	// manager may already have followed the relations (dependencies, conflicts and the
+	// like) in this index's entry for the file. Under these rules the signer checks the
+	// relations of every package, so an honest entry has the same relations as its file. A
+	// difference therefore makes the refusal final.
 	for _, c := range listings {
 		if c.Err == nil || c.Package.Err != nil {
 			continue
@@ -106,9 +106,11 @@ func (x *source) updateTrust(ctx context.Context, files []attest.Digest) error {
 		defer cancel()
 	}
 	err := r.update(updateCtx, x.Location, x.Mirror)
+	// r.home is the repository's own server.
 	if errors.Is(err, ErrMissing) && r.home != nil {
 		err = r.update(updateCtx, r.home.Location, r.home.Mirror) // this mirror has not copied the evidence
 	}
+	// The server's trust file contradicts the machine's, or cannot be read by this program.
 	if isConflict(err) {
 		return err
 	}
@@ -136,7 +138,7 @@ func (x *source) needsServer(file attest.Digest) bool {
 }
 
 // exemption returns the admins' exemption for a file, which lets the file pass without
-// evidence.
+// evidence. Under the rule KeepExempted, an exemption that has ended can still count.
 func (x *source) exemption(file attest.Digest) (repoevidence.Exemption, error) {
 	r := x.owner
 	if x.rules.KeepExempted {

@@ -102,8 +102,9 @@ func (j *jointChoice) ofSource(files []indexFile, f File) []indexFile {
 func (j *jointChoice) checkSomethingStays() error {
 	for _, bad := range j.bad {
 		hasOffer := func(c *choice) bool { return c.hasOfferAfter(bad.File) }
-		// Exception: no host serves the bad release. A version that was only listed with a
-		// stolen publisher key must be withdrawn even if the host has no other version.
+		// Exception: no host (server of the repository) serves the bad release. A version
+		// that was only listed with a stolen publisher key must be withdrawn even if the
+		// host has no other version.
 		isOffHost := func(c *choice) bool { return c.Host != nil && !c.servesRelease(bad.File) }
 		if !slices.ContainsFunc(j.choices, hasOffer) && !all(j.choices, isOffHost) {
 			return bad.index.refuse(Request{Name: bad.Name, Version: bad.Version}, ErrNoEarlier, bad.File)
@@ -134,8 +135,8 @@ type choice struct {
 	wanted []Span // the files that the user passed as targets for this index
 
 	// undone records the publications that the rollback undoes. It maps the number of a
-	// signed index to files that stand for their sources. The files of these sources that
-	// left with that index may return. See [choice.isDepartureUndone].
+	// signed index to files, each of which stands for its source. Files of those sources
+	// that this index dropped may return. See [choice.isDepartureUndone].
 	undone     map[int64][]File
 	targets    map[Slot]*Span // the new offer of each affected slot; nil means that the slot becomes empty
 	unrecorded map[Slot]bool  // true if the slot's proper target may predate the history
@@ -232,9 +233,9 @@ func (c *choice) prefer(wanted Span) {
 }
 
 // mayFollow reports whether s may become the target of slot because another file of its
-// release is wanted. s must be neither barred nor removed. The slot must already have a
-// target that is not itself wanted and is below the bad version. This excludes machines
-// that are ahead of the bad release, or never had it.
+// release is wanted. s must not be barred, nor have been removed by the publisher. The slot
+// must already have a target that is not itself wanted and is below the bad version. This
+// excludes machines that are ahead of the bad release, or never had it.
 func (c *choice) mayFollow(s Span, slot Slot) bool {
 	target := c.targets[slot]
 	if target == nil || c.isBarred(s) || c.wasRemoved(s) {

@@ -10,8 +10,8 @@ import (
 
 // CheckRelease returns an error if the release id must no longer be signed because of
 // something that has happened since it was opened. It applies [CheckNotWithdrawn] and
-// [CheckTag], to which it passes revoked, and refuses file names that a newer policy
-// reserves for the holders of other tag keys.
+// [CheckTag], to which it passes revoked. It also refuses file names that a newer policy
+// reserves for the holders of other tag keys, the keys that sign Git tags.
 func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
 	if err := CheckNotWithdrawn(log, id, files); err != nil {
 		return err
