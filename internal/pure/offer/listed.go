@@ -17,10 +17,10 @@ func SpansOf(listed []repoindex.Entry) []Span {
 	return spans
 }
 
-// CompareWith compares the rollback plan with an index whose entries are listed. It returns
-// a change for each [Slot] (one package on one architecture) of p.Offers in which machines
-// would not get the planned file from that index. Before is the file that they would get,
-// and After the planned file.
+// CompareWith compares the rollback plan with an index, given as its entries in listed. It
+// returns a change for each [Slot] (one package on one architecture) of p.Offers in which
+// machines would not get the planned file from that index. Before is the file that they
+// would get, and After the planned file.
 func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry) []Change {
 	r := newRecord(&History{Format: format, Spans: SpansOf(listed)})
 	var differing []Change
