@@ -19,16 +19,16 @@ func (e *evaluation) exemptionOfName(p, earlier *listedFile, r rank, ofFile exem
 	if !known {
 		return exemption{}, s
 	}
-	x := exemption{active: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
+	ofName := exemption{active: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
 	// The name's exemption does not help a file that a stolen key has exempted. And if a
 	// stolen key has exempted the name, the file's own exemption, if it has one, decides
 	// alone.
-	if ofFile.stolen || x.stolen && ofFile.exists() {
+	if ofFile.stolen || ofName.stolen && ofFile.exists() {
 		return exemption{}, s
 	}
 	// A file that may have entered through a stolen key's exemption must leave, even if the
 	// policy has since turned exemptions by name off.
-	if x.stolen && (x.ended || !e.q.Index.ExemptNames) {
+	if ofName.stolen && (ofName.ended || !e.q.Index.ExemptNames) {
 		return exemptionByThief, s
 	}
 	if !e.q.Index.ExemptNames {
@@ -37,9 +37,9 @@ func (e *evaluation) exemptionOfName(p, earlier *listedFile, r rank, ofFile exem
 	}
 	obstacle := e.findObstacleToName(p, earlier, r)
 	if obstacle == "" {
-		return x, s
+		return ofName, s
 	}
-	if x.active {
+	if ofName.active {
 		s.why += ", and the exemption of its name does not apply, because " + obstacle
 	}
 	return exemption{}, s

@@ -134,11 +134,11 @@ func checkFreeSpace(dir string) (string, error) {
 	for !osfile.Exists(dir) && dir != "/" { // dir may not have been created yet
 		dir = filepath.Dir(dir)
 	}
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
+	var stat unix.Statfs_t
+	if err := unix.Statfs(dir, &stat); err != nil {
 		return "", err
 	}
-	free := int64(fs.Bavail) * fs.Bsize
+	free := int64(stat.Bavail) * stat.Bsize
 	if free < minFreeDisk {
 		return "", fmt.Errorf("%d GB free, large packages need %d", free>>30, int64(minFreeDisk)>>30)
 	}

@@ -78,18 +78,18 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 // supersede shows the earlier exemption of file, if there is one. If a is still unsigned,
 // it moves a.At after the time of that exemption, so that a replaces it.
 func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file attest.Digest, name string) error {
-	before, err := fetchExemption(ctx, conn, file)
-	if before == nil {
+	earlier, err := fetchExemption(ctx, conn, file)
+	if earlier == nil {
 		return err
 	}
-	if before.Until <= attest.At(time.Now()) {
-		c.Note("%s had an exemption, which ended at %v", name, before.Until)
+	if earlier.Until <= attest.At(time.Now()) {
+		c.Note("%s had an exemption, which ended at %v", name, earlier.Until)
 	} else {
 		a.Effect = "changed"
-		c.Note("so far %s has an exemption until %v", name, before.Until)
+		c.Note("so far %s has an exemption until %v", name, earlier.Until)
 	}
 	if a.Envelope == nil { // a must be newer, even within a second or with a slow clock
-		a.At = max(a.At, before.At.Add(time.Second))
+		a.At = max(a.At, earlier.At.Add(time.Second))
 	}
 	return nil
 }

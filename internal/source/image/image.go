@@ -59,13 +59,13 @@ func ParseReference(s string) (Reference, error) {
 	if err := policy.CheckImage(s); err != nil {
 		return Reference{}, err
 	}
-	name, hex, _ := strings.Cut(s, "@sha256:")
+	name, hexDigest, _ := strings.Cut(s, "@sha256:")
 	registry, name, _ := strings.Cut(name, "/")
 	repository, _, _ := strings.Cut(name, ":")
 	if slices.Contains(dockerHub, registry) && !strings.Contains(repository, "/") {
 		repository = "library/" + repository // where its official images are
 	}
-	digest, err := attest.ParseDigest(hex)
+	digest, err := attest.ParseDigest(hexDigest)
 	return Reference{Registry: registry, Repository: repository, Digest: digest}, err
 }
 
@@ -122,10 +122,10 @@ func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, e
 	if err != nil {
 		return Image{}, err
 	}
-	to := newTree(dir, c.MaxBytes)
+	target := newTree(dir, c.MaxBytes)
 	for n, layer := range m.Layers {
 		fmt.Fprintf(c.Log, "Downloading and unpacking layer %d of %d (%d bytes)\n", n+1, len(m.Layers), layer.Size)
-		if err := unpackLayer(ctx, repo, layer, to); err != nil {
+		if err := unpackLayer(ctx, repo, layer, target); err != nil {
 			return Image{}, fmt.Errorf("layer %d: %w", n+1, err)
 		}
 	}
@@ -134,8 +134,8 @@ func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, e
 
 // unpackLayer downloads layer to a temporary file, verifies its digest, and only then
 // extracts it into the tree.
-func unpackLayer(ctx context.Context, repo *repository, layer descriptor, to *tree) error {
-	blob, err := os.CreateTemp(filepath.Dir(to.dir), "layer-")
+func unpackLayer(ctx context.Context, repo *repository, layer descriptor, target *tree) error {
+	blob, err := os.CreateTemp(filepath.Dir(target.dir), "layer-")
 	if err != nil {
 		return err
 	}
@@ -146,5 +146,5 @@ func unpackLayer(ctx context.Context, repo *repository, layer descriptor, to *tr
 	if err := repo.save(ctx, layer, blob); err != nil {
 		return err
 	}
-	return to.apply(ctx, io.NewSectionReader(blob, 0, layer.Size))
+	return target.apply(ctx, io.NewSectionReader(blob, 0, layer.Size))
 }
