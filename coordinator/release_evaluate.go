@@ -103,6 +103,8 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	case policy.Withdrawn:
 		t.State = Withdrawn
 	case policy.Agreed:
+		// An operator that built other files in an earlier release of this build may still
+		// have to vote.
 		if awaitsDissenters(k, verdict, at) {
 			return waitForDissenters(t, k, verdict)
 		}

@@ -11,9 +11,10 @@ import (
 // exemption if none applies. With such an exemption, the admins let an index list files of
 // a package for a limited time although no decision in the log covers them.
 //
-// p is such an uncovered file, earlier is the same file in the last signed index or nil,
-// and ofFile is the exemption of p's bytes. exemptionOfName also returns s, in which it may
-// extend why with the reason that the name's exemption does not apply.
+// p is such an uncovered file, and earlier is the same file in the last signed index, or
+// nil. r tells how p's version compares with those listed before, and ofFile is the
+// exemption of p's bytes. exemptionOfName also returns s. If the name's exemption does not
+// apply, it may append the reason to s.why.
 func (e *evaluation) exemptionOfName(p, earlier *listedFile, r rank, ofFile exemption, s coverStatus) (exemption, coverStatus) {
 	newest, known := e.log.NameExemption(e.q.Suite, p.identity.name())
 	if !known {
@@ -90,10 +91,10 @@ func (p *listedFile) isPlainlyNamed() bool {
 		return false
 	}
 	if p.served != nil {
-		return true // The signer compares the name with the package itself.
+		return true // For an rpm, the signer compares the name with the package itself.
 	}
-	// The prefix check is not enough: a file of linux-lts could be listed as the package
-	// linux in version lts-1-1.
+	// hasUnusualName checks only the prefix, which is not enough: a file of linux-lts could
+	// be listed as the package linux in version lts-1-1.
 	file, isPackage := packaging.ParseFileName(p.file())
 	return isPackage && file.Name == p.identity.name()
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// editFlags holds the flags of policy edit that describe changes. If neither one of them
-// nor a file is given, the command opens the policy in an editor.
+// editFlags holds the flags of policy edit that describe changes. If the user gives none of
+// them, and no file, the command opens the policy in an editor.
 type editFlags struct {
 	renew     bool
 	operators policyedit.Operators

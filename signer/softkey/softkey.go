@@ -29,8 +29,9 @@ type Config struct {
 	Insecure bool
 }
 
-// Device is a directory of keys. Its count of signatures begins at zero with the process, so it cannot show what
-// another process signed: docs/design/invariants.md, 11, does not hold with software keys.
+// Device is a directory of keys. Its count of signatures begins at zero with the process,
+// so it cannot reveal signatures that another process has made. Invariant 11 in
+// docs/design/invariants.md therefore does not hold with software keys.
 type Device struct {
 	root *os.Root
 

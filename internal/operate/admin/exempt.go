@@ -12,8 +12,8 @@ import (
 )
 
 // Exempt signs an exemption, which lets indexes list files for a limited time although they
-// were not rebuilt. It signs with the keys in the files keys, and submits the exemption if
-// it then has enough signatures.
+// were not rebuilt. keys names the files with the admin keys to sign with. Exempt submits
+// the exemption if it then has enough signatures.
 //
 // For the first admin, args are package files or their digests, and reason and until are
 // required. until is a day, or a time in RFC 3339. For the other admins, args is just the
@@ -47,6 +47,7 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 			return nil, nil, err
 		}
 	}
+	// This is an exemption of package names, not of files.
 	if a.Names != nil {
 		return a, nil, c.approveNames(ctx, conn, newest, a, keys)
 	}
