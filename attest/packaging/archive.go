@@ -28,7 +28,7 @@ func unpack(r io.Reader, suffix string) (io.Reader, error) {
 // eachMember calls f for every member of the tar archive r, and fails if the archive
 // reaches limit bytes. It reads the archive to its end, because a later member could
 // replace an earlier one when the archive is unpacked.
-func eachMember(r io.Reader, limit int64, f func(*tar.Header, io.Reader) error) error {
+func eachMember(r io.Reader, limit int64, visit func(*tar.Header, io.Reader) error) error {
 	bounded := &io.LimitedReader{R: r, N: limit}
 	t := tar.NewReader(bounded)
 	for {
@@ -39,7 +39,7 @@ func eachMember(r io.Reader, limit int64, f func(*tar.Header, io.Reader) error) 
 			// the end.
 			_, err = io.Copy(io.Discard, bounded)
 		} else if err == nil {
-			err = f(h, t)
+			err = visit(h, t)
 		}
 		if bounded.N <= 0 {
 			return fmt.Errorf("it unpacks to more than %d bytes", limit)

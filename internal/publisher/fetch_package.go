@@ -131,8 +131,8 @@ func (c *Client) IsStoppedByTheft(ctx context.Context, t IndexTarget, file attes
 	if err != nil {
 		return false, AdviseRetry(err)
 	}
-	newest := *c
-	if newest.Trust, err = c.followPolicies(ctx); err != nil {
+	withNewestTrust := *c
+	if withNewestTrust.Trust, err = c.followPolicies(ctx); err != nil {
 		return false, AdviseRetry(err)
 	}
 	isStopped := false
@@ -140,7 +140,7 @@ func (c *Client) IsStoppedByTheft(ctx context.Context, t IndexTarget, file attes
 		if d.Evidence != bus.EvidenceReady {
 			continue
 		}
-		if _, _, err := newest.verifyReleaseOf(ctx, d.Release, file); !errors.Is(err, evidence.ErrNotVerified) {
+		if _, _, err := withNewestTrust.verifyReleaseOf(ctx, d.Release, file); !errors.Is(err, evidence.ErrNotVerified) {
 			return false, AdviseRetry(err)
 		}
 		isStopped = true

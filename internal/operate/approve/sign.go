@@ -229,10 +229,10 @@ func (q *request) evidenceForUsers(ctx context.Context, e verifiedEvidence) ([]b
 // await waits until the approval is signed or refused, or until q.Deadline. It returns nil
 // only if it is signed.
 func (q *request) await(ctx context.Context) error {
-	within, cancel := context.WithDeadline(ctx, q.Deadline)
+	waitCtx, cancel := context.WithDeadline(ctx, q.Deadline)
 	defer cancel()
-	status, err := q.Conn.AwaitApproved(within, q.id)
-	if err != nil && within.Err() != nil && ctx.Err() == nil {
+	status, err := q.Conn.AwaitApproved(waitCtx, q.id)
+	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
 		// The deadline has passed. Fetch the reason for the delay.
 		status, err = q.Conn.ApprovedStatus(ctx, q.id, 0)
 	}

@@ -222,20 +222,20 @@ func (p *planner) withUnlisted(ctx context.Context, files []string, build packag
 		return files, err
 	}
 	for _, name := range info.packages {
-		has := func(file string) bool {
+		isFileOfPackage := func(file string) bool {
 			f, _ := packaging.ParseFileName(filepath.Base(file))
 			return f.Name == name
 		}
-		if slices.ContainsFunc(files, has) {
+		if slices.ContainsFunc(files, isFileOfPackage) {
 			continue
 		}
 		if err := attest.CheckArtifactName(name); err != nil {
 			return nil, fmt.Errorf("%s: pkgname: %w", srcInfoName, err)
 		}
 		file, err := p.downloadTarget(ctx, packaging.InstalledPackage{Name: name, Version: build.Version})
-		lists := func(place place) bool { return place.packages[name].Source == build.Base }
+		listsOtherVersion := func(place place) bool { return place.packages[name].Source == build.Base }
 		switch {
-		case errors.Is(err, errNoPackage) && slices.ContainsFunc(p.places, lists):
+		case errors.Is(err, errNoPackage) && slices.ContainsFunc(p.places, listsOtherVersion):
 			return nil, fmt.Errorf("%w: package %s: %w", archive.ErrReplaced, name, p.noPackage())
 		case errors.Is(err, errNoPackage):
 			p.config.Warnf("no archive of the suite has package %s %s; it is compared only among the rebuilders", name, build.Version)
@@ -278,12 +278,12 @@ func readHead(file string) (packaging.PacmanHead, error) {
 // contains their PKGBUILD.
 func (p *planner) plan(ctx context.Context, published []string, dir string) (archive.Plan, error) {
 	plan := archive.Plan{Scratch: p.scratch}
-	for _, name := range published {
-		file, err := archive.Describe(name)
+	for _, filePath := range published {
+		file, err := archive.Describe(filePath)
 		if err != nil {
 			return plan, err
 		}
-		plan.Published = append(plan.Published, archive.Published{File: file, Name: filepath.Base(name), Path: name})
+		plan.Published = append(plan.Published, archive.Published{File: file, Name: filepath.Base(filePath), Path: filePath})
 	}
 	build, err := buildOf(published)
 	if err != nil {
