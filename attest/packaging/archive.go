@@ -25,7 +25,7 @@ func unpack(r io.Reader, suffix string) (io.Reader, error) {
 	return nil, fmt.Errorf("compressed by an unknown method %.20q", suffix)
 }
 
-// eachMember calls f for every member of the tar archive r, and fails if the archive
+// eachMember calls visit for every member of the tar archive r, and fails if the archive
 // reaches limit bytes. It reads the archive to its end, because a later member could
 // replace an earlier one when the archive is unpacked.
 func eachMember(r io.Reader, limit int64, visit func(*tar.Header, io.Reader) error) error {

@@ -21,11 +21,13 @@ import (
 var ErrNoCopy = errors.New("the server does not have the file")
 
 // FetchPackage downloads the package whose SHA-256 is file into dir, and returns its path.
-// The package must belong to a signed release of the suite of the index t, or of a suite in
-// t.Index.Also. For a pacman package it also writes the signature file.
+// The package must belong to a signed release in the suite of the index t, or in another
+// suite whose packages t may list (t.Index.Also). For a pacman package it also writes the
+// signature file.
 //
-// It returns [ErrNoCopy] if there is no such release, or if none can deliver the file, for
-// example because its upload is stalled at deadline or at c.Deadline, whichever is earlier.
+// It returns [ErrNoCopy] if there is no such release, or if none can deliver the file. That
+// includes an upload that is still stalled at deadline or at c.Deadline, whichever is
+// earlier.
 func (c *Client) FetchPackage(ctx context.Context, deadline time.Time, t IndexTarget, file attest.Digest, dir string) (string, error) {
 	if c.Deadline.Before(deadline) {
 		deadline = c.Deadline
@@ -113,6 +115,7 @@ func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, relea
 		if f.Name != name+".sig" {
 			continue
 		}
+		// The argument true replaces an existing file.
 		if err := userfile.Write(filepath.Join(dir, f.Name), f.Data, true); err != nil {
 			return "", err
 		}

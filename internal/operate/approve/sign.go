@@ -42,8 +42,8 @@ type Signed struct {
 
 // Sign submits the approval a, with which enough people permit signing a file or tag that
 // nobody rebuilds. It waits for the signature, and verifies and writes the evidence. For a
-// file, it writes the signature beside the file. For a tag, it creates the signed tag. c
-// needs its trusted policies and the newest policy, but no key.
+// file, it writes the signature beside the file. For a tag, it creates the signed tag. The
+// client c must have its trusted policies and the newest policy, but needs no key.
 func Sign(ctx context.Context, c *publisher.Client, a *Approval, s Signing) (*Signed, error) {
 	if err := a.checkCopy(s.File); err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (q *request) precheck(ctx context.Context) error {
 	switch kind := bus.KindOf(err); {
 	case kind == bus.KindInvalid:
 		return failure.Advise(err, "the coordinator is older than this program; upgrade the signer, then the coordinator")
-	// The approval is known if err is nil, and the result is then nil too.
+	// err is nil if the coordinator knows the approval, and precheck then returns nil.
 	case kind != bus.KindNotFound:
 		return publisher.AdviseRetry(err)
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Plan implements [archive.Catalog]. It returns one plan for all packages of a PKGBUILD, and ignores the
-// target's Build.
+// Plan implements [archive.Catalog]. It returns one plan for all packages of a PKGBUILD,
+// and ignores t.Build.
 func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, error) {
 	var plan archive.Plan
 	var err error
@@ -42,7 +42,8 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 }
 
 // planPublished plans to rebuild a published package. wanted.Name may also be the name of
-// its PKGBUILD. unattended is [archive.Target.Unattended].
+// its PKGBUILD. If unattended is true, a build that seems to need the network is an error
+// instead of a warning.
 func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledPackage, unattended bool) (archive.Plan, error) {
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
@@ -58,6 +59,7 @@ func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledP
 		return archive.Plan{}, err
 	}
 	dir := a.config.Packaging
+	// The setting Packaging is a local directory with the PKGBUILD, or else its URL.
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		if dir, err = p.fetchPackaging(ctx, build); err != nil {
 			return archive.Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
@@ -86,9 +88,10 @@ func hasTests(dir string) bool {
 	return err == nil && checkFunction.Match(script)
 }
 
-// Next implements [archive.Catalog]. The first try (way to build) skips the tests, but some
-// tests change files that are packaged. So the only further try runs them. Nothing else is
-// guessed, because a package's .BUILDINFO records its build environment and settings.
+// Next implements [archive.Catalog]. A try is one way to build a package. The first try
+// skips the tests, but some tests change files that are packaged. So there is one more try,
+// which runs them. Nothing else is guessed, because a package's .BUILDINFO records its
+// build environment and settings.
 func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
 	if last.Packages != archive.OfPKGBUILD || last.Way != archive.Usual {
 		return nil, archive.ErrLastTry
@@ -186,7 +189,8 @@ func (p *planner) downloadPublished(ctx context.Context, wanted packaging.Instal
 		return nil, p.notListed(wanted.Name)
 	}
 	file, err := p.downloadTarget(ctx, wanted)
-	// The name may belong only to a PKGBUILD, and to no package.
+	// If no package has this name, it may be the name of a PKGBUILD. Then try the packages
+	// that this PKGBUILD makes today.
 	for _, name := range slices.Sorted(maps.Keys(p.listed(wanted.Name, ""))) {
 		if source, _ := p.Find(name, ""); errors.Is(err, errNoPackage) && source.Name == wanted.Name && name != wanted.Name {
 			file, err = p.downloadTarget(ctx, packaging.InstalledPackage{Name: name, Version: wanted.Version})
@@ -371,6 +375,7 @@ func (p *planner) fillRecipe(ctx context.Context, plan *archive.Plan, build pack
 	}
 	addLocal(plan, script, filepath.Join(dir, pkgbuildName))
 	for _, s := range info.sources {
+		// pinRepositories handles Git sources that have no bundle in dir.
 		if s.needsPin(dir) {
 			continue
 		}
