@@ -32,11 +32,11 @@ The file processes.toml in the directory lists the processes. Name some of them 
   reprosign run ./reprosign coordinator dashboard`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			release, err := setup.LockRun(args[0], args[1:])
+			unlock, err := setup.LockRun(args[0], args[1:])
 			if err != nil {
 				return err
 			}
-			defer release()
+			defer unlock()
 			programs, err := setup.Programs(ctx, args[0], args[1:])
 			if err != nil {
 				return err

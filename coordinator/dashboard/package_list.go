@@ -134,8 +134,8 @@ func (b *Board) findPackages(ctx context.Context, q query, after coordinator.Pac
 		return found, q, err
 	}
 	found, q, err := find(q)
-	if low, changed := q.lower("source", "name", "architecture"); err == nil && len(found) == 0 && changed {
-		return find(low)
+	if lowered, changed := q.lower("source", "name", "architecture"); err == nil && len(found) == 0 && changed {
+		return find(lowered)
 	}
 	return found, q, err
 }

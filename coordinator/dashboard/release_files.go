@@ -43,12 +43,12 @@ func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 // derivedFrom returns the kind of derived value that the agreed set has for file, or "". A
 // derived value, such as an rpm header, is computed from a built file and voted on with it.
 func derivedFrom(file string, v *coordinator.View, sets map[attest.Digest]attest.Artifacts) attest.Derivation {
-	agrees := slices.IndexFunc(v.Votes, func(vote coordinator.VoteView) bool { return vote.View == policy.ViewAgrees })
-	if agrees < 0 {
+	agreeingVote := slices.IndexFunc(v.Votes, func(vote coordinator.VoteView) bool { return vote.View == policy.ViewAgrees })
+	if agreeingVote < 0 {
 		return ""
 	}
 	for _, d := range attest.Derivations() {
-		if _, ok := sets[v.Votes[agrees].Set].Find(d.NameFor(file)); ok {
+		if _, ok := sets[v.Votes[agreeingVote].Set].Find(d.NameFor(file)); ok {
 			return d
 		}
 	}

@@ -14,16 +14,16 @@ import (
 // files. It calls warn for each accepted rpm package whose evidence has no such signature.
 // On an error, it also returns the results for the files signed so far.
 func AttachAll(ctx context.Context, dir string, trust evidence.Trust, warn func(string, ...any)) ([]AttachResult, error) {
-	gate, err := verify.Directory(dir, trust, verify.Expected{}, verify.Approvals{})
+	verdict, err := verify.Directory(dir, trust, verify.Expected{}, verify.Approvals{})
 	if err != nil {
 		return nil, err
 	}
-	for file, report := range gate.UnsignableRPMs(dir) {
+	for file, report := range verdict.UnsignableRPMs(dir) {
 		warn("%s stays unsigned, so dnf and zypper will refuse it: %s", words.Plain(file), SignatureAdvice(attest.DeriveRPMHeader, report))
 	}
 	var results []AttachResult
-	for file, proof := range gate.Unattached(dir) {
-		r, err := Attach(ctx, AttachOptions{File: file, Evidence: proof, Trust: trust})
+	for file, evidenceFile := range verdict.Unattached(dir) {
+		r, err := Attach(ctx, AttachOptions{File: file, Evidence: evidenceFile, Trust: trust})
 		if err != nil {
 			return results, err
 		}

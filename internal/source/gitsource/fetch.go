@@ -138,12 +138,12 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 
 // write writes the pack that want requests: a history, the released commit, or a
 // submodule's commit.
-func (f *fetcher) write(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
+func (f *fetcher) write(ctx context.Context, want packRequest, tag resolvedTag) (attest.Source, error) {
 	switch {
 	case want.historyOf != nil:
-		return f.writeHistory(ctx, want, release)
+		return f.writeHistory(ctx, want, tag)
 	case want.parent == "":
-		return f.repositories[want.commit].writeCommit(ctx, f.dir, want.commit, release.tagObject)
+		return f.repositories[want.commit].writeCommit(ctx, f.dir, want.commit, tag.tagObject)
 	}
 	r, err := f.openSubmodule(ctx, want)
 	if err != nil {
