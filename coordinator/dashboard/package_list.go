@@ -24,6 +24,7 @@ var packageParameters = parameters{
 	"published":    "true lists only the packages of the published version of each source",
 }
 
+// packagesParameters adds paging to packageParameters.
 var packagesParameters = packageParameters.and(parameters{
 	"limit": "how many packages to list, 1 to 200; 50 if absent",
 	"after": "continues a list; take the value from the field next of the previous response",

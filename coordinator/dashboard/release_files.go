@@ -108,6 +108,7 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 		return response.File{Data: data, ContentType: "application/pkix-cert", Cache: response.CacheForever, Name: r.PathValue("file")}, nil
 	}
 	fingerprint, ok := strings.CutSuffix(r.PathValue("file"), endArmored)
+	// An OpenPGP fingerprint has 40 hexadecimal digits in upper case.
 	if !ok || len(fingerprint) != 40 || strings.Trim(fingerprint, "0123456789ABCDEF") != "" {
 		return nil, errNoPage
 	}
@@ -330,7 +331,7 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 
 // artifactPage redirects from a file's SHA-256, given in the path or the query, to the page
 // of its release. If no release agreed on the file, an approved or withdrawn file redirects
-// to the search, and a file that differed to its release, whose page highlights it.
+// to the search. A file that differed redirects to its release, whose page highlights it.
 func (b *Board) artifactPage(r *http.Request) (any, error) {
 	if r.PathValue("sha256") == "" {
 		r.SetPathValue("sha256", r.URL.Query().Get("sha256"))

@@ -7,9 +7,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// KeepDisproof stores a disproof: note, a signed checkpoint of the log that this database
-// does not continue, and who presented it. It replaces a different checkpoint that was
-// stored earlier.
+// KeepDisproof stores a disproof: a signed checkpoint of the log that this database does
+// not continue, which proves a fork. note is the checkpoint, and who names the party that
+// presented it. It replaces a different checkpoint that was stored earlier.
 func (w *Writer) KeepDisproof(ctx context.Context, who string, note []byte) error {
 	_, err := w.pool.Exec(ctx, `
 		INSERT INTO log_disproof VALUES (1, $1, $2)

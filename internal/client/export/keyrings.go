@@ -219,9 +219,9 @@ func (k *keys) withoutApproved() *keys {
 }
 
 // warnOfSharedApprovalKeys warns of each key for approvals whose primary key also has
-// another purpose, because clients cannot tell the two apart. A single policy cannot give a
-// key both uses, but two policies can, and a policy does not know which primary key a
-// subkey has.
+// another purpose, because clients cannot tell the two apart. The policy's own checks do
+// not prevent this: two policies can give one key different uses, and a policy does not
+// know which primary key a subkey has.
 func (k *keys) warnOfSharedApprovalKeys(warn func(string, ...any)) {
 	approved, others := k.history.split()
 	for _, c := range k.certificates.of(approved.fingerprints()) {

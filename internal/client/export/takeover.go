@@ -7,10 +7,11 @@ import (
 	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
-// takeover is the input of the maintainer scripts of a keyring package for apt, which
-// brings new keys to users. It lists the files that users have installed by hand, and that
-// the package's postinst keeps up to date. They are not conffiles, because dpkg would
-// prompt about them, and unattended-upgrades would then hold the package back.
+// takeover is the template data for the maintainer scripts of a keyring package for apt,
+// which brings new keys to users. It lists the files that users have installed by hand, and
+// that the package's postinst takes over and keeps up to date. They are not conffiles,
+// because dpkg would prompt about them, and unattended-upgrades would then hold the package
+// back.
 type takeover struct {
 	Package    string
 	Maintainer string

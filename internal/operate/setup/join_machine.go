@@ -48,8 +48,9 @@ func (s *rebuilderSecrets) copyIdentity(o *JoinOptions) error {
 	return nil
 }
 
-// chooseOperatorAndArch sets the operator for whom the rebuilder votes, and its
-// architecture. Neither may differ from the request of an earlier call.
+// chooseOperatorAndArch sets o.Owner, the operator for whom the rebuilder votes, and the
+// rebuilder's architecture. Neither may differ from g.earlier, the join request of an
+// earlier call.
 func (o *Operator) chooseOperatorAndArch(g joiner) error {
 	o.Owner = cmp.Or(g.options.Operator, g.earlier.Operator, o.Name)
 	o.Architecture = cmp.Or(packaging.Architecture(g.options.Architecture), architectureOf(g.earlier))
@@ -66,14 +67,15 @@ func (o *Operator) chooseOperatorAndArch(g joiner) error {
 	switch {
 	case o.shared != nil:
 		return o.checkShared()
+	// A new rebuilder that is not named after its operator is an additional one.
 	case o.Owner != o.Name && g.earlier.Operator == "":
 		return o.checkFurtherRebuilder(g)
 	}
 	return nil
 }
 
-// checkShared checks a machine that is to run the inviting rebuilder o.shared. It refuses
-// one with another architecture, or on which other keys are installed.
+// checkShared checks a machine that is to run the inviting rebuilder, o.shared. It refuses
+// a machine that has another architecture, or on which other keys are installed.
 func (o *Operator) checkShared() error {
 	if o.Architecture != o.shared.Architecture {
 		return failure.Advise(
@@ -133,6 +135,7 @@ func (o Operator) keyFiles() []File {
 	return []File{key, seed}
 }
 
+// lineOf returns a [File].Make function for a file that has text and one final line feed.
 func lineOf(text string) func(context.Context) ([]byte, error) {
 	return func(context.Context) ([]byte, error) { return []byte(strings.TrimSpace(text) + "\n"), nil }
 }
