@@ -34,8 +34,8 @@ type undecidedStore interface {
 const filesAtOnce = 2000
 
 // filesBroughtIn returns a page of the undecided files that entered a repository through
-// one of the signed indexes or exemptions in by. It first records any signed index that is
-// not recorded yet.
+// one of the signed indexes or exemptions in by. It first records the last signed version
+// of each index, unless that is already recorded.
 func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte) (*bus.Items, error) {
 	if len(by.IDs) > bus.MaxListed {
 		return nil, bus.Errorf(bus.KindInvalid, "%d indexes and exemptions, at most %d allowed", len(by.IDs), bus.MaxListed)

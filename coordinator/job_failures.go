@@ -88,9 +88,10 @@ func (f *failureTracker) countSilence(j job, err error) bool {
 }
 
 // countFailure records that a step of j failed with err, and reports whether to give up. A
-// release is given up after maxRefusals consecutive refusals by the signer. An index or
+// release is given up after maxRefusals consecutive refusals (see [isRefusal]). An index or
 // approval is given up at the first error that is a denial, a conflict or invalid input, or
-// if an error that is not transient occurs at or after attempt maxFailedAttempts.
+// if an error that is not transient occurs at or after attempt maxFailedAttempts. It is not
+// called for a conflict that leads to a new decision.
 func (f *failureTracker) countFailure(j job, err error) bool {
 	if j.certificate != "" {
 		return f.countRefusal(j.id, isRefusal(err))
@@ -116,9 +117,10 @@ func isRefusalKind(kind bus.Kind) bool {
 	return kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict
 }
 
-// isRefusal reports whether err is the signer's refusal of this particular request. A
-// denial for lack of a policy in force is not, because the signer then denies every request
-// until the admins sign a new policy.
+// isRefusal reports whether err is a refusal of this particular request, by the signer or
+// by a check of the coordinator such as [Coordinator.proveDecision]. A denial for lack of a
+// policy in force is not, because the signer then denies every request until the admins
+// sign a new policy.
 func isRefusal(err error) bool {
 	return bus.Answered(err) && isRefusalKind(bus.KindOf(err)) && reason.OfError(err) != bus.CodeNoPolicy
 }

@@ -33,10 +33,10 @@ func (c *Coordinator) callSigner(ctx context.Context, about string, timeout time
 }
 
 // checkSignerIsInformed returns an error of kind [bus.KindNotReady] while the published log
-// lacks a stored entry that changes what may be signed: a policy, an admin's withdrawal of
-// files, the lifting of a withdrawal, a permission to roll an index back, or the revocation
-// of a key. The signer reads only the published log, so it could sign something that the
-// admins have stopped, or refuse something that they allow.
+// lacks one of these stored entries: a policy, an admin's withdrawal of files, a statement
+// of what a restore has lost, the lifting of either, a permission to roll an index back, or
+// the revocation of a key. The signer reads only the published log, so it could sign
+// something that the admins have stopped, or refuse something that they allow.
 func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	switch serial, err := c.store.UnpublishedPolicy(ctx); {
 	case err != nil:

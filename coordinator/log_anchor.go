@@ -31,9 +31,10 @@ type Anchor struct {
 // signature waits for it. Its methods may be called from several replicas at once.
 type AnchorStore interface {
 	// ClaimAnchors leases up to limit release decisions that are in the published log and
-	// have no anchor, starting with those that have been due the longest. The leases need
-	// no fencing: if two replicas anchor the same decision, they find the same entry, or
-	// the first stored anchor wins.
+	// have no anchor, starting with those that have been due the longest. It skips
+	// decisions whose release never became [Logged]. The leases need no fencing: if two
+	// replicas anchor the same decision, they find the same entry, or the first stored
+	// anchor wins.
 	ClaimAnchors(ctx context.Context, limit int, lease time.Duration) ([]Unanchored, error)
 	// Anchored stores a, unless the decision already has an anchor.
 	Anchored(ctx context.Context, a Anchor) error

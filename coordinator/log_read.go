@@ -49,8 +49,8 @@ func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	}
 }
 
-// readsAtOnce limits concurrent database reads of log entries and uploaded files, so that
-// clients cannot use up the connections that storing votes needs.
+// readsAtOnce limits concurrent downloads of log entries and uploaded files by clients, so
+// that these cannot use up the database connections that storing votes needs.
 const readsAtOnce = 4
 
 // logEntries calls [Store.LogEntries] within the limits for clients on the bus.
