@@ -49,8 +49,9 @@ type DeliveryStore interface {
 	// returns [ErrQuota] if the upload would exceed o.Quota.
 	NextUpload(ctx context.Context, o Offered) (*bus.ArtifactPiece, error)
 	// StoreArtifactPiece stores the next piece of an upload that NextUpload has started,
-	// and returns [ErrNotFound] for any other piece. After the last piece it verifies the
-	// file's digest. On a mismatch, it deletes the pieces and sets wrong.
+	// and ignores a piece that it already has. It returns [ErrNotFound] for any other
+	// piece, or if another copy of the agreed file is complete. After the last piece it
+	// verifies the file's digest. On a mismatch, it deletes the pieces and sets wrong.
 	StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error)
 	// ArtifactPiece returns a piece of an artifact of a signed release. It returns
 	// [ErrNotFound] if the artifact is not stored or is withdrawn.

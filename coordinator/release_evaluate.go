@@ -14,8 +14,8 @@ import (
 const evaluateBatch = 256
 
 // evaluate judges the open releases that are due, and stores their next states. A release
-// is due when new votes may decide it, or when its deadline or its settle time (the wait
-// for further votes after it has enough) has passed.
+// is due, for example, after a new statement or a new policy, or when its deadline or its
+// settle time (the wait for further votes after it has enough) has passed.
 func (c *Coordinator) evaluate(ctx context.Context) error {
 	for {
 		if err := c.refreshPolicies(ctx); err != nil {

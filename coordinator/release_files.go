@@ -37,9 +37,10 @@ func (m MissingFiles) Error() string {
 
 // requestFiles returns the files that rebuilders must download from the coordinator to
 // build r: those that the publisher has declared, and the recipe's non-empty sources
-// without a URL. If declared is empty, the publisher may be repeating a request, so the
-// files of the earlier request are used in its place. The result is nil if there are no
-// such declared or earlier files, and the build needs no uploads.
+// without a URL. If there are such sources and declared is empty, the publisher may be
+// repeating a request, so the files of the earlier request are used in its place. The
+// result is nil if there are no such declared or earlier files, and the build needs no
+// uploads.
 func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declared []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
 	if err := checkFiles(declared); err != nil {
 		return nil, err

@@ -46,8 +46,9 @@ type queueStore interface {
 	// The caller must open the request. If it has not done so within gracePeriod,
 	// [Store.Unopened] returns the request.
 	Dequeue(ctx context.Context, gracePeriod time.Duration, choose func(backlog.State) (backlog.Head, bool)) (*Submission, error)
-	// UrgentFor returns up to [bus.MaxWorking] urgent releases that rebuilder has neither
-	// answered nor begun to build, in the order in which they became urgent.
+	// UrgentFor returns up to [bus.MaxWorking] urgent releases that rebuilder is not
+	// building and that its operator has not answered, in the order in which they became
+	// urgent.
 	UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error)
 	// Request returns the stored request with the given digest, queued or not, or
 	// [ErrNotFound].
@@ -125,9 +126,9 @@ func (c *Coordinator) dequeue(ctx context.Context) (*Submission, error) {
 			return backlog.Head{}, false
 		}
 		// Next lets suites and publishers take turns. It picks the first request whose
-		// publisher is below its quota, and for which enough operators have room. It also
-		// picks a request that the policy no longer admits, for example because its suite
-		// is gone, so that the caller ends it.
+		// publisher is below the usable part of its quota, and for which enough operators
+		// have room. It also picks a request that the policy no longer admits, for example
+		// because its suite is gone, so that the caller ends it.
 		return s.Next(version)
 	})
 }
@@ -140,12 +141,11 @@ func (c *Coordinator) urgentFor(ctx context.Context, rebuilder string) bus.Statu
 }
 
 // withdrawRequest handles a verified withdrawal whose Release field is the digest of a
-// request. That is the only name that a queued request has.
-//
-// The log accepts withdrawals of releases, but not of requests. So withdrawRequest stops
-// the request in the store, and then opens it as a release that is withdrawn from its
-// start. The author's command then signs a second withdrawal, of that release, which is
-// logged.
+// request. That is the only name that a queued request has. The log accepts withdrawals of
+// releases, but not of requests. So withdrawRequest stops the request in the store, and
+// then opens it as a release that is withdrawn from its start. The author's command then
+// signs a second withdrawal, of that release, which is logged. If the request cannot be
+// opened, it stays stopped without a log entry.
 func (c *Coordinator) withdrawRequest(ctx context.Context, w attest.Withdrawal) error {
 	s, err := c.store.Request(ctx, w.Release)
 	if err != nil {

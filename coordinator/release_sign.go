@@ -23,8 +23,8 @@ const (
 	// signAtOnce is the number of requests that a signer handles at one time.
 	signAtOnce = 4
 	// The timeout of a request for signatures is signTimeout, plus perSignature for each
-	// signature of a release. The slowest device makes an RSA signature in well under
-	// perSignature.
+	// signature of a release, up to [bus.MaxSignerTime]. The slowest device makes an RSA
+	// signature in well under perSignature.
 	signTimeout  = 20 * time.Second
 	perSignature = time.Second
 )
@@ -215,8 +215,8 @@ func (c *Coordinator) buildEvidence(ctx context.Context, made Made, p logProofs,
 }
 
 // addEarlierDecisions adds to bundleParts the decisions of other releases that its
-// signatures name. Several releases can contain the same bytes, which are signed only once,
-// and that signature names the first of their decisions in the log. It returns the policies
+// signatures name. Several releases can contain the same bytes, which a certificate signs
+// only once, and that signature names only one of their decisions. It returns the policies
 // of the added decisions.
 func (c *Coordinator) addEarlierDecisions(ctx context.Context, bundleParts *evidence.Parts, version *policy.Version) ([]attest.Digest, error) {
 	own := bundleParts.Decision.Envelope.Digest()

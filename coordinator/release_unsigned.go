@@ -12,7 +12,8 @@ import (
 
 // UnsignedAfter is how long a decision may be in the published log before its evidence is
 // published without signatures. Normally a release is signed, and gets its evidence, within
-// seconds. Monitors wait longer than this before they raise an alarm, to allow for outages.
+// seconds. By default, monitors wait longer than this before they raise an alarm, to allow
+// for outages.
 const UnsignedAfter = 5 * time.Minute
 
 // Limits on publishing evidence without signatures.
