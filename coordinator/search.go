@@ -98,9 +98,10 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 	return page, c.markStolen(ctx, page.List)
 }
 
-// markStolen sets the state [Stolen] on those of releases that relied on a stolen key and
-// are not confirmed by another release. The store's items lack that state, because only the
-// reader computes it.
+// markStolen sets the state [Stolen] on those of releases that the reader shows in that
+// state: finished releases that relied on a stolen key, and are neither withdrawn nor
+// confirmed by other releases of their suite. The store's items lack that state, because
+// only the reader computes it.
 func (c *Coordinator) markStolen(ctx context.Context, releases []bus.Item) error {
 	if len(releases) == 0 {
 		return nil

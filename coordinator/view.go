@@ -96,7 +96,7 @@ type Filter struct {
 	State                                State
 	Rebuilder                            string // an invited rebuilder
 	// LastTries leaves out each undecided release that was followed by another try, a later
-	// release of the same source, version, architecture and part (a Debian source's
+	// release of the same suite, source, version, architecture and part (a Debian source's
 	// architecture-dependent or -independent packages). It has no effect together with
 	// Result or Published.
 	LastTries bool

@@ -9,9 +9,9 @@ import (
 )
 
 // Standing is the outcome that the dashboard shows for a package: that of the newest
-// version of a source in one suite and architecture. A version can have several tries,
-// which are requests with different recipes. Withdrawn releases do not count, nor do tries
-// that another try has replaced.
+// version of a source in one suite and architecture. A version can have several tries, one
+// for each request to build it. Withdrawn releases do not count, nor do tries that another
+// try has replaced.
 type Standing struct {
 	Listed // the release in Releases that determines Result
 

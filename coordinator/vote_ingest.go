@@ -44,9 +44,10 @@ func rejectionf(code attest.RejectionCode, format string, args ...any) error {
 }
 
 // ingest verifies a batch of messages in parallel, stores the valid statements, and then
-// answers the rebuilders with signed receipts for the accepted statements and signed
-// rejections for the others. After an error, the bus passes the same batch again. An
-// invalid message is not an error: the coordinator records a rejection for it.
+// answers the rebuilders with signed receipts for the accepted statements. It passes the
+// others to [Coordinator.storeAndSendRejections]. After an error, the bus passes the same
+// batch again. An invalid message is not an error: the coordinator records a rejection for
+// it.
 func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error {
 	results := checkMessages(c.trust.Newest(), messages)
 	batch := make([]Incoming, 0, len(results))

@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Notice is an event that is to be sent to a webhook receiver: a state change, or dissent,
-// which is a vote for other files than the agreed ones. It contains only public
-// information.
+// Notice is an event that is to be sent to a webhook receiver: a state change, a new
+// diagnosis of a release in conflict, or dissent, which is a vote for other files than the
+// agreed ones. It contains only public information.
 type Notice struct {
 	Sequence     int64 // unique, and increasing with the state changes of one release
 	Attempts     int   // delivery attempts so far

@@ -43,8 +43,8 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 }
 
 // oldSignerWarning probes whether the signer supports withdrawals of files. It returns ""
-// if it does, and otherwise a warning. An older signer treats them as invalid log entries,
-// and keeps signing indexes that list the file.
+// if the signer confirms that, and otherwise a warning. An older signer treats them as
+// invalid log entries, and keeps signing indexes that list the file.
 func (c *Coordinator) oldSignerWarning(ctx context.Context) string {
 	within, cancel := context.WithTimeout(ctx, signerTimeout)
 	defer cancel()

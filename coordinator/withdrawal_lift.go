@@ -67,7 +67,7 @@ func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus
 // it. The approval either lifts withdrawals, so that the files may be signed again in new
 // releases, or exempts files or names from the rules of indexes, or permits an index to be
 // rolled back. [ErrExists] from the store counts as success, so that the admins can
-// resubmit an approval.
+// resubmit an approval, unless it is a rollback that no longer counts.
 func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelope) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err

@@ -211,8 +211,9 @@ func (w *Writer) ShareApproved(ctx context.Context, approval, decision attest.Di
 }
 
 // assignSignature marks two approvals as signed under decision: approval, and the approval
-// that decision is about. They may be the same. It returns [pgx.ErrNoRows] unless decision
-// has a signature over the bytes of approval.
+// that decision is about. They may be the same, and one that is already signed stays
+// unchanged. It returns [pgx.ErrNoRows] unless decision has a signature over the bytes of
+// approval.
 func assignSignature(ctx context.Context, tx pgx.Tx, approval, decision attest.Digest) error {
 	var decided attest.Digest
 	if err := tx.QueryRow(ctx, `
