@@ -22,8 +22,9 @@ type recordStore interface {
 	// [indexrecord.Span] for each period during which the index listed a file, and starts
 	// over if it has missed a signed version. keep is the number of versions of a package
 	// that the index is configured to list. It is stored with the spans of the files that
-	// this version no longer lists. It returns [ErrTooLate] if a later version has been
-	// signed but not recorded.
+	// this version no longer lists.
+	//
+	// It returns [ErrTooLate] if a later version has been signed but not recorded.
 	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
 	// ReleaseIndexFiles drops the signed request's references to all files except needed,
 	// so that DropFiles can delete them.

@@ -21,12 +21,15 @@ type EarlierVote struct {
 // awaitsDissenters reports whether a release on which enough operators agree must still
 // wait for earlier dissenters: operators that have no result yet, and that voted for other
 // files in another release of the same build. It must wait if repeating their dissent would
-// exceed the suite's MaxDissent. The settle time, the suite's usual wait for further votes,
-// is too short for that. Whoever can start a new attempt could otherwise have the release
-// signed by operators that reuse their results, or that are faster, while the dissenter
-// still builds. Only the coordinator knows the earlier votes, so the signer cannot enforce
-// this rule, and the rule can only delay the end of voting. The wait ends at the deadline,
-// so that an operator cannot block a release by dissenting once and then staying silent.
+// exceed the suite's MaxDissent.
+//
+// The settle time, the suite's usual wait for further votes, is too short for that. Whoever
+// can start a new attempt could otherwise have the release signed by operators that reuse
+// their results, or that are faster, while the dissenter still builds.
+//
+// Only the coordinator knows the earlier votes, so the signer cannot enforce this rule, and
+// the rule can only delay the end of voting. The wait ends at the deadline, so that an
+// operator cannot block a release by dissenting once and then staying silent.
 func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
 	if at >= k.Opening.Deadline {
 		return false

@@ -141,11 +141,12 @@ func (c *Coordinator) urgentFor(ctx context.Context, rebuilder string) bus.Statu
 }
 
 // withdrawRequest handles a verified withdrawal whose Release field is the digest of a
-// request. That is the only name that a queued request has. The log accepts withdrawals of
-// releases, but not of requests. So withdrawRequest stops the request in the store, and
-// then opens it as a release that is withdrawn from its start. The author's command then
-// signs a second withdrawal, of that release, which is logged. If the request cannot be
-// opened, it stays stopped without a log entry.
+// request. That is the only name that a queued request has.
+//
+// The log accepts withdrawals of releases, but not of requests. So withdrawRequest stops
+// the request in the store, and then opens it as a release that is withdrawn from its
+// start. The author's command then signs a second withdrawal, of that release, which is
+// logged. If the request cannot be opened, it stays stopped without a log entry.
 func (c *Coordinator) withdrawRequest(ctx context.Context, w attest.Withdrawal) error {
 	s, err := c.store.Request(ctx, w.Release)
 	if err != nil {

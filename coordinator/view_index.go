@@ -3,9 +3,11 @@ package coordinator
 import "github.com/reprosign/reprosign/attest"
 
 // IndexView is the public information about a repository index whose decision is in the
-// published log. Of the Packages that it lists, a package is Covered if the log has a
-// decision to sign its file and the index describes the file as that decision does.
-// Otherwise it is Exempt if the admins have temporarily permitted listing it.
+// published log.
+//
+// Of the Packages that it lists, a package is Covered if the log has a decision to sign its
+// file and the index describes the file as that decision does. Otherwise it is Exempt if
+// the admins have temporarily permitted listing it.
 type IndexView struct {
 	Request   attest.Digest    `json:"request"`
 	Suite     string           `json:"suite"`
