@@ -48,7 +48,7 @@ type ObjectionKind string
 // The kinds of objections.
 const (
 	// ObjectionEquivocation means that the operator of the named rebuilder voted for two
-	// different sets. It is not needed if both votes are in the case, because [Evaluate]
+	// different sets. It is not needed if [Evaluate] accepts both votes, because it then
 	// detects that itself.
 	ObjectionEquivocation ObjectionKind = "equivocation"
 	// ObjectionWithdrawal means that an admin, or the request's publisher, withdrew the

@@ -20,8 +20,8 @@ var (
 	// ErrStale indicates that a policy is not in the chain, and is older than a policy that
 	// is.
 	ErrStale = errors.New("policy is older than what is known")
-	// ErrBroken indicates that a policy does not name its predecessor in the chain: either
-	// the admins signed a different predecessor, or the policy's Previous digest is wrong.
+	// ErrBroken indicates that a policy does not name its predecessor in the chain, or that
+	// the policy passed to [Chain.Precede] is not the predecessor of the oldest.
 	ErrBroken = errors.New("policy does not follow the one before")
 )
 
@@ -88,9 +88,10 @@ func (c *Chain) Add(e *attest.Envelope) error {
 // checkFollows returns an error unless v can be appended to the chain. The caller must hold
 // c.mu.
 //
-// It verifies v's signatures against the admins of the newest policy with a lower serial,
-// or of the oldest policy if there is none. It does so before it looks for a policy with
-// the same serial, so that only admins can cause [ErrTwoPolicies].
+// Unless v's serial is below the oldest policy's, it verifies v's signatures against the
+// admins of the newest policy with a lower serial, or of the oldest policy if there is
+// none. It does so before it looks for a policy with the same serial, so that only admins
+// can cause [ErrTwoPolicies].
 func (c *Chain) checkFollows(v *Version) error {
 	pinned := c.versions[0]
 	newest := c.versions[len(c.versions)-1]

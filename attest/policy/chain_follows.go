@@ -30,10 +30,10 @@ func (c *Case) Concerns(d attest.Decision) error {
 }
 
 // Follows checks that decision d follows from c, a release with its policy, votes and
-// objections. It returns an error if a signer with these inputs would have made a different
-// decision, or none, at the decision's time. The signer calls it before each signature. So
-// does every verifier of evidence, because the signature on a decision proves only who held
-// the key.
+// objections. It returns an error unless c is Agreed at the decision's time, with the set,
+// counts, properties and votes that d states. The signer calls it before it signs a
+// release's files. So does every verifier of a release's evidence, because the signature on
+// a decision proves only who held the key.
 //
 // Follows returns the verdict of [Evaluate] at the decision's time, even with an error,
 // unless [Case.Concerns] fails. It checks neither the artifact list (see

@@ -30,19 +30,21 @@ type Dispute struct {
 	Complaint, Receipt, Statement *attest.Envelope
 	// Listed holds the statements that the decision lists, as far as the caller has them. A
 	// decision lists at most [MaxListed] statements per rebuilder. If Listed has that many
-	// from the complaining rebuilder, this proves that the signer had to omit any others.
+	// from the complaining rebuilder, the complaint is rejected, even if the omitted
+	// statement should have taken precedence over them.
 	Listed []*attest.Envelope
 }
 
 // Judge verifies the complaint, and returns it if it is justified. A complaint is justified
 // if a coordinator signed a receipt that it counted the rebuilder's statement about the
-// release, the release's decision does not list that statement, and neither the policy nor
-// the limit [MaxListed] made the signer omit it. Otherwise the error wraps [ErrUnjustified]
-// and gives the reason.
+// release, the release's decision does not list that statement, the policy does not exclude
+// it, and d.Listed does not show that the decision lists [MaxListed] statements of that
+// rebuilder. Otherwise the error wraps [ErrUnjustified] and gives the reason.
 //
-// A justified complaint proves that a counted statement was missing when the decision was
-// made. It does not show whether the coordinator or the signer lost the statement, whether
-// that was deliberate, or whether the statement would have changed the decision.
+// If d.Listed is complete, a justified complaint proves that a counted statement was
+// missing when the decision was made. It does not show whether the coordinator or the
+// signer lost the statement, whether that was deliberate, or whether the statement would
+// have changed the decision.
 func (d Dispute) Judge() (attest.Complaint, error) {
 	c, err := openWithEitherPolicy(d, d.Complaint, attest.OpenComplaint, (*Policy).RebuilderKey)
 	if err != nil {

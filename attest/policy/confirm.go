@@ -8,7 +8,9 @@ import (
 )
 
 // ErrTooLate indicates that the log's witnesses saw a decision too late, or that keys were
-// not valid by the witnesses' timestamps. The release expires and is retried.
+// not valid by the witnesses' timestamps. The coordinator also uses it if it can no longer
+// get a decision confirmed under the release's policy. The release expires, and may be
+// retried.
 var ErrTooLate = errors.New("decision is invalid by the witnesses' time")
 
 // Seen holds the times at which the log's witnesses saw a release's opening and its

@@ -7,6 +7,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
+// Derivations returns, sorted, the kinds of derived values that releases of s may have. A
+// derived value is computed from a built file and voted on with it, for example an rpm
+// header or the Authenticode digest of an EFI program.
+//
 // A request may not ask for any other kind. So a program that is too old to support a kind
 // never gets such a request: it cannot read the policy that enables the kind.
 func (p *Policy) Derivations(s *Suite) []attest.Derivation {
