@@ -10,10 +10,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// safeCommit is an SQL expression for a value of synchronous_commit with which neither a
-// crash nor a failover loses a commit. The value is on, unless the server's default is the
-// stronger remote_apply. set_config with NULL resets the setting and returns the default,
-// even after [Writer.txAsync] has changed it.
+// safeCommit is an SQL expression for a value of synchronous_commit with which a crash
+// loses no commit, and neither does a failover to a synchronous standby. The value is on,
+// unless the server's default is the stronger remote_apply. set_config with NULL resets the
+// setting and returns the default, even after [Writer.txAsync] has changed it.
 const safeCommit = `CASE set_config('synchronous_commit', NULL, true) WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END`
 
 // awaitStandby is an SQL statement that makes its transaction's commit synchronous. If the

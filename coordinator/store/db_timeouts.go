@@ -50,9 +50,9 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return d.DialContext(ctx, network, address)
 }
 
-// timeoutTracer puts a timeout on every database call. It is a pgx tracer, because a tracer
-// supplies the context of each call, including BEGIN, COMMIT and ROLLBACK. pgx closes the
-// connection when that context ends.
+// timeoutTracer puts a timeout on every query, batch and copy, but not on the wait for a
+// free connection. It is a pgx tracer, because a tracer supplies the context of each call,
+// including BEGIN, COMMIT and ROLLBACK. pgx closes the connection when that context ends.
 type timeoutTracer struct {
 	timeout time.Duration
 	pool    atomic.Pointer[pgxpool.Pool]

@@ -25,8 +25,8 @@ const txTries = 4
 const asOf = `now()`
 
 // tx runs do in a transaction with a synchronous commit. what describes the operation in
-// errors. After a serialization failure or deadlock, tx runs do again, so do must reset any
-// state from an earlier attempt.
+// errors. After a serialization failure or deadlock, tx runs do again, up to txTries times
+// in all, so do must reset any state from an earlier attempt.
 //
 // When tx succeeds, the synchronous standbys have everything that do has read, even if do
 // has written nothing.
@@ -68,9 +68,9 @@ func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) er
 	connData := conn.Conn().PgConn().CustomData()
 	delete(connData, waitCancelled)
 	err = pgx.BeginTxFunc(ctx, conn, o, do)
-	// Callers treat ErrExists as success and acknowledge the existing data, so that data
-	// must be replicated. The transaction was rolled back, and a rollback does not wait for
-	// the standby, so wait here.
+	// Most callers treat ErrExists as success and acknowledge the existing data, so that
+	// data must be replicated. The transaction was rolled back, and a rollback does not
+	// wait for the standby, so wait here.
 	if errors.Is(err, coordinator.ErrExists) {
 		if _, err := conn.Exec(ctx, awaitStandby); err != nil {
 			return err

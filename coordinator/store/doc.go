@@ -6,8 +6,9 @@
 // A [Writer] serves the coordinator, and implements [coordinator.Store] and
 // [coordinator.LogStore]. A [Reader] serves the dashboard. Each switches to its own
 // database role when it connects, so its queries do not run with the privileges of its
-// login. The writer's role may insert votes and decisions, but not change or delete them.
-// The reader's role sees the views of the schema public_face.
+// login. Only the statement with which a Writer ends abandoned sessions does. The writer's
+// role may insert votes and decisions, but not change or delete them. The reader's role
+// sees the views of the schema public_face.
 //
 // Call [Migrate] first, as the owner of the database, then [OpenWriter] or [OpenReader].
 //
@@ -20,15 +21,16 @@
 // (docs/design/invariants.md, 6). A transaction that waits for several releases locks them
 // in the order of their ids.
 //
-// Workers lease their work. Each lease has a fencing token, the fence, with which the store
-// rejects a worker that has lost its lease. Notifications (LISTEN/NOTIFY) only wake workers
-// sooner; the rows determine which work is due.
+// Workers lease their work. A lease for deciding or signing has a fencing token, the fence,
+// with which the store rejects a worker that has lost its lease. Notifications
+// (LISTEN/NOTIFY) only wake workers sooner; the rows determine which work is due.
 //
 // # SQL conventions
 //
 //   - A column named leaf is the id of a log entry, which the entry gets when it is stored.
 //     The table log_entries maps it to the entry's index once the entry is in the tree. The
-//     entry is published when a checkpoint's size exceeds that index.
+//     entry is published when a checkpoint's size exceeds that index. In the table
+//     log_leaves and the view entries, however, leaf holds the entry's bytes.
 //   - claimable_at is the time from which a worker may lease a row.
 //   - OFFSET 0 keeps the planner from turning a subquery into a join, so that each row is
 //     looked up by its key.

@@ -11,8 +11,8 @@ import (
 
 // Waits returns a summary for each processing step in which releases, indexes or approvals
 // have waited for at least minWait: their number, and the one that has waited longest. It
-// does not cover builds, which may take long, or releases whose signing is being retried,
-// which [Writer.Unsignable] reports.
+// does not cover builds, which may take long, paused requests, or releases whose signing is
+// being retried, which [Writer.Unsignable] reports.
 func (w *Writer) Waits(ctx context.Context, minWait time.Duration) ([]health.Wait, error) {
 	// The CTE lists every waiting item with its step. The main query keeps the oldest item
 	// of each step, and looks up the name and reason if that item is a release.

@@ -90,8 +90,9 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 
 // Notices serves [bus.Conn.Notices]. A notice is a statement that changes which files an
 // index may list: a withdrawal of files, a lift, or an exemption. Notices returns up to
-// maxNotices of them with a leaf id above after, in the order of their leaf ids. suites
-// restricts only the publishers' withdrawals and the exemptions by name.
+// maxNotices of them with a leaf id above after, in the order of their leaf ids. It omits
+// withdrawals that have been lifted. suites restricts only the publishers' withdrawals and
+// the exemptions by name.
 //
 // An exemption that has ended is still returned if it may have shortened another exemption
 // of the same file or name that has not ended. The newest exemption of a file is returned
