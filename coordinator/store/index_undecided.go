@@ -26,9 +26,10 @@ func (w *Writer) UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error) 
 }
 
 // NoteListedFiles records the undecided files of the signed index of decision. files are
-// all files that the index lists. A file is undecided if no release in any of suites has a
-// decision about it. An index can list such files because of an exemption or a lenient
-// rule, and admins must be able to find them in order to withdraw them.
+// the files that the index lists, or none if the signer found a decision for each. A file
+// is undecided if no release in any of suites has a decision about a file with its name and
+// digest. An index can list such files because of an exemption or a lenient rule, and
+// admins must be able to find them in order to withdraw them.
 //
 // A version whose files are recorded is called a read index. NoteListedFiles does nothing
 // if this or a later version of the index is already recorded.

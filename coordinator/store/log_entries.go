@@ -17,7 +17,8 @@ import (
 // the log's outbox, from which the sequencer later moves them into the Merkle tree. It
 // returns their leaf ids in the same order. tx should be the transaction that stores the
 // change that the entries describe. If embargoed is not zero, the bodies contain digests of
-// that release, and stay secret until its embargo is over.
+// that release. This is only recorded: all bodies become public with their entry, so the
+// caller must wait until the release's embargo is over.
 func appendEntries(ctx context.Context, tx pgx.Tx, entries []coordinator.Entry, embargoed attest.Digest) ([]int64, error) {
 	leaves, hashes := make([][]byte, len(entries)), make([][]byte, len(entries))
 	for i, e := range entries {

@@ -31,9 +31,9 @@ func (w *Writer) Publish(ctx context.Context, tree coordinator.Tree, note []byte
 }
 
 // PublishSeen is like [Writer.Publish] for a checkpoint that witnesses have cosigned. It
-// checks each newly covered decision with seen.Confirm. If the decision is too late by the
-// witnesses' time, its release expires instead of becoming logged. Any other error of
-// Confirm aborts the publication.
+// checks each newly covered decision about a release in the state agreed with seen.Confirm.
+// If Confirm returns [policy.ErrTooLate], the release expires instead of becoming logged.
+// Any other error of Confirm aborts the publication.
 func (w *Writer) PublishSeen(ctx context.Context, tree coordinator.Tree, note []byte, seen coordinator.Seen) error {
 	at := seen.At.Time()
 	return w.publish(ctx, tree, note, &at, func(tx pgx.Tx) error {
@@ -77,7 +77,8 @@ const newlyPublished = `i.index < $1 AND i.index >= (SELECT COALESCE(max(c.size)
 
 // publish stores the checkpoint note and calls onStored in the same transaction. seen is
 // the witnesses' time, or nil. If the same checkpoint is already stored, publish does
-// nothing. It returns [coordinator.ErrForked] if tree or note contradicts the database.
+// nothing. It returns [coordinator.ErrForked] if tree is larger than the log, if it has the
+// log's size but another root, or if another checkpoint of its size is stored.
 func (w *Writer) publish(ctx context.Context, tree coordinator.Tree, note []byte, seen *time.Time, onStored func(pgx.Tx) error) error {
 	return w.tx(ctx, fmt.Sprintf("storing the checkpoint of size %d", tree.Size), func(tx pgx.Tx) error {
 		var state coordinator.Tree

@@ -155,7 +155,8 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 // SHA-256. It starts from the first release in the log that has the artifact, preferring
 // releases that are neither withdrawn nor expired. [Reader.decidingRelease] then picks the
 // best release with the same suite, source, version and publisher, normally the newest
-// signed one.
+// signed one. If that one needed a stolen key, a release of its suite that confirms the
+// artifact takes its place.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {
 	const doing = "looking for an artifact"
 	release, err := r.queryDigest(ctx, doing, `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])

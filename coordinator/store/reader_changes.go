@@ -13,9 +13,9 @@ import (
 )
 
 // fileIsReproduced is the format string of an SQL condition that two builds agree on the
-// file in a row of packages. Its argument is the row's alias. In a partly compared release,
-// that holds only for the files that the publisher has built too; unclaimed lists the
-// others.
+// file in a row of packages, and that no later release contradicts them. Its argument is
+// the row's alias. In a partly compared release, that holds only for the files that the
+// publisher has built too; unclaimed lists the others.
 const fileIsReproduced = `(
 	SELECT c.comparison = 'reproduced' OR c.comparison = 'partly-compared' AND %[1]s.file <> ALL (c.unclaimed)
 	  FROM reproductions c WHERE c.release = %[1]s.release)`

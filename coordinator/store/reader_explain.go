@@ -14,9 +14,9 @@ import (
 
 var _ coordinator.BuildFileReader = (*Reader)(nil)
 
-// Builds returns the rebuilders' statements about a release, ordered by rebuilder. It
-// returns none while the release is under embargo, the time during which its digests are
-// secret.
+// Builds returns one statement of each rebuilder that has reported on a release, preferably
+// its vote, ordered by rebuilder. It returns none while the release is under embargo, the
+// time during which its digests are secret.
 func (r *Reader) Builds(ctx context.Context, release attest.Digest) ([]coordinator.BuildView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT v.rebuilder, v.operator, v.class, v.statement, b.payload, l.sha256, l.size
@@ -79,9 +79,9 @@ func scanBuildFile(row pgx.Row, id *int64) (f coordinator.BuildFileView, err err
 	return f, err
 }
 
-// Explained returns the state of the files that explain why a release's builds differ or
-// failed, whether stored or still requested. It returns the zero value while the release is
-// under embargo.
+// Explained returns the state of the files, other than logs and comparisons, that explain
+// why a release's builds differ or failed, whether stored or still requested. It returns
+// the zero value while the release is under embargo.
 func (r *Reader) Explained(ctx context.Context, release attest.Digest) (coordinator.Explained, error) {
 	doing := "reading which files explain release " + release.Short()
 	rows, err := r.pool.Query(ctx, `SELECT listed, ended, comparing FROM explained WHERE release = $1`, release[:])

@@ -25,8 +25,9 @@ func (r *Reader) Indexes(ctx context.Context, limit int) ([]coordinator.IndexVie
 	return found, wrap("listing repository indexes", err)
 }
 
-// Exemptions returns the files that the admins currently allow indexes to list without the
-// rebuilders' agreement, ordered by the end of their exemption. It omits withdrawn files.
+// Exemptions returns the files that the admins, according to the published log, currently
+// allow indexes to list without the rebuilders' agreement, ordered by the end of their
+// exemption. It omits withdrawn files.
 func (r *Reader) Exemptions(ctx context.Context) ([]coordinator.Exemption, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT sha256, reason, ends_at, log_index FROM index_exemptions WHERE ends_at > now() ORDER BY ends_at, log_index, sha256`)

@@ -111,9 +111,9 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 
 // Two query plans for the releases that one rebuilder was invited to. The format arguments
 // are the number of the rebuilder's parameter and the view to read. invitationsFirst is for
-// a query without other filters. With other filters, listingFirst starts from the view, in
-// order to use its indexes. Left to choose, the planner would read all of the rebuilder's
-// invitations.
+// a query that otherwise filters at most by time and by LastTries. With other filters,
+// listingFirst starts from the view, in order to use its indexes. Left to choose, the
+// planner would read all of the rebuilder's invitations.
 const (
 	invitationsFirst = `(
 		SELECT i.release AS id, l.suite, l.source, l.version, l.architecture, l.state, i.opened_at, l.deadline, l.followed

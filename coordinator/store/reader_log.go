@@ -54,9 +54,8 @@ func (r *Reader) entries(ctx context.Context, n int64, width int) ([]byte, error
 	return bundle, nil
 }
 
-// Body returns the envelope that the log refers to by the digest d, as canonical JSON. It
-// returns [coordinator.ErrNotFound] if there is none, or if it belongs to a release whose
-// digests are still secret (under embargo).
+// Body returns the envelope that the published log refers to by the digest d, as canonical
+// JSON. It returns [coordinator.ErrNotFound] if there is none.
 func (r *Reader) Body(ctx context.Context, d attest.Digest) ([]byte, error) {
 	return r.queryBytes(ctx, "reading body "+d.Short(), `SELECT envelope FROM bodies WHERE digest = $1 LIMIT 1`, d[:])
 }

@@ -92,8 +92,9 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 }
 
 // DifferingFile returns the newest release in which a rebuilder or the publisher built a
-// file with the given SHA-256 that differs from the agreed file. It returns
-// [coordinator.ErrNotFound] if there is no such file, or if it is not public yet.
+// file with the given SHA-256 that is not an agreed file. In a release without a logged
+// decision, no file is agreed. It returns [coordinator.ErrNotFound] if there is no such
+// file, or if it is not public yet.
 func (r *Reader) DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error) {
 	var f coordinator.FoundFile
 	err := r.pool.QueryRow(ctx, `

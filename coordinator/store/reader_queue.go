@@ -10,8 +10,9 @@ import (
 
 // Queued returns up to limit requests that match f and wait for their first release. They
 // are ordered by architecture, and then by their position in its queue; requests without a
-// position come first. If f.Digest is set, that request is returned even if it no longer
-// waits. If f.Ended is set, Queued returns requests that ended without a release instead.
+// position come first. If f.Digest is set, that request is returned even if it has ended
+// without a release. If f.Ended is set, Queued returns requests that ended without a
+// release instead.
 func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
 	if f.Ended {
 		return r.endedRequests(ctx, f, limit)

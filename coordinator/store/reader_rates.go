@@ -11,8 +11,9 @@ import (
 )
 
 // Reproductions returns whether each of releases was reproduced, which means that two
-// builds agree: those of two operators, or an operator's and the publisher's. It omits
-// releases whose decision is not public.
+// builds agree, and that no later release contradicts them. The builds are those of two
+// operators, or an operator's and the publisher's. It omits releases whose decision is not
+// public.
 func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
 	const doing = "reading whether releases were reproduced"
 	rows, err := r.pool.Query(ctx, `SELECT release, comparison, unclaimed FROM reproductions WHERE release = ANY($1)`, column(releases))

@@ -15,15 +15,17 @@ import (
 var _ search.Index = (*Reader)(nil)
 
 // MatchDigests returns the releases whose id is in the range from first to last. If there
-// are none, it returns one row for each public digest of a request or file in that range.
-// limit applies to each kind of match.
+// are none, it returns one row for each public digest in that range of a request that has a
+// release, or of a file that belongs to a release or is withdrawn. limit applies to each
+// kind of match.
 func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]search.Row, error) {
 	found, err := r.queryMatches(ctx, `SELECT 'release', id, id, '', '', '' FROM listing WHERE id BETWEEN $1::bytea AND $2::bytea LIMIT $3`, first[:], last[:], limit)
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
 	// If a digest matches in several ways, the lowest rank wins: a request, a file in a
-	// logged decision, a withdrawn file, and last a file that differed from the agreed one.
+	// logged decision, a withdrawn file, and last a file that was built or published but
+	// not agreed on.
 	return r.queryMatches(ctx, `
 		SELECT DISTINCT ON (digest) kind, release, digest, file, '', '' FROM (
 			(SELECT DISTINCT ON (request) 1 AS rank, 'request' AS kind, id::bytea AS release, request::bytea AS digest, '' AS file
