@@ -228,9 +228,9 @@ func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []R
 	return err
 }
 
-// addState adds to c the condition that a release is shown in the given state. The database
-// does not store [coordinator.Stolen], so such releases are included or excluded by id. An
-// empty state adds no condition.
+// addState adds to c the condition that a release is in the given state. This is the stored
+// state, which ignores withdrawn files. The database does not store [coordinator.Stolen],
+// so such releases are included or excluded by id. An empty state adds no condition.
 func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.State) error {
 	if state != coordinator.Stolen {
 		c.equal([2]string{"state", string(state)})

@@ -21,11 +21,12 @@ const isWithdrawn = `(EXISTS (SELECT FROM withdrawn_files w WHERE w.release = a.
 const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release), log_index`
 
 // showWithdrawn updates views with the effects of withdrawals, and of lifts, with which the
-// admins cancel a withdrawal. A withdrawal covers files, so it also affects other releases
-// with the same files. A logged or signed release with a covered file is shown as withdrawn
-// until the withdrawal is lifted, although its stored state does not change. A release
-// whose stored state is withdrawn stays so after a lift, but its reason mentions the lift
-// unless one of its files is covered again.
+// admins cancel a withdrawal. A withdrawal that covers files also affects other releases
+// with the same files; a publisher's withdrawal affects only that publisher's releases. A
+// logged or signed release with a covered file is shown as withdrawn until the withdrawal
+// is lifted, although its stored state does not change. A release whose stored state is
+// withdrawn stays so after a lift, but its reason mentions the lift unless one of its files
+// is covered again.
 func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) error {
 	ids := make([]attest.Digest, len(views))
 	for i, v := range views {

@@ -104,9 +104,9 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 }
 
 // CountedAttempt returns the attempt number to sign in the request's opening with the given
-// sequence number. The two numbers can differ, because an attempt that ended only because
-// its policy ended does not count toward the limit on attempts; the column excused names
-// such an attempt. The previous opening, sequence-1, must exist.
+// sequence number. The two numbers can differ, because an attempt that ended with its
+// policy can be excused, and then does not count toward the limit on attempts; the column
+// excused names such an attempt. The previous opening, sequence-1, must exist.
 func (w *Writer) CountedAttempt(ctx context.Context, request attest.Digest, sequence int) (counted int, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT COALESCE(o.counted, o.attempt) + CASE WHEN p.excused = o.attempt THEN 0 ELSE 1 END

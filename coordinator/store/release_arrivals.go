@@ -14,9 +14,9 @@ import (
 // coordinator waits for a settle time in which other rebuilders can still disagree. With
 // the arrival times, a slow clock or a delayed vote cannot shorten that wait.
 //
-// Only the coordinator knows the arrival times, so they may only be used to delay the
-// closing of the votes. Any check of a decision must use the times that the rebuilders
-// signed, as the signer does.
+// Nobody else can verify the arrival times, so they may only be used to delay the closing
+// of the votes. Any check of a decision must use the times that the rebuilders signed, as
+// the signer does.
 func dateByArrival(ctx context.Context, tx pgx.Tx, ids []attest.Digest, cases []coordinator.Case) error {
 	rows, err := tx.Query(ctx, `SELECT digest, received_at FROM statements WHERE release = ANY($1) AND outcome = 'built'`, column(ids))
 	if err != nil {

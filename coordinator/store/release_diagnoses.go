@@ -41,8 +41,9 @@ func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 }
 
 // Suspects returns up to limit releases in suites whose diagnosis blames a single rebuilder
-// or the publisher, latest diagnosis first, and their total number. It considers only the
-// last attempt at each request, and only if that ended without a logged decision.
+// or the publisher, latest diagnosis first, and their total number. Some diagnoses of the
+// kind [bus.TooFewBuilds] count too. It considers only the last attempt at each request,
+// and only if that ended without a logged decision.
 //
 // It omits diagnoses that are older than within, and releases that an admin has withdrawn.
 // A publisher's withdrawal does not count, because the publisher may be the suspect.

@@ -22,9 +22,9 @@ const reservationPause = 30 * time.Second
 const reasonNameTaken = "enough operators agree; waiting because another undecided release has a file of the same name and other content or source"
 
 // EvaluateDue calls judge for up to limit releases that are due for evaluation, stores the
-// resulting transitions, and returns the number of releases. If enough operators agree, the
-// release closes: no further vote counts, and it waits for [Writer.ClaimUndecided] to take
-// it to the signer.
+// resulting transitions, and returns the number of releases. If judge asks for it and the
+// release's file names can be reserved, the release closes: no further vote counts, and it
+// waits for [Writer.ClaimUndecided] to take it to the signer.
 //
 // EvaluateDue skips releases that another transaction has locked, for example to evaluate
 // them or to store a vote.
@@ -186,7 +186,7 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		           AS u (id, state, reason, due, set_digest, ended, explanation, views, codes)
 		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views, codes)
 	// An ended release's request gets another attempt if the transition asks for a retry
-	// and attempts are left. An attempt that ended because its policy did is excused: it
+	// and attempts are left. An attempt whose transition has PolicyEnded set is excused: it
 	// uses up no retry.
 	exec(b, `
 		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next,
@@ -248,9 +248,10 @@ func (s *topicSet) add(t coordinator.Topic) {
 	*s = append(*s, t)
 }
 
-// NextDue returns the earliest time at which timed work for topic becomes due, or zero if
-// there is none. Workers need it because no notification is sent when that time comes. The
-// time may be in the past while another replica is working on the item.
+// NextDue returns the earliest time at which timed work for topic becomes due. It returns
+// zero if there is none, or if it has no query for topic, as for
+// [coordinator.TopicUnsigned]. Workers need it because no notification is sent when that
+// time comes. The time may be in the past while another replica is working on the item.
 func (w *Writer) NextDue(ctx context.Context, topic coordinator.Topic) (time.Time, error) {
 	var query string
 	switch topic {
