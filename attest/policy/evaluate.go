@@ -13,7 +13,7 @@ import (
 // verifier reach the same verdict from the same case.
 //
 // A rebuilder's statement is either a vote for a set of artifacts or a report of a failed
-// build. An [Objection] is a withdrawal of the release, or evidence that a rebuilder cast
+// build. An [Objection] is a withdrawal of the release, or evidence that an operator cast
 // two different votes. The claim holds the digests of the publisher's own build. A release
 // is one attempt at a request, and begins with its opening.
 //
@@ -64,8 +64,8 @@ import (
 //  11. If A ≥ n and D > max_dissent, the outcome is Held until the deadline.
 //  12. The outcome is Agreed if A ≥ n, and either O + D ≤ max_dissent or the suite's settle
 //     time, its wait for outstanding operators, has passed since the opening. With
-//     settle_from_quorum, a nonzero settle time must also have passed since the n-th
-//     agreeing operator finished its build, unless the deadline has been reached.
+//     settle_from_quorum, the latter also needs a nonzero settle time to have passed since
+//     the n-th agreeing operator finished its build, unless the deadline has been reached.
 //  13. Otherwise the outcome is Waiting until the deadline. After the deadline, Waiting and
 //     Held become Expired, with Retry set.
 //

@@ -31,8 +31,9 @@
 //
 // A [Follower] reads a log from its first entry on. It tracks which releases were opened,
 // decided and withdrawn, which file names are taken, and which policies are in force. It
-// starts with a policy that the caller trusts, and verifies each entry against that policy
-// and its successors. Entries that break the rules are reported and have no effect.
+// starts with a policy that the caller trusts, and verifies each entry against the policies
+// of the same chain. Entries that break the rules are reported and not applied; see
+// [Fact].Problem.
 //
 //	f := translog.NewFollower(pinned)
 //	facts, err := f.Append(entries)
@@ -45,5 +46,4 @@
 // The formats follow the C2SP specifications signed-note, tlog-checkpoint, tlog-tiles and
 // tlog-proof, and for witnesses tlog-cosignature, tlog-witness and tlog-policy. Third-party
 // programs can therefore read, mirror and cosign the log. golang.org/x/mod/sumdb computes
-// the hashes. The package uses no network and no files, and does not read the clock.
 package translog
