@@ -53,9 +53,10 @@ const maxNames = 6
 // states how the outcome came about, who failed to build and why, and what the release is
 // waiting for. A "set" in it is the set of files that an operator voted for.
 //
-// If detailed is false, the sentence is safe to show before the release is decided: it
-// omits who agrees with whom, and the parts of reports that may quote built files. The
-// functions below use detailed in the same way.
+// If detailed is false, the sentence is meant to be shown before the release is decided: it
+// does not name the operators that agree or differ, and omits most details of reports. It
+// keeps a report's remedy and, for a release from Git, its error message, which may name a
+// built file. The functions below use detailed in the same way.
 func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 	head, kind := t.headline(v, detailed)
 	if t.why == whyWithdrawn || t.why == whyClock {
@@ -106,9 +107,9 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 
 const fromOneAnother = " from one another"
 
-// dissentersByPhrase groups the operators that did not vote for the candidate (the leading
-// or claimed set) by the result of [tally.describeDifference]. The names in each group are
-// sorted.
+// dissentersByPhrase groups the operators that voted for a single set other than the
+// candidate (the leading or claimed set) by the result of [tally.describeDifference]. The
+// names in each group are sorted.
 func (t *tally) dissentersByPhrase() map[string][]string {
 	byPhrase := map[string][]string{}
 	for i := range t.operators {
@@ -238,9 +239,9 @@ func (t *tally) unitedAgainstClaim() int {
 }
 
 // describeSplit describes how many builds agree with each other. It includes builds that
-// came too late to count, and omits operators that cast two different votes. It returns ""
-// if no counted vote differs, if all builds are equal, or if enough of them are equal to
-// reach the threshold.
+// came too late to count, and omits the operators in v.Equivocated. It returns "" if no
+// counted vote differs, if all builds are equal, or if enough of them are equal to reach
+// the threshold.
 func (t *tally) describeSplit(v *Verdict) string {
 	builds, most := 0, 0
 	bySet := map[attest.Digest]int{}

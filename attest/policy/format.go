@@ -101,10 +101,10 @@ func ReadHead(payload []byte) (Head, error) {
 	return h, nil
 }
 
-// ErrUnreadable indicates that the admins of the newest known policy signed a policy that
-// this program cannot read. That policy may revoke keys that the known policies trust, so
-// the caller must stop acting under the known policies. The concrete error is an
-// [*UnreadableError].
+// ErrUnreadable indicates that this program cannot read a policy that the admins of the
+// newest known policy signed, or that a known policy names as its predecessor. A newer
+// policy may revoke keys that the known policies trust, so the caller must stop acting
+// under the known policies. This package returns it as an [*UnreadableError].
 var ErrUnreadable = errors.New("the admins signed a policy that this program cannot read")
 
 // UnreadableError identifies a policy that this program cannot read. Its message tells the

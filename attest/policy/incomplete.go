@@ -4,8 +4,8 @@ import "fmt"
 
 // Parties generate their keys on their own machines, and join an installation that already
 // exists. The first policies of an installation may therefore have no rebuilder and no
-// signer, if they are marked insecure. Without a signer they need no certificates either,
-// because the signer's device creates those.
+// signer, if they are marked insecure. Without a signer they need no certificates for
+// artifacts and indexes either, because the signer's device creates those.
 
 // incomplete reports whether the policy has no signer or no rebuilder yet.
 func (p *Policy) incomplete() bool { return len(p.Signers) == 0 || len(p.Rebuilders) == 0 }

@@ -48,16 +48,16 @@ type Index struct {
 	Also []string `json:"also,omitzero"`
 	// Architecture is the architecture that all packages in a pacman database must have,
 	// unless theirs is "any". It distinguishes databases with the same name. If it is
-	// empty, a database must have the same architecture as the previous database of this
-	// index.
+	// empty, a database must share an architecture with the last signed database of this
+	// index, unless either has no architecture-specific packages.
 	Architecture string `json:"architecture,omitzero"`
 	// ExemptNames lets the index list the packages of an [attest.NameExemption] without a decision.
 	ExemptNames bool        `json:"exemptNames,omitzero"`
 	Format      IndexFormat `json:"format"`
-	// KeepExempted extends the effect of the admins' statements about a file. A file that
-	// is already listed may stay after the end of its exemption (the admins' temporary
-	// permission to list it without a decision). And a version that an admin has withdrawn
-	// no longer blocks lower versions.
+	// KeepExempted extends the effect of the admins' statements about a file, unless they
+	// rest on a stolen key. A file that is already listed may stay after the end of its
+	// exemption (the admins' temporary permission to list it without a decision). And a
+	// version that an admin has withdrawn no longer blocks lower versions.
 	KeepExempted bool   `json:"keepExempted,omitzero"`
 	Name         string `json:"name"`
 	// PublishedAs is the name by which clients know the index: the Codename or Suite of a
@@ -66,9 +66,10 @@ type Index struct {
 	// index.
 	PublishedAs string   `json:"publishedAs,omitzero"`
 	Publishers  []string `json:"publishers"` // who may request it
-	// Relations makes the signer compare each index entry's relations, such as its
-	// dependencies, with those that the rebuilders read from the package. See
-	// [attest.DeriveRelations].
+	// Relations makes the signer compare an index entry's relations, such as its
+	// dependencies, with those that the rebuilders read from the package. That is not
+	// possible for a package without a decision, or one that was decided before the policy
+	// required this. See [attest.DeriveRelations].
 	Relations bool `json:"relations,omitzero"`
 	// Rule selects the packages that need a decision: none, the new ones, or all.
 	Rule attest.IndexRule `json:"rule"`

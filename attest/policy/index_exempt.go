@@ -8,8 +8,8 @@ import (
 )
 
 // exemptsNames reports whether any index of the suite honors exemptions by name. With such
-// an exemption ([attest.NameExemption]), the admins temporarily let an index list any
-// version of a package without a decision to sign it.
+// an exemption ([attest.NameExemption]), the admins temporarily let an index list a package
+// without a decision to sign it.
 func (s *Suite) exemptsNames() bool {
 	return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.ExemptNames })
 }

@@ -66,7 +66,8 @@ const (
 
 // addLateStatements records the statements that arrived too late to count. They affect only
 // the results shown for each rebuilder ([View]) and the explanations. Late votes are
-// compared with t.candidate, the leading or claimed artifact set.
+// compared with t.candidate, the leading or claimed artifact set, or with
+// [tally.lowestLateSet] if no set leads, ties or is claimed.
 func (t *tally) addLateStatements() {
 	reference := t.candidate
 	if t.agree == 0 && reference.IsZero() {

@@ -27,8 +27,9 @@ func NormalName(name string) string {
 	return separators.ReplaceAllString(strings.ToLower(name), "-")
 }
 
-// TagRule returns the rule that applies to source: the rule with exactly its name, or else
-// the rule with the longest matching prefix. It returns nil if no rule matches.
+// TagRule returns the rule that applies to source: the rule with its name, or else the rule
+// with the longest matching prefix. Names are compared by [NormalName]. It returns nil if
+// no rule matches.
 func (s *Suite) TagRule(source string) *TagRule { return s.narrowestTagRule(source, matchesSource) }
 
 // narrowestTagRule returns the most specific rule for which covers returns true, or nil.

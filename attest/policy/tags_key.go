@@ -14,9 +14,9 @@ import (
 
 // TagKey is a public key that may sign Git tags. Exactly one field is set.
 //
-// Policy validation checks only the syntax of a key, so that a policy's validity does not
-// depend on the algorithms that a reader supports. If a rebuilder cannot parse a key, it
-// accepts no tag signed with that key.
+// Policy validation checks only the size of a key and the encoding of an SSH key, so that a
+// policy's validity does not depend on the algorithms that a reader supports. If a
+// rebuilder cannot parse a key, it accepts no tag signed with that key.
 type TagKey struct {
 	OpenPGP []byte `json:"openpgp,omitzero"` // one binary certificate, at most [MaxTagKey] bytes
 	SSH     string `json:"ssh,omitzero"`     // type, one space and base64, as in a .pub file without its comment

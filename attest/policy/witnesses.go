@@ -23,7 +23,8 @@ type Witness struct {
 }
 
 // CheckWitnessURL returns an error unless s is a valid submission prefix of a witness: an
-// https or http URL that [attest.CheckURL] accepts, without a query or a trailing slash.
+// https or http URL without a query or a trailing slash, which [attest.CheckURL] accepts
+// once a slash is appended.
 func CheckWitnessURL(s string) error {
 	if !strings.HasPrefix(s, "http") || strings.Contains(s, "?") {
 		return malformed("%q is not an https or http URL without a query", clip(s))
@@ -107,8 +108,8 @@ func (w Witnesses) Independent(logOperators ...string) bool {
 }
 
 // Witnessed reports whether the policy's witnesses are independent of the log (see
-// [Witnesses.Independent]). If they are not, every verdict under the policy is marked
-// "unwitnessed".
+// [Witnesses.Independent]). If they are not, a verdict that relies on these witnesses is
+// marked "unwitnessed".
 func (p *Policy) Witnessed() bool { return p.Witnesses.Independent(p.Log.Operator) }
 
 // CheckWitnesses returns an error if w cannot replace the policy's own witnesses: w is

@@ -96,7 +96,7 @@ type suiteDocument struct {
 }
 
 // suite converts d to a [Suite]. It rejects a missing settle time, and an explicit zero for
-// a setting whose zero value selects the default, because [Policy.Check] cannot detect
+// an approval's threshold or for max_checkpoint_age, because [Policy.Check] cannot detect
 // these after the conversion.
 func (d *suiteDocument) suite() (Suite, error) {
 	if d.Settle == nil {
