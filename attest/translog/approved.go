@@ -13,8 +13,9 @@ import (
 var ErrTagTaken = errors.New("tag name is taken")
 
 // ApprovedState is a logged decision to sign an approved file or Git tag, together with its
-// signing status. Nobody rebuilds such a file. Instead, several people sign an approval
-// ([attest.SigningApproval]), and the signer logs a decision that is based on it.
+// signing status. Nobody rebuilds such a file. Instead, as many people as the policy
+// requires sign an approval ([attest.SigningApproval]), and the signer logs a decision that
+// is based on it.
 type ApprovedState struct {
 	Index     int64 // number of the decision's log entry, from 0
 	Statement attest.Digest

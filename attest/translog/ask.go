@@ -10,8 +10,8 @@ import (
 )
 
 // Errors about file names. Within a suite, the first decision that contains a file name
-// binds the name to its content and its source. The binding is permanent once the release
-// is signed.
+// binds the name to its content and its source. The binding is permanent, even if the
+// release is never signed.
 var (
 	ErrNameContent = errors.New("has other content in this suite already")
 	ErrNameSource  = errors.New("belongs to another source in this suite")
@@ -33,8 +33,8 @@ type Release struct {
 	// attempt at the same request.
 	Withdrawn bool
 	// Reopened is true if the log has a later attempt at the same request, which means that
-	// this release expired. If it has a decision nevertheless, the witnesses saw the
-	// decision too late.
+	// the coordinator gave this release up. It may have a decision nevertheless, for
+	// example one that the witnesses saw too late.
 	Reopened bool
 	// Equivocators has an element for each logged proof that an operator voted for two
 	// artifact sets: the name of one of that operator's rebuilders.

@@ -8,10 +8,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Exemption is the admins' temporary permission for repository indexes to list a file, or
-// any version of a named package, without a decision to sign it. The admins grant it with a
-// signed approval, and Period comes from the approval that currently applies. If a policy
-// declares admin keys stolen, the exemptions that depended on those keys are voided.
+// Exemption is the admins' temporary permission for repository indexes to list a file, or a
+// named package, without a decision to sign it. The admins grant it with a signed approval,
+// and Period comes from the approval that currently applies. If a policy declares admin
+// keys stolen, the exemptions that depended on those keys are voided.
 type Exemption struct {
 	attest.Period
 
@@ -19,8 +19,7 @@ type Exemption struct {
 	Entry    int64         // the number of the approval's log entry
 	// StolenUntil is the latest end among the exemptions of the same file or name that were
 	// voided because they depended on a stolen key. DeclaredEntry is the log index of the
-	// policy that last declared such a key stolen. Both are zero if no exemption was
-	// voided.
+	// policy that last voided such an exemption. Both are zero if no exemption was voided.
 	StolenUntil   attest.Time
 	DeclaredEntry int64
 }
@@ -81,8 +80,9 @@ type loggedApproval struct {
 }
 
 // lacksQuorum reports whether the approval falls below the admins' threshold once the keys
-// that newest declares stolen are discounted. It returns false if an older version of this
-// program stored the record, because the record then does not list the admins.
+// that newest declares stolen as of the approval's log entry are discounted. It returns
+// false if an older version of this program stored the record, because the record then does
+// not list the admins.
 func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 	if e.record.Admins == nil {
 		return false

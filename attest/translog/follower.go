@@ -12,12 +12,13 @@ import (
 // Follower reads a log from its first entry on, and answers queries about it: which
 // releases were opened, decided and withdrawn, which file names are taken, what was signed
 // by approval, and which policies are in force. It verifies each entry against the policies
-// that precede it in the log, and summarizes the entry as a [Fact]. An entry that breaks a
-// rule is not applied, and its [Fact].Problem gives the reason.
+// that have been in force so far (see [Follower.InForce]), and summarizes the entry as a
+// [Fact]. An entry that breaks a rule is not applied, and its [Fact].Problem gives the
+// reason.
 //
-// Call [Follower.Append] with new entries, then [Follower.Advance] with a checkpoint, which
-// verifies that the log signed these entries. Do not query the follower between the two
-// calls, because the new entries are not yet confirmed.
+// Call [Follower.Append] with new entries, then [Follower.Advance] with a checkpoint whose
+// signature you have verified. That confirms that the log signed these entries. Do not
+// query the follower between the two calls, because the new entries are not yet confirmed.
 //
 // The pinned policy is the one that the caller trusts from the start. Followers that read
 // the same entries reach the same state whichever policy of the chain is pinned, except as
@@ -87,8 +88,8 @@ func (f *Follower) Append(entries []Entry) ([]Fact, error) {
 }
 
 // Learn applies the fact for the next entry, as returned by [Follower.Read] or loaded from
-// storage. It verifies no signatures. It returns an error if the fact is inconsistent with
-// the earlier facts, or with the pinned policy ([policy.ErrOtherChain]).
+// storage. It does not verify the entry again. It returns an error if it finds the fact
+// inconsistent with the earlier facts, or with the pinned policy ([policy.ErrOtherChain]).
 func (f *Follower) Learn(fact Fact) error {
 	index := f.Size()
 	if err := f.state.learn(&f.policies, index, &fact); err != nil {
