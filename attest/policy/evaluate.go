@@ -64,8 +64,9 @@ import (
 //  11. If A ≥ n and D > max_dissent, the outcome is Held until the deadline.
 //  12. The outcome is Agreed if A ≥ n, and either O + D ≤ max_dissent or the suite's settle
 //     time, its wait for outstanding operators, has passed since the opening. With
-//     settle_from_quorum, the latter also needs a nonzero settle time to have passed since
-//     the n-th agreeing operator finished its build, unless the deadline has been reached.
+//     settle_from_quorum, in the latter case a nonzero settle time must also have passed
+//     since the n-th agreeing operator finished its build, unless the deadline has been
+//     reached.
 //  13. Otherwise the outcome is Waiting until the deadline. After the deadline, Waiting and
 //     Held become Expired, with Retry set.
 //

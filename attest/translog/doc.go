@@ -46,4 +46,5 @@
 // The formats follow the C2SP specifications signed-note, tlog-checkpoint, tlog-tiles and
 // tlog-proof, and for witnesses tlog-cosignature, tlog-witness and tlog-policy. Third-party
 // programs can therefore read, mirror and cosign the log. golang.org/x/mod/sumdb computes
+// the hashes. The package uses no network and no files, and does not read the clock.
 package translog
