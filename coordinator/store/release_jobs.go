@@ -40,8 +40,8 @@ const jobIsReady = `EXISTS (SELECT FROM ready_jobs r WHERE r.release = k.release
 
 // ClaimJobs leases up to limit signing jobs for the duration lease, starting with those
 // that have been due longest. A job signs one release with one certificate. The jobs of a
-// release run one at a time. If several releases need a signature over the same bytes, the
-// job of the earliest decision runs first.
+// release run one at a time. If several releases need a signature by one certificate over
+// the same bytes, the job of the earliest decision runs first.
 func (w *Writer) ClaimJobs(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Job, error) {
 	var jobs []coordinator.Job
 	err := w.txConfirmed(ctx, "leasing signing jobs", func(tx pgx.Tx) (bool, error) {
@@ -151,9 +151,9 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 	})
 }
 
-// setWaitReason sets reason as the status text of the job's release. Another release that
-// has a file with the same bytes waits for this job if its own job has not been tried yet.
-// Such a release gets a text that says so, unless its row is locked.
+// setWaitReason sets reason as the status text of the job's release. Another release is
+// assumed to wait for this job if it has a file with the same bytes, and an untried job for
+// the same certificate. Such a release gets a text that says so, unless its row is locked.
 func setWaitReason(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason string) error {
 	b := &pgx.Batch{}
 	exec(b, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))

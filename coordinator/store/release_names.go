@@ -28,7 +28,8 @@ type wantedName struct {
 // reservation collects the file names that the releases of one transaction need. Within a
 // suite, a file name may only ever have one content. A release holds its names from the
 // time when it closes, that is, when enough votes agree. The signer's decision then binds
-// them permanently. If the release ends without a decision, the names become free again.
+// them permanently. A name that no decision has bound becomes free again when the release
+// that reserved it ends.
 type reservation struct{ wanted []wantedName }
 
 // add adds the names of a release's artifacts to r. recipe only improves the advice in a
@@ -77,11 +78,9 @@ func (p problem) code() policy.ReasonCode {
 }
 
 // reserve reserves the wanted names. It returns a problem for each release that cannot have
-// one of its names, or that has a withdrawn file.
-//
-// A name is free if it was never reserved, or if its release ended without a decision.
-// Releases of the same source may share a name if the content is equal, as
-// architecture-independent packages do.
+// one of its names, or that has a withdrawn file. A name is free if it was never reserved,
+// or if its release ended before any decision bound the name. Releases of the same source
+// may share a name if the content is equal, as architecture-independent packages do.
 func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	if len(r.wanted) == 0 {
 		return nil, nil

@@ -115,8 +115,9 @@ func asDigests(values [][]byte) []attest.Digest {
 }
 
 // writePublished stores the published version of each package, and adds the rate to its
-// history. For each suite in which something changed, it records a change of one release,
-// which tells readers that their cached lists are stale.
+// history if [publishedRate] yields a new one. For each suite in which something changed,
+// it records a change of one release, which tells readers that their cached lists are
+// stale.
 func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, published []standing.Published) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}

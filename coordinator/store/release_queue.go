@@ -93,8 +93,9 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 
 // markUrgent marks an unfinished request as urgent and removes it from the queue. Marking a
 // request again has no effect, and does not count against the publisher's limit of urgent
-// requests. markUrgent returns an error if that limit is exceeded, or if the request is
-// paused because the database was restored from a backup.
+// requests. markUrgent returns an error if that limit is exceeded. It does not mark a
+// request that is paused because the database was restored from a backup. That is an error
+// only if the request waits for an attempt to be opened.
 func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	// In request_progress, wanted means that the request's next attempt has yet to be
 	// opened, and open means that the request is unfinished.
@@ -294,8 +295,9 @@ func (w *Writer) Request(ctx context.Context, request attest.Digest) (coordinato
 
 // WithdrawRequest withdraws a request and its undecided release, without a log entry. If a
 // request that has no release yet is opened afterwards, that release is withdrawn from the
-// start. WithdrawRequest returns [coordinator.ErrTooLate] if the request's release is
-// decided, or if its last attempt has failed.
+// start. WithdrawRequest does nothing if the request is already withdrawn. Otherwise it
+// returns [coordinator.ErrTooLate] if the request's release is decided, or if its last
+// attempt has failed.
 func (w *Writer) WithdrawRequest(ctx context.Context, request attest.Digest, reason string) error {
 	return w.tx(ctx, "withdrawing request "+request.Short(), func(tx pgx.Tx) error {
 		// Lock the releases before their request. Evaluations lock in the same order.

@@ -118,8 +118,8 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 		versions = append(versions, p.lastVersion())
 	}
 	// The last two columns say whether a rebuilder built other files or cast two votes
-	// (views has each rebuilder's outcome), and whether an undecided release's builds all
-	// gave the same files.
+	// (views has each rebuilder's outcome), and whether the release has expired or is in
+	// conflict although its builds all gave the same files.
 	rows, err := tx.Query(ctx, `
 		SELECT u.number, t.id, t.opened_at, t.policy, t.envelope, t.state, t.wanted, COALESCE(t.views && '{differs,equivocated}', false),
 		       t.state IN ('conflict', 'expired') AND (SELECT count(DISTINCT s.set_digest) = 1 FROM statements s WHERE s.release = t.id)
