@@ -33,8 +33,8 @@ const (
 	// loggedDecision is the envelope of the decision d, if it has the log entry i.
 	loggedDecision = `(SELECT envelope FROM log_bodies WHERE digest = d.body AND i.index IS NOT NULL LIMIT 1)`
 	// hasSuccessor is the condition that a later release replaces the decided release o:
-	// its next attempt is under way, or the same files were decided again. A withdrawal of
-	// either release would stop both.
+	// its next attempt is under way, or the same files have a later logged decision in the
+	// same suite. An admin's withdrawal of either release with its files would stop both.
 	hasSuccessor = `EXISTS (SELECT FROM openings n JOIN releases s ON s.id = n.id
 	                     WHERE n.request = o.request AND n.attempt > o.attempt AND s.state IN ('building', 'held', 'agreed'))
 	         OR EXISTS (SELECT FROM artifacts same
@@ -51,10 +51,9 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	// A decision is secret until logged_at, so the query ignores it before then. A decided
 	// release is over only if an admin has withdrawn all its files or it has a successor.
 	// Its state does not suffice: it may be partly signed, and a thief of the publisher's
-	// key could have withdrawn it.
-	//
-	// An undecided release that has expired or is in conflict is over, unless its request
-	// still waits for the next attempt to be opened.
+	// key could have withdrawn it. An undecided release that has expired or is in conflict
+	// is over, unless it is the latest attempt at a request that still waits for the next
+	// to be opened.
 	bus.ItemRelease: {
 		position: `o.id`,
 		rest: `o.id, NULL::bytea, concat_ws(' ', q.source, q.version, q.architecture), q.suite, q.source, q.git_commit,

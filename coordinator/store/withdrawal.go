@@ -117,7 +117,7 @@ func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdra
 // [coordinator.ErrExists] if a withdrawal of that file is already in force, and otherwise
 // [coordinator.ErrTooLate] if this same withdrawal was lifted. The withdrawal of a whole
 // release that contains the file does not count here, because the admins may lift it for
-// the sake of another file.
+// the sake of another file. Nor does a withdrawal that was lost in a restore.
 func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {

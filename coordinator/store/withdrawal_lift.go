@@ -112,8 +112,9 @@ func lockPolicies(ctx context.Context, tx pgx.Tx) error {
 
 // Withdrawable returns up to [bus.MaxHolders] logged releases that have the file with the
 // digest about. It also returns up to [attest.MaxApproved] withdrawals in force that relate
-// to about, which may be a file, a release or a withdrawal. If about is the approval of a
-// lift, it returns the withdrawals that this approval was the first to lift.
+// to about, which may be a file, a release or a withdrawal. It omits those that cover no
+// file or were lost in a restore. If about is the approval of a lift, it instead returns
+// the result of [Writer.liftedBy].
 func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error) {
 	const what = "looking for withdrawals"
 	var out bus.Withdrawable

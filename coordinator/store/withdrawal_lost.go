@@ -29,7 +29,7 @@ func lockStoppedBy(ctx context.Context, tx pgx.Tx, withdrawals []attest.LostWith
 }
 
 // insertLostWithdrawal adds statements to b that store a lost withdrawal, and withdraw its
-// request if it has one. Unless w.OnlyRelease is set, they also mark its files as
+// request if that has been opened. Unless w.OnlyRelease is set, they also mark its files as
 // withdrawn. Signers would refuse that request and these files anyway.
 func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) error {
 	item, err := json.Marshal(attest.Lost{Withdrawals: []attest.LostWithdrawal{w}})
@@ -63,8 +63,8 @@ func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) err
 }
 
 // stopIfWithdrawnBefore adds statements to b that end a new release at once, if its request
-// has a lost withdrawal that the admins have not lifted. That happens when a restore has
-// lost the request too, and the publisher submits it once more.
+// has a lost withdrawal that the admins have not lifted. That happens, for example, when a
+// restore has lost the request too, and the publisher submits it once more.
 func stopIfWithdrawnBefore(ctx context.Context, tx pgx.Tx, b *pgx.Batch, request attest.Digest) error {
 	rows, err := tx.Query(ctx, `
 		SELECT reason FROM lost_items i
