@@ -147,8 +147,9 @@ func collect(ctx context.Context, answers <-chan exchangeResult, pending, enough
 
 // round runs exchange with the witnesses of r, and returns the lines of at least needed
 // witnesses. It sends no request if too many witnesses are rate-limited for the round to
-// succeed. If too few exchanges succeed, the error is a [missingError] whose text begins
-// with what. If the witnesses show that the log has forked, the error is a [fork].
+// succeed. If too few exchanges succeed and one of them had a [localError], round returns
+// its cause at once. Otherwise the error is a [fork] if the witnesses show that the log has
+// forked, or else a [missingError] whose text begins with what if too few succeed.
 func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, exchange func(context.Context, *witness) exchangeResult) (map[*witness][]byte, error) {
 	all := s.witnessesOf(r)
 	unpaused, err := s.applySharedPauses(ctx, all)
@@ -229,8 +230,9 @@ func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coord
 	return err
 }
 
-// renewals is how many times the newest checkpoint is cosigned within the maximum age that
-// signers accept: it is cosigned again when it reaches 1/renewals of that age.
+// renewals determines when the newest checkpoint is cosigned again: when it reaches
+// 1/renewals of the lowest maximum age that a suite accepts, or of
+// [policy.DefaultMaxCheckpointAge] if that is lower.
 const renewals = 3
 
 // renew obtains new cosignatures for the newest checkpoint if its cosignatures are getting

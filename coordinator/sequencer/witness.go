@@ -203,7 +203,8 @@ type prover func(ctx context.Context, size, old int64) ([]tlog.Hash, error)
 
 // cosign requests a cosignature for the checkpoint c, whose signed note is signed, and
 // returns the cosignature line. If the witness responds with 409 Conflict and the size that
-// it cosigned last, cosign retries with a proof from that size.
+// it cosigned last, cosign retries with a proof from that size, or returns a
+// [contradiction] if that size is above c.Size.
 func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []byte, prove prover) ([]byte, error) {
 	w.mu.Lock()
 	old := w.cosignedSize
