@@ -23,9 +23,9 @@ func (j *jointChoice) alignTargets() {
 			}
 		}
 	}
-	// For the remaining sources, let each index catch up with every other index, so that
-	// the highest target wins. For example, if apt goes back to 1.1 and the rpm index,
-	// which never listed 1.1, would go back to 1.0, both get 1.1.
+	// For the remaining sources, if mayCatchUp allows it, let each index catch up with
+	// every other index, so that the highest target wins. For example, if apt goes back to
+	// 1.1 and the rpm index, which never listed 1.1, would go back to 1.0, both get 1.1.
 	for _, bad := range j.bad {
 		if len(j.ofSource(j.wanted, bad.File)) > 0 || !j.mayCatchUp(bad.File) {
 			continue
@@ -94,8 +94,8 @@ func (c *choice) catchUp(leader *choice, bad File) {
 
 // isAtOrAbove reports whether this index will offer the release of target, or a higher
 // release. It compares the two releases by their files in leader's history, because the
-// indexes may have different version formats. It returns false if leader never listed the
-// release that this index will offer.
+// indexes may have different version formats. It returns false if [choice.findTargetOf]
+// finds no release that this index will offer, or if leader never listed that release.
 func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
 	ownTarget := c.findTargetOf(target.File)
 	return ownTarget != nil && slices.ContainsFunc(leader.releaseOf(ownTarget.File), func(s Span) bool {
@@ -103,9 +103,10 @@ func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
 	})
 }
 
-// findTargetOf returns a file of the highest release of f's source that the index offers
-// after the rollback. It returns nil if there is none, or if the candidates are in several
-// components, each of which could offer a different release.
+// findTargetOf returns a file of the highest release among the index's targets of f's
+// source or, without such targets, among the files of that source that stay listed. It
+// returns nil if there is none, or if the candidates are in several components, each of
+// which could offer a different release.
 func (c *choice) findTargetOf(f File) *Span {
 	var offers []Span
 	for _, slot := range sortedSlots(c.targets) {

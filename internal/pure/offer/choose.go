@@ -98,13 +98,13 @@ func (j *jointChoice) ofSource(files []indexFile, f File) []indexFile {
 
 // checkSomethingStays returns a refusal with [ErrNoEarlier] if no index would offer
 // anything in place of a bad release, so that the rollback would merely remove the source
-// from the repository.
+// from the repository. It makes an exception for a release that is known not to be served.
 func (j *jointChoice) checkSomethingStays() error {
 	for _, bad := range j.bad {
 		hasOffer := func(c *choice) bool { return c.hasOfferAfter(bad.File) }
-		// Exception: no host (server of the repository) serves the bad release. A version
-		// that was only listed with a stolen publisher key must be withdrawn even if the
-		// host has no other version.
+		// Exception: every index has a host (server of the repository), and none serves the
+		// bad release. A version that was only listed with a stolen publisher key must be
+		// withdrawn even if the host has no other version.
 		isOffHost := func(c *choice) bool { return c.Host != nil && !c.servesRelease(bad.File) }
 		if !slices.ContainsFunc(j.choices, hasOffer) && !all(j.choices, isOffHost) {
 			return bad.index.refuse(Request{Name: bad.Name, Version: bad.Version}, ErrNoEarlier, bad.File)
@@ -234,8 +234,9 @@ func (c *choice) prefer(wanted Span) {
 
 // mayFollow reports whether s may become the target of slot because another file of its
 // release is wanted. s must not be barred, nor have been removed by the publisher. The slot
-// must already have a target that is not itself wanted and is below the bad version. This
-// excludes machines that are ahead of the bad release, or never had it.
+// must already have a target that is not itself wanted, and is below the slot's bad version
+// if there is one. This excludes machines that are ahead of the bad release, or that the
+// rollback does not affect.
 func (c *choice) mayFollow(s Span, slot Slot) bool {
 	target := c.targets[slot]
 	if target == nil || c.isBarred(s) || c.wasRemoved(s) {
