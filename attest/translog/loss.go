@@ -185,7 +185,8 @@ func (f *Follower) LostNames(n attest.LostName) []attest.LostName {
 }
 
 // checkLostSpelling returns an error if a lost item that is not lifted binds another
-// spelling of file's name to different content; see [Follower.CheckSpelling].
+// spelling of file's name to different content; see [Follower.CheckSpelling]. It skips lost
+// items whose version is not known.
 func (f *Follower) checkLostSpelling(suite string, file spelling.File) error {
 	for _, n := range f.state.losses.bySpelling[spelling.KeyOf(suite, file.Source, file.Name)] {
 		lost := spelling.File{Source: n.Source, Version: n.Version, Name: n.Name, SHA256: n.SHA256}

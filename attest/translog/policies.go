@@ -15,8 +15,9 @@ var ErrPinNotLogged = errors.New("the pinned policy is not in the log")
 
 // policies tracks the policies of a [Follower]. The follower verifies entries against the
 // policies that have been in force in the log, rather than against the pinned policy, so
-// that all followers agree. The pinned policy serves to check that the log has the expected
-// chain.
+// that followers with different pins agree. The pinned policy serves to check that the log
+// has the expected chain. It can also bring a policy into force that other followers
+// reject; see [policies.isImposed].
 type policies struct {
 	known  *policy.Chain // the caller's chain, to which the follower adds the logged policies
 	pinned *policy.Version
@@ -33,8 +34,8 @@ func (f *Follower) InForce() *policy.Version { return f.policies.inForce() }
 func (f *Follower) Policies() []*policy.Version { return slices.Clone(f.policies.soFar()) }
 
 // Pending returns an error that wraps [ErrPinNotLogged] while the policy in force is older
-// than the pinned policy. The caller must then sign nothing: either the server is
-// withholding newer entries, or the pinned policy was never submitted to the log.
+// than the pinned policy. The caller must then sign nothing: the server may be withholding
+// newer entries, or the pinned policy may never have been submitted to the log.
 func (f *Follower) Pending() error {
 	pinned := f.policies.pinned
 	inForce := f.InForce()

@@ -24,9 +24,10 @@ var (
 	ErrForked = errors.New("log is forked")
 )
 
-// problem is the error for an entry that breaks a rule. The follower stores it in the fact,
-// gives the entry no effect, and continues. Every other error stops the follower, because
-// the entry's meaning is then unknown.
+// problem is the error for an entry that breaks a rule. The follower stores it in the fact
+// and continues. It does not apply the entry, but remembers a rejected decision and a
+// conflict between two policies. Every other error stops the follower, because the entry's
+// meaning is then unknown.
 type problem struct{ why string }
 
 func (p problem) Error() string { return p.why }

@@ -6,12 +6,12 @@ import (
 )
 
 // DecidedFile returns the SHA-256 of the decided file called name in suite, or false if
-// there is none. A file is decided if the log has a decision to sign it. DecidedFile
-// ignores a void decision: one that is unsigned, and whose policy had ended or whose
-// request has a later attempt.
+// there is none. A file is decided if the log has a decision to sign it.
 //
-// If several decisions contain the name, the methods in this file use the first. The
-// exception is a void decision, which a later decision can replace.
+// If several decisions contain the name, the methods in this file use the first, until a
+// decision that is logged after the first became void replaces it. A decision is void if it
+// is unsigned, and its policy had ended or its request has a later attempt. DecidedFile
+// returns false while the decision that it uses is void.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.state
 	owner, known := x.names[suite][name]
@@ -21,8 +21,9 @@ func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok boo
 	return x.files[owner.file], true
 }
 
-// DecidedWith reports whether the decided file called name in suite has the given SHA-512.
-// Unlike [Follower.DecidedFile], it does not ignore a void decision.
+// DecidedWith reports whether the SHA-512 of the decided file called name in suite equals
+// sha512 in its first half, which is all that it compares. Unlike [Follower.DecidedFile],
+// it does not ignore a void decision.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
 	owner, known := f.state.names[suite][name]
 	return known && f.state.sha512s[owner.file] == contentKeyOf(sha512)

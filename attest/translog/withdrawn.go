@@ -97,7 +97,8 @@ func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 
 // isWithdrawn reports whether a withdrawal stops r. The withdrawn release may be any
 // release of r's request that has the same or a lower attempt number, or an older policy. A
-// withdrawal of the request that was lost in a restore counts too.
+// withdrawal of the request that was lost in a restore counts too, until the admins lift
+// its ID.
 func (x *followerState) isWithdrawn(r *releaseState) bool {
 	if x.losses.stopsRequest(r.request) {
 		return true
