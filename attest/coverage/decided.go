@@ -12,8 +12,9 @@ import (
 // after a key theft). It returns "" if there is one, and otherwise the reason why p is not
 // covered.
 //
-// hasOtherSHA512 is true if the entry's SHA-512 differs from the decision's, so that a
-// client which checks only the SHA-512 would install a file that was not decided.
+// hasOtherSHA512 is true if p is regular and its SHA-512 differs from the decision's
+// according to [History.DecidedWith], so that a client which checks only the SHA-512 would
+// install a file that was not decided.
 func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 bool) {
 	// p.irregular is the reason why no decision can vouch for p as it is listed, if there
 	// is one.

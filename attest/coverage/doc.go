@@ -1,6 +1,7 @@
 // Package coverage decides whether a repository index may be signed. It checks that the log
 // has decisions to sign the listed packages, as far as the index's rule requires, and that
-// no package goes back to a lower version. docs/spec/coverage.md has the rules.
+// no package goes back to a lower version unless the admins or their policy allow it.
+// docs/spec/coverage.md has the rules.
 //
 // Read the index with [ReadIndex], then call [Judge].
 //

@@ -23,8 +23,8 @@ import (
 const epochBits = 32
 
 // keyOfEpochBit returns the key of the pseudo-package that stands for one bit of the named
-// package's epoch. It cannot equal the key of a real package, because no architecture
-// contains a space.
+// package's epoch. It cannot equal the key of a real package, because no architecture in an
+// rpm index contains a space.
 func keyOfEpochBit(name string, bit int) attest.Key {
 	return attest.KeyOfPackage(name, fmt.Sprintf("epoch bit %d", bit))
 }

@@ -66,9 +66,10 @@ const MaxProblems = 100
 // Judge checks the packages of the new index, now, against log and against the previous
 // index, before. before is nil if there is no previous index.
 //
-// A package is covered if the log has a decision to sign its file, and the index describes
-// the file as that decision does. A package that is not covered needs an exemption from the
-// admins, unless the index's rule allows it.
+// A package is covered if the log has a decision to sign its file, that decision is not
+// stopped (see [Stops]), and the index describes the file as the decision does. A package
+// that is not covered needs an exemption from the admins, unless the index's rule allows
+// it.
 func Judge(log History, q Question, now, before *Listing) Result {
 	if before == nil {
 		before = &Listing{}

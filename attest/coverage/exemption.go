@@ -87,7 +87,8 @@ func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *lis
 }
 
 // enteredByExemption reports whether x has run out, and p, if the last signed index lists
-// it, can only have entered through x. Under the rule "all", only such a file may stay
+// it, counts as listed through x: it has no stopped decision, and no index was decided
+// under the rule "report" since x ended. Under the rule "all", only such a file may stay
 // without a decision or an active exemption.
 func (e *evaluation) enteredByExemption(x exemption, p *listedFile) bool {
 	if !x.ranOut() {

@@ -16,8 +16,8 @@ import (
 
 // rankFallbacks sets rank.fallback for the newest file in each place of the named package,
 // if that file may be a downgrade for machines which were offered another architecture
-// before. signed and now are the package's files in the last signed index and in the new
-// index.
+// before, and no rollback permits it. signed and now are the package's files in the last
+// signed index and in the new index.
 func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listedFile]rank) {
 	// A withdrawn file must be able to leave, even if only files for another architecture
 	// remain, so files that an admin has withdrawn do not count toward the floor here. f is
@@ -36,9 +36,9 @@ func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listed
 	}
 }
 
-// findFormerArchitectures returns the other architectures in which the package was offered
-// to the machines that now install it from the place at. An architecture may occur more
-// than once.
+// findFormerArchitectures returns the other architectures in which the package may last
+// have been offered to the machines that now install it from the place at. An architecture
+// may occur more than once.
 func (pf *packageFloors) findFormerArchitectures(at place) []string {
 	var formers []string
 	family := pf.format.ArchitectureFamily(at.architecture)

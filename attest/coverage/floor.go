@@ -8,8 +8,10 @@ import (
 
 // floor is the minimum version for the newest file of a package in one [place], which is
 // one package list and one architecture. It prevents a publisher from downgrading clients
-// (docs/spec/coverage.md). Only the admins can lower it: by withdrawing the newer file, by
-// exempting an older file from the rules, or by permitting a rollback.
+// (docs/spec/coverage.md). The admins can lower it by withdrawing the newer file, by
+// exempting an older file from the rules, or by permitting a rollback. Where
+// [packageFloors.publisherChoosesFiles] is true, a publisher can lower it too, by removing
+// a file that was never decided.
 //
 // Usually the floor is the version that the last signed index offered. Each index was
 // compared with its predecessor, so that version stands for the whole history. Where it
@@ -145,9 +147,9 @@ func (f *floors) withoutDropped(files []*listedFile) []*listedFile {
 	return slices.DeleteFunc(slices.Clone(files), func(p *listedFile) bool { return f.withdrawnByAdmins[p.key()] })
 }
 
-// isUnconfirmed reports whether p has or had an exemption, and no decision confirms its
-// entry. An exemption names only bytes, so such a file may really be any package in any
-// version.
+// isUnconfirmed reports whether p has or had an exemption of its bytes, and no decision
+// confirms its entry. That exemption names no package, so such a file may really be any
+// package in any version.
 func (f *floors) isUnconfirmed(p *listedFile) bool {
 	return f.exemptionOfFile(p).exists() && !f.isDecidedAsListed(p)
 }

@@ -14,9 +14,10 @@ import (
 // documents the methods.
 //
 // Pass a follower, or a type that embeds a follower. [Judge] needs more of the follower's
-// methods than this interface lists, and without them it makes conservative assumptions
-// that refuse more packages. Any other History must also omit stopped decisions (see
-// [Stops]) from DecidedFile, unless it implements Stops.
+// methods than this interface lists. Without them it refuses some packages that the admins
+// have permitted, and can miss files that a stolen admin key has let into the index. Any
+// other History must also omit stopped decisions (see [Stops]) from DecidedFile, unless it
+// implements Stops.
 type History interface {
 	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
 	DecidedWith(suite, name string, sha512 attest.Digest512) bool
@@ -28,7 +29,7 @@ type History interface {
 	Barred(decision attest.Digest, file attest.Key) bool
 }
 
-// Stops is implemented by a [History] that knows exactly which decisions are stopped. A
+// Stops is implemented by a [History] that determines itself which decisions are stopped. A
 // stopped decision no longer lets an index list its files, for example because it depends
 // on a key that the admins have since declared stolen. Without Stops, [Judge] ignores the
 // decisions of a follower that might be stopped.
@@ -62,9 +63,9 @@ type fullHistory interface {
 
 var _ fullHistory = (*translog.Follower)(nil)
 
-// useHistory sets the evaluation's log, with conservative substitutes for the methods that
-// log lacks. It is the only place where an evaluation tests at run time which methods a
-// History has.
+// useHistory sets the evaluation's log. It substitutes a [partialHistory] if log lacks any
+// method of [fullHistory], and [possibleStops] if log does not implement [Stops]. It is the
+// only place where an evaluation tests at run time which methods a History has.
 func (e *evaluation) useHistory(log History) {
 	full, isFull := log.(fullHistory)
 	if !isFull {
@@ -129,9 +130,9 @@ func hasOtherTagRules(newest *policy.Version, r translog.Release) bool {
 }
 
 // partialHistory extends a [History] that is not a follower to a [fullHistory]. Its added
-// methods return values that permit nothing: no admin has permitted a downgrade or exempted
-// a package name, no exemption has run out, and the version of every file that has left the
-// index is unknown.
+// methods report that no admin has permitted a downgrade or exempted a package name, that
+// no exemption has run out, and that no key was stolen. The version of every removed file
+// is unknown.
 type partialHistory struct{ History }
 
 func (partialHistory) InForce() *policy.Version                        { return nil }

@@ -10,9 +10,9 @@ import (
 // longer in the new index, after. The decision about the index carries these records into
 // the log, where later evaluations find them and prevent downgrades.
 //
-// A file is recorded as barred if after lists another version of its package for the same
-// machines, and as removed otherwise. A removed file may return, but a barred file may do
-// so only in special cases.
+// A file is recorded as barred if after lists another file of its package for the same
+// machines, in whichever version, and as removed otherwise, unless the log already has that
+// record. A removed file may return, but a barred file may do so only in special cases.
 func (e *evaluation) recordDepartures(before, after *Listing) {
 	var gone []*listedFile
 	isListed := map[attest.Key]bool{} // whether after lists the package; has only the keys of the files in gone

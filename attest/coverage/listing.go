@@ -65,7 +65,8 @@ type listedFile struct {
 	// otherClassKey equals its classKey.
 	classKey, otherClassKey attest.Key
 	// hasUnusualName is true if the file name does not begin with the entry's name, version
-	// and architecture in the format's usual way, as hello_1.2_amd64.deb does.
+	// and architecture in the format's usual way, as hello_1.2_amd64.deb does. It is always
+	// false for an rpm, which may have any file name.
 	hasUnusualName bool
 	// hasAliases is true if another entry gives the file a different name, version,
 	// architecture or source.
@@ -266,8 +267,8 @@ func (l *Listing) Files() iter.Seq2[string, attest.Digest] {
 }
 
 // SamePackages reports whether two indexes list the same files, with the same paths, names,
-// versions, architectures and sources. Where l has a SHA-512, other must have the same one.
-// The order does not matter.
+// versions, architectures and sources in each file's first entry. Where l has a SHA-512,
+// other must have the same one. The order of the files does not matter.
 func (l *Listing) SamePackages(other *Listing) bool {
 	for p, q := range l.pairs(other) {
 		if !p.hasSameEntry(q) || q.path != p.path {

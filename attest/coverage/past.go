@@ -173,11 +173,11 @@ func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exe
 	return version
 }
 
-// publisherChoosesFiles reports whether the admins have let a publisher list any file as
-// this package, through the rule "report" or an exemption of its name. An ended exemption
-// counts too, unless it rests on a stolen key. Such a publisher can put old content under a
-// high version anyway, so refusing every version after an unknown version would only block
-// honest updates.
+// publisherChoosesFiles reports whether the index has the rule "report", or the package's
+// name has an exemption in the suite, even if this index does not set ExemptNames. An ended
+// exemption counts too, unless it rests on a stolen key. A publisher who may list any file
+// as this package can put old content under a high version anyway, so refusing every
+// version after an unknown version would only block honest updates.
 func (pf *packageFloors) publisherChoosesFiles() bool {
 	if pf.q.Index.Rule == attest.IndexReport {
 		return true

@@ -87,9 +87,9 @@ func (pf *packageFloors) isAbove(m permission, version, architecture string) boo
 }
 
 // listsHigherEntriesOf reports whether each component of the new index (such as apt's main
-// or contrib) that lists m's entry also lists the higher entries of the same rollback and
-// package. Otherwise an entry for all architectures could take some machines further back
-// than the admins intended.
+// or contrib) that lists m's entry also lists the entries of the same rollback and package
+// that are above it according to [packageFloors.isAbove]. Otherwise an entry for all
+// architectures could take some machines further back than the admins intended.
 func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 	for _, higher := range pf.permissions[pf.name] {
 		if higher.Rollback != m.Rollback || !pf.isAbove(m, higher.entry.Version, higher.entry.Architecture) {
@@ -161,8 +161,9 @@ func (pf *packageFloors) accountsForHigherPast(m permission) bool {
 }
 
 // lowerByPermissions returns version, the version of a file that has left the index,
-// lowered by the rollbacks that pass file and apply to clients of architecture. An empty
-// version is unknown, and counts as higher than any other version.
+// lowered by the rollbacks that pass file, apply to clients of architecture, and do not
+// rest on stolen keys. An empty version is unknown, and counts as higher than any other
+// version.
 func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, architecture string) string {
 	if decided, _ := pf.log.DecidedPackage(file); architecture == archAll && decided.Architecture != "" {
 		architecture = decided.Architecture // Only these clients were offered the file.
@@ -189,13 +190,12 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 }
 
 // effectiveExemption returns the exemption on which p's version depends. x is the admins'
-// exemption of p's bytes. The result depends on the rollbacks that name p, including those
-// that have ended:
+// exemption of p's bytes, and is the result if no rollback names p. Rollbacks that have
+// ended count too.
 //
-//   - If one of them rests on no stolen key, p needs no exemption, and the result is zero.
-//   - If all of them rest on stolen keys, the result is exemptionByThief, so that p must
-//     leave the index.
-//   - If there are none, the result is x.
+// If a rollback that names p rests on no stolen key, p needs no exemption, and the result
+// is zero. If all of them rest on stolen keys, the result is exemptionByThief, so that
+// [evaluation.isForbiddenReturn] does not accept p merely because it is already listed.
 func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
 	effective := x
 	for _, m := range e.permissions[p.identity.name()] {

@@ -30,10 +30,10 @@ func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open fu
 	})
 }
 
-// ReadNext is like [ReadIndex], but reuses the apt entries that l already has, which is
-// much faster and shares their memory. It does not modify l. It may skip opening a list
-// that has the same digests as another list, so use it only if open finds files by their
-// digests.
+// ReadNext is like [ReadIndex], but reuses the apt entries that l already has if ReadNext
+// has read l too, which is much faster and shares their memory. It does not modify l. It
+// may skip opening a list that has the same digests as another list, so use it only if open
+// finds files by their digests.
 func (l *Listing) ReadNext(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
 	known := l.byText()
 	return read(ctx, rules.Format, known, func(f *indexformat.Format, each func(repoindex.Entry) error) error {

@@ -7,8 +7,8 @@ import (
 )
 
 // refusalOfVersion returns the reason why p may not be listed in its version, or "" if it
-// may. A version must reach the package's [floor], the minimum that earlier indexes set,
-// unless the admins permit a rollback or exempt the file.
+// may. The newest version in a [place] must reach the package's [floor], the minimum that
+// earlier indexes set, unless the admins permit a rollback or exempt the file.
 //
 // earlier is the same file in the last signed index, or nil. r is the comparison of p with
 // the floor, and x is p's exemption. For a permitted downgrade, refusalOfVersion also calls
@@ -76,7 +76,8 @@ func (e *evaluation) refusalOfExemptDowngrade(p, earlier *listedFile, r rank) st
 }
 
 // findOtherName returns the package name that the log, or else the last signed index, has
-// for p's file, if p's entry has a different name. Otherwise it returns "".
+// for p's file, if p's entry has a different name. Otherwise it returns "". It ignores the
+// log's name for a package built from a Git tag.
 func (e *evaluation) findOtherName(p, earlier *listedFile) string {
 	name := p.identity.name()
 	decided, known := e.log.DecidedPackage(p.key())
