@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Batch verifies many bundles against one [Trust], whose policies it parses and verifies
-// only once. The result for one bundle does not depend on the other bundles. A Batch is
-// safe for concurrent use.
+// Batch verifies many bundles against one [Trust]. It parses and verifies the trust's
+// policies once, and again only for a bundle whose policies are not all among them, in
+// order. The result for one bundle does not depend on the other bundles. A Batch is safe
+// for concurrent use.
 type Batch struct {
 	trust Trust
 	chain *policy.Chain // nil if the trust is invalid; each verification then reports the error

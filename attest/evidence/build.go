@@ -37,10 +37,11 @@ type Logged struct {
 	Proof    translog.Proof
 }
 
-// Build assembles a bundle and verifies it, so that invalid evidence is never published.
-// For the verification it trusts the oldest of the bundle's policies, and uses the
-// witnesses of the release's policy. Like [Reevaluate], it accepts a decision that the
-// witnesses saw too late if the bundle has no signatures.
+// Build assembles a bundle and verifies it as [Verify] does, to catch invalid evidence
+// before it is published. It does not have the files, so it does not verify OpenPGP
+// signatures cryptographically. For the verification it trusts the oldest of the bundle's
+// policies, and uses the witnesses of the release's policy. Like [Reevaluate], it accepts a
+// decision that the witnesses saw too late if the bundle has no signatures.
 func Build(in Parts) (*Bundle, error) {
 	b, err := build(in)
 	if err != nil {
