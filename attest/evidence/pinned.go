@@ -122,9 +122,10 @@ func (p *policyPath) checkEndedPolicy(c decidedCase) (string, error) {
 	return fmt.Sprintf("the decision under policy %d satisfies the keys and rules of the pinned policy %d too", p.own.Serial, p.pinned.Serial), nil
 }
 
-// checkSatisfiesPinned returns an error unless the decision could also have been made under
-// the pinned policy. If it could, its age does not matter, because an attacker who can
-// forge it can also forge a current decision.
+// checkSatisfiesPinned returns an error unless the decision also satisfies the keys and
+// rules of the pinned policy, apart from validity periods and a release's time limits and
+// retries. If it does, its age does not matter, because an attacker who can forge it can
+// also forge a current decision.
 func (p *policyPath) checkSatisfiesPinned(c decidedCase) error {
 	for _, a := range c.loggedDecision().authors {
 		if !p.hasSameKey(a) {

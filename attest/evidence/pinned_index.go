@@ -53,8 +53,9 @@ func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnes
 }
 
 // isAtLeastAsLenient reports whether newer describes the same index as older, and no
-// setting of newer is stricter, apart from the limits on dates. The settings are compared
-// because the evidence lacks the data to evaluate the index itself again.
+// setting of newer is stricter, apart from the publishers and the limits on dates. The
+// settings are compared because the evidence lacks the data to evaluate the index itself
+// again.
 func isAtLeastAsLenient(newer, older *policy.Index) bool {
 	strictness := []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll}
 	isSubset := func(some, all []string) bool {

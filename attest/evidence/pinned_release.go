@@ -100,9 +100,9 @@ func checkAgreed(v policy.Verdict, set attest.Digest) error {
 }
 
 // backdated returns a policy for evaluating the release again. It is a copy of rules with
-// suite as its only suite, but with the digest, serial and time limits of the release's own
-// policy. Its settle time, the wait for further votes, is zero, because the release has
-// already waited for the rebuilders that were invited then.
+// suite as its only suite, but with the digest, serial, time limits and retries of the
+// release's own policy. Its settle time, the wait for further votes, is zero, because the
+// release has already waited for the rebuilders that were invited then.
 func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
 	p := &policy.Version{Policy: *rules, Digest: v.own.Digest}
 	p.Serial = v.own.Serial

@@ -16,9 +16,9 @@ const MaxInclusions = 32
 
 var (
 	// ErrNeedsProof reports that evidence was made under an older policy than the pinned
-	// one, and lacks a [Proof] that the pinned log key and witnesses signed. The evidence
-	// may still be genuine, which a fresh proof would show. An error that wraps
-	// ErrNeedsProof also wraps [policy.ErrStale].
+	// one, and that it lacks either the policies between the two, or a [Proof] that the
+	// pinned log key and witnesses signed. The evidence may still be genuine, which a fresh
+	// proof would show. An error that wraps ErrNeedsProof also wraps [policy.ErrStale].
 	ErrNeedsProof = errors.New("a proof is required that the decision was logged before its policy ended")
 	// ErrEnded reports that a decision was logged after its policy had ended.
 	ErrEnded = errors.New("decided under a policy that had ended")

@@ -50,7 +50,7 @@ type Report struct {
 	Unwitnessed bool
 	// Insecure is true if a policy that the evidence depends on is marked insecure: the
 	// release's policy, the pinned policy, a policy that leads from the pinned one to a
-	// later one, or the policy of an earlier decision.
+	// later one, or the policy of an earlier decision if the verifier's chain has it.
 	Insecure bool
 	// TooLate is non-nil if the witnesses saw the decision too late, in which case nobody
 	// may rely on it. It wraps [policy.ErrTooLate]. Only [Reevaluate] returns such a
@@ -239,7 +239,8 @@ func describesItself(a attest.Artifact) bool {
 }
 
 // Covers returns an error unless the decision lists a file with the name, size and digests
-// of a. An empty name matches any name, and a.Kind is ignored. Covers checks no signature.
+// of a. The name may be a short name, an empty name matches any name, and a.Kind is
+// ignored. Covers checks no signature.
 func (r *Report) Covers(a attest.Artifact) error {
 	_, err := r.find(a)
 	return err

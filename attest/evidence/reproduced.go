@@ -13,7 +13,7 @@ import (
 // Reproduced reports whether two builds agree on the named file: the builds of two of
 // [Report].Operators, or one operator's build and the publisher's claim (the digests of its
 // own build) for this file. name must be spelled as in the decision. A decided file that is
-// not reproduced was built once, and compared with nothing.
+// not reproduced rests on a single build.
 func (r *Report) Reproduced(name string) bool {
 	_, decided := r.set.Find(name)
 	return decided && reproduced.File(len(r.Operators), r.claim, name)
