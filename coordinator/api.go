@@ -184,10 +184,10 @@ func (c *Coordinator) statusReply(ctx context.Context, v *View, withEvidence boo
 	return out
 }
 
-// confirmDurable waits until a database failover can no longer lose the signatures or the
-// final state in v. It does so by reading the release again through the store. The reader
-// that produced v cannot wait for a standby, and may still be connected to the former
-// primary.
+// confirmDurable reads the release of v again through the store, so that a database
+// failover does not lose the signatures or the final state in v. The reader that produced v
+// cannot wait for a standby, and may still be connected to the former primary. The states
+// are compared only if v is signed, and a request without a release is not confirmed.
 func (c *Coordinator) confirmDurable(ctx context.Context, v *View) error {
 	// Nothing can be lost if v has neither a final state nor artifacts, or if it is the
 	// placeholder for a request without a release.

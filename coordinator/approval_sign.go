@@ -203,8 +203,9 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 }
 
 // readSignedApproved checks that statement, the parsed form of reply.Made, names the log
-// entry of p and the signature in reply. It then builds the evidence bundle, which also
-// verifies the signature.
+// entry of p and the signature in reply. It then builds the evidence bundle, which checks
+// the signature's issuer, time and notations. Only a tag's signature is also verified
+// cryptographically.
 func (c *Coordinator) readSignedApproved(reply bus.SignReply, statement attest.ApprovedSigned, p provenApproved) (SignedApproved, error) {
 	s := SignedApproved{Decision: statement.Decision, Certificate: reply.Certificate, Signature: reply.Signatures[0]}
 	if statement.LogIndex != p.Proof.Index || statement.Signature != attest.SHA256(s.Signature) {

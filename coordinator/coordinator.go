@@ -73,8 +73,9 @@ type Config struct {
 	// either step fails, both are repeated.
 	OnPolicy func(ctx context.Context, v *policy.Version) error
 	// Unable, if not nil, returns an error while this replica should leave the work to
-	// other replicas. It must not block. While it returns an error, the replica's loops
-	// open no releases, and neither acquire nor extend leases on work for the signer.
+	// other replicas. It must not block. While it returns an error, the replica extends no
+	// leases on work for the signer, and its loops start no round that opens releases or
+	// acquires such leases. A round that has started continues.
 	Unable func() error
 	// Dashboard is the public URL of the dashboard, for the links that commands print. It can be empty.
 	Dashboard string
@@ -151,9 +152,10 @@ func New(c Config) (*Coordinator, error) {
 	}, nil
 }
 
-// Prepare stores the pinned policies that the store lacks, and loads the stored ones. It
-// retries while the database or the bus is unavailable. Call it before any other method,
-// because an opening must name a stored policy.
+// Prepare stores the pinned policies that are newer than the stored ones (see
+// [Coordinator.storePinned]), and loads the stored ones. It retries while the database or
+// the bus is unavailable. Call it before any other method, because an opening must name a
+// stored policy.
 func (c *Coordinator) Prepare(ctx context.Context) error {
 	if err := c.retryWhileUnavailable(ctx, "policies", c.storePinned); err != nil {
 		return err
@@ -194,8 +196,9 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		l.topic, l.wake = topic, make(chan struct{}, 1)
 		group.Go(func() error { return c.runLoop(ctx, l) })
 	}
-	// Dispatch the store's notifications. Each wakes the loop of its topic. Some also wake
-	// API calls that wait for a change, or loops whose work depends on that topic.
+	// Dispatch the store's notifications. Each wakes the loop of its topic, if there is
+	// one. Some wake API calls that wait for a change, or loops whose work depends on that
+	// topic.
 	group.Go(func() error {
 		for {
 			select {

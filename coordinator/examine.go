@@ -61,8 +61,8 @@ type ExaminerConfig struct {
 		Unsignable(ctx context.Context, limit int) (Stuck, error)
 		// Suspects returns up to limit releases of suites that ended unsigned with a
 		// diagnosis that points at a machine, newest diagnosis first. It ignores diagnoses
-		// older than within, and releases that an admin has withdrawn. count includes the
-		// releases beyond limit.
+		// older than within, releases that are not the newest attempt of their request, and
+		// releases that an admin has withdrawn. count includes the releases beyond limit.
 		Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []Suspect, count int, err error)
 		// Paused counts the requests that wait for an admin after a backup was restored.
 		Paused(ctx context.Context) (int, error)
@@ -153,8 +153,8 @@ func (e *Examiner) ownFindings() []health.Finding {
 }
 
 // examineOthers returns the findings that need requests to the bus, the database or the
-// signer. It makes them concurrently, so that one hanging request does not make the others
-// time out.
+// signer. It examines the streams, the parties and the work concurrently, so that a hanging
+// request for one of them does not make the others time out.
 func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 	var streams, parties []health.Finding
 	var wg sync.WaitGroup

@@ -95,8 +95,8 @@ func (e *Examiner) noSignerLevel() health.Level {
 }
 
 // awaitsFirstReply reports whether the coordinator has just started and no signer has
-// replied yet. A signer can connect only after the coordinator has started the bus, so the
-// first requests normally go unanswered.
+// replied yet. If the coordinator runs the bus, a signer can connect only after it has
+// started, so the first requests normally go unanswered.
 func (e *Examiner) awaitsFirstReply() bool {
 	return !e.signerSeen && time.Since(e.lastSignerReply) < health.SilentAfter
 }
