@@ -12,9 +12,9 @@ import (
 )
 
 // ofSchedules warns of each scheduled rebuilder (one that runs periodically, as from cron)
-// that may miss releases. That is the case if its pause between runs is longer than the
-// settle time of one of its suites: the time for which a release waits for further votes
-// after it has enough.
+// whose pause between runs is longer than the settle time of one of its suites, so that it
+// may miss releases. The settle time is how long a release waits for spare votes, counted
+// from its opening or from its quorum. Suites with a settle time of 0 are ignored.
 func ofSchedules(p *policy.Policy, work map[string]WorkView, now attest.Time) []health.Finding {
 	var findings []health.Finding
 	for i := range p.Rebuilders {

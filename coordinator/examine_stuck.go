@@ -55,13 +55,12 @@ type StuckReader interface {
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// FindStuck returns the stuck releases among the 50 open releases with the nearest
-// deadlines and the 50 newest that are being built. A release is stuck if it is held (too
-// many operators built different files), or if fewer operators than the threshold have
-// built it or are expected to. A rebuilder is not expected to build it if it has no process
-// online, or if it has reported a failure other than a restart and is not building the
-// release again.
-//
+// FindStuck counts the stuck releases among the 50 open releases with the nearest deadlines
+// and the 50 newest that are being built, and describes up to stuckListed of them. A
+// release is stuck if it is held (too many operators built different files), or if fewer
+// operators than the threshold have built it or are expected to. A rebuilder is not
+// expected to build it if it has no process online (see unseenAfter for an exception), or
+// if it has reported a failure other than a restart and is not building the release again.
 // FindStuck uses only public data, so the result reveals nothing about builds whose digests
 // are still secret.
 func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
@@ -98,7 +97,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 
 // Stuck reports whether v is being built, and fewer operators than the threshold have built
 // it or are expected to. absent names the rebuilders that v waits for and that have no
-// process online.
+// process online. One that has never sent a heartbeat is absent only after unseenAfter.
 func (v *View) Stuck(work map[string]WorkView, now attest.Time) (stuck bool, absent []string) {
 	expected, absent := expectedOperators(Listed{Release: v.Release, Opened: v.Opened}, v.Votes, work, now)
 	return v.State == Building && expected < v.Threshold, absent
@@ -113,7 +112,8 @@ func releaseIDs(releases []Listed) []attest.Digest {
 }
 
 // oldestAndNewest returns the open releases with the nearest deadlines, followed by the
-// newest ones. more reports whether there may be others in between.
+// newest ones that are being built. more reports whether others in between may be being
+// built; it does not account for held releases.
 func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bool, err error) {
 	open, err = r.NextDeadlines(ctx, stuckExamined)
 	if err != nil || len(open) < stuckExamined {
@@ -126,7 +126,8 @@ func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bo
 }
 
 // expectedOperators counts the operators that have built release or are expected to. absent
-// names the rebuilders that the release waits for, but that are not online.
+// names the rebuilders that the release waits for, but that are not online. One that has
+// never sent a heartbeat is absent only after unseenAfter.
 func expectedOperators(release Listed, votes []VoteView, work map[string]WorkView, now attest.Time) (expected int, absent []string) {
 	operators := map[string]bool{}
 	for _, v := range votes {

@@ -17,8 +17,9 @@ import (
 
 // Limits on the files that rebuilders upload to explain why builds differ.
 const (
-	// MaxReleaseFiles limits the total size of these files for one release, in bytes. It
-	// allows a few of the largest artifacts, or all differing files of a typical package.
+	// MaxReleaseFiles limits the total size of these files for one release, in bytes, but
+	// the texts of comparisons are stored even beyond it. It allows a few of the largest
+	// artifacts, or all differing files of a typical package.
 	MaxReleaseFiles = 1 << 30
 	// MaxBuildFiles bounds the files of all releases together, in bytes. The oldest are removed.
 	// Every backup of the database contains them.

@@ -20,7 +20,7 @@ const (
 	MaxUnnamedFiles = 4 << 30
 	// MaxFiles limits the total size of all uploads of a publisher, in bytes. The files of
 	// a waiting index request stay until the signer has replied, and the signer may be
-	// down. The files of a release stay for weeks.
+	// down. By default, the files of a release stay for weeks.
 	MaxFiles = 32 << 30
 	// UnnamedFilesStay is how long an upload is kept if no request refers to it.
 	UnnamedFilesStay = 24 * time.Hour

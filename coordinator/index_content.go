@@ -19,8 +19,8 @@ type indexContent struct {
 	keep   int // how many versions of a package the index is set to list
 	// needed lists the uploads that must stay stored: the index file and its package lists.
 	// It is set only for formats whose requests also upload the packages themselves. The
-	// packages can be deleted, because the signer does not read a package again once an
-	// index that lists it is signed.
+	// packages can be deleted, because the signer does not read a package whose entry is
+	// unchanged from the last signed index.
 	needed []bus.RepositoryFile
 }
 

@@ -11,8 +11,9 @@ import (
 )
 
 // NameExemption lists the package names that one approval of the admins exempts from the
-// rules of indexes. Until it ends, an index that allows exemptions by name may list any
-// version of these packages, even if nobody rebuilt it.
+// rules of indexes. Until it ends, an index that allows exemptions by name may list these
+// packages even if nobody rebuilt them. Other checks still apply, such as those against
+// withdrawn files and downgrades.
 type NameExemption struct {
 	Suite    string      `json:"suite"`
 	Packages []string    `json:"packages"` // sorted, and without those that a newer approval names
