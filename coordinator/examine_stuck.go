@@ -61,6 +61,7 @@ type StuckReader interface {
 // operators than the threshold have built it or are expected to. A rebuilder is not
 // expected to build it if it has no process online (see unseenAfter for an exception), or
 // if it has reported a failure other than a restart and is not building the release again.
+//
 // FindStuck uses only public data, so the result reveals nothing about builds whose digests
 // are still secret.
 func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
