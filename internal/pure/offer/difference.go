@@ -106,7 +106,8 @@ type Rival struct{ New, Other File }
 
 // Outranked returns the new files that no machine chooses, because machines prefer a file
 // that the earlier index already had. It omits a file that enters together with another
-// version of its package, because the publisher then lists older versions on purpose.
+// version of its package for some of the same machines, because the publisher then lists
+// older versions on purpose.
 func (d Difference) Outranked() []Rival {
 	var rivals []Rival
 	for _, s := range d.entered() {

@@ -82,9 +82,10 @@ func (r *record) isAboveOffer(s Span) bool {
 	return offered != nil && r.compare(s.File, offered.File) > 0
 }
 
-// isMissingOnHost reports whether the host has no trace (package file or evidence) of the
-// release of s, although it has a trace of an older version. A host deletes the oldest
-// files first, so pruning cannot explain the gap.
+// isMissingOnHost reports whether the host has no trace of the release of s, although it
+// has a trace of an older version of the same package and architecture. A trace is a
+// package file or, if s was rebuilt, evidence. A host deletes the oldest files first, so
+// pruning cannot explain the gap.
 func (r *record) isMissingOnHost(s Span) bool {
 	_, hasEvidence := r.Releases[s.SHA256] // a file that was never rebuilt has no evidence
 	hasTrace := func(other Span) bool { return r.Host.holds(other.File) || hasEvidence && r.Host.Evidence[other.SHA256] }

@@ -84,9 +84,9 @@ func (c *choice) isExposedBelowFloor(s Span, leaving, after []Span) bool {
 	})
 }
 
-// isDropped reports whether s no longer counts for the signer's floor after the rollback,
-// because an admin has withdrawn it, or it belongs to a bad release that the rollback
-// withdraws.
+// isDropped reports whether an admin has withdrawn s, or s belongs to a bad release that
+// the rollback withdraws. Such a withdrawal can keep s from counting for the signer's
+// floor.
 func (c *choice) isDropped(s Span) bool {
 	return c.isBad[s.SHA256] || c.Withdrawn[s.SHA256] == WithdrawnByAdmin
 }

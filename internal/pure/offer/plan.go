@@ -28,8 +28,8 @@ type Plan struct {
 	// Mismatches lists the other packages of a target's release that machines will not get
 	// in that release's version.
 	Mismatches []CompanionMismatch
-	// Lacking are the releases that another index of the repository rolls back to, but of
-	// which this index's history has no file. The caller should add their packages for this
+	// Lacking has rebuilt releases that another index of the repository rolls back to, but
+	// of which this index knows no file. The caller should add their packages for this
 	// index to [History].Unlisted, and call [Choose] again.
 	Lacking []Release
 	// Unrecorded are the slots for which a better target may have left the index before its

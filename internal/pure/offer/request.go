@@ -109,9 +109,9 @@ func (r *record) findVersion(q Request) *Span {
 	return nil
 }
 
-// findUpstreamVersion is like [record.findVersion], but ignores the epoch and a numeric
-// revision of the listed versions. So 2.0~rc1 finds the rpm 2.0~rc1-1. It returns nil if
-// the files of several releases match.
+// findUpstreamVersion returns a file with the name of q whose entry has exactly q.Version,
+// apart from its epoch and a revision that begins with a digit. So 2.0~rc1 finds the rpm
+// 2.0~rc1-1. It returns nil if no file matches, or if the files of several releases do.
 func (r *record) findUpstreamVersion(q Request) *Span {
 	found := filter(r.spansNamed(q.Name), func(s Span) bool {
 		_, upstream, revision := packaging.SplitVersion(s.Version)

@@ -15,7 +15,8 @@ type Slot struct {
 	Package   string
 	Component string
 	// Architecture is the machines' architecture. The format's AnyArchitecture stands for
-	// all machines for which the package has no architecture-specific file.
+	// all machines for which the package has no architecture-specific file or, in a format
+	// with one architecture per index, for all machines.
 	Architecture string
 }
 
