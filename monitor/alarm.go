@@ -44,9 +44,9 @@ const (
 	// MissingBody: an envelope that an entry refers to is not served. Later entries are not
 	// read until it is.
 	MissingBody Kind = "missing-body"
-	// OldPolicy: entries were logged under a policy that is older than the pinned policy
-	// and that the log does not serve. Later entries are not read until a sufficiently old
-	// policy is pinned.
+	// OldPolicy: entries were logged under a policy that is older than the pinned policy,
+	// and the log does not serve all policies that link the two. Reading stops at the first
+	// such entry. Pinning a sufficiently old policy lets it continue.
 	OldPolicy Kind = "old-policy"
 	// OtherChain: a policy in the log contradicts the pinned policy. Later entries are not
 	// read until another policy is pinned.
@@ -62,8 +62,9 @@ const (
 	// decision, or by a certificate that was not allowed or not valid.
 	LoneSignature Kind = "signature-without-decision"
 	// SignedAfterStop: signatures were logged after something that they depend on was
-	// withdrawn, revoked, removed from the policy or declared stolen. They may have been
-	// made just before that, so this does not count as a violation.
+	// withdrawn, revoked, removed from the policy or declared stolen, or after their
+	// source's tag rule was tightened. They may have been made just before that, so this
+	// does not count as a violation.
 	SignedAfterStop Kind = "signed-after-stop"
 	// LoneDecision: a decision about a release is invalid, or does not follow from its
 	// votes.
@@ -86,7 +87,8 @@ const (
 	NameTwice Kind = "name-decided-twice"
 	// MissingEvidence: the evidence of a logged decision is not served, lacks signatures
 	// that are in the log, or, for an index or approval, does not verify. The alarm ends
-	// when correct evidence is served.
+	// when a later check of the evidence passes. The check is not retried once it has
+	// raised another kind of alarm.
 	MissingEvidence Kind = "missing-evidence"
 	// Equivocation: a rebuilder's operator voted for two artifact sets in one release.
 	Equivocation Kind = "equivocation"
@@ -111,15 +113,16 @@ const (
 	// LooserIndex: a policy permits more for a repository index than the one before.
 	LooserIndex Kind = "looser-index"
 	// ExemptionEnds: an exemption, the admins' temporary permission for indexes to list
-	// files without a decision, ends soon. The alarm ends with the exemption, or when each
-	// of its files has another exemption or is withdrawn. It is not raised for an exemption
-	// of single files if every index has the setting keep_exempted.
+	// files without a decision, ends soon. The alarm ends when the exemption expires, or
+	// when each of its files has a newer exemption or is withdrawn. It is not raised for an
+	// exemption of single files if every index has the setting keep_exempted.
 	ExemptionEnds Kind = "exemption-ends"
 	// IndexDiffers: the packages of a published index differ from its decision, or may
 	// not be listed.
 	IndexDiffers Kind = "index-differs"
 	// IndexUnknown: for too long, a published index has matched no decision or could not be
-	// read completely. The alarm ends with an index that can be compared.
+	// read completely. The alarm ends with an index that can be compared, or that is
+	// skipped because a later decision has replaced it.
 	IndexUnknown Kind = "index-unknown"
 	// DeviceCount: a device counts more signatures than the log explains, or its count has
 	// fallen further than a power loss explains.

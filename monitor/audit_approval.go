@@ -47,8 +47,8 @@ func (a Alarm) withApproval(entry int64, d attest.ApprovedDecision) Alarm {
 	return a
 }
 
-// checkNotWithdrawnBefore returns an error if the subject on is a decision by approval
-// whose file had been withdrawn earlier in the log, and the withdrawal still applies. The
+// checkNotWithdrawnBefore returns an error if the subject on is a decision by approval, and
+// a withdrawal that names its file was logged before the decision and still applies. The
 // signer must have known of that withdrawal, because it signs only after it has read the
 // log up to its decision.
 func (a *auditor) checkNotWithdrawnBefore(on subject) error {

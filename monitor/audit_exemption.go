@@ -35,9 +35,9 @@ func (a *auditor) learnExemption(fact *translog.Fact) {
 }
 
 // auditExemptions raises an [ExemptionEnds] alarm for each exemption that expires within
-// exemptionNotice and still applies to a file or package. It resolves all other alarms of
-// that kind. It skips exemptions of single files if all indexes keep such files after the
-// exemption ends.
+// exemptionNotice and for which [exemption.activeFiles] returns a file or package. It
+// resolves all other alarms of that kind. It skips exemptions of single files if all
+// indexes keep such files after the exemption ends.
 func (w *watch) auditExemptions() {
 	now, ending := w.time(), []string(nil)
 	for _, x := range w.auditor.exemptions {
@@ -87,8 +87,9 @@ func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 const maxExemptNames = 10
 
 // activePackages returns the names of the packages for which x is neither superseded nor
-// void. An exemption becomes void if an admin's key is declared stolen, and the log then
-// reports its Until as zero. Names beyond maxExemptNames are replaced by their count.
+// void. An exemption becomes void if it depended on an admin's key that is declared stolen,
+// and the log then reports its Until as zero. Names beyond maxExemptNames are replaced by
+// their count.
 func (x exemption) activePackages(log *translog.Follower) (names []string) {
 	for _, name := range x.packages {
 		newest, _ := log.NameExemption(x.suite, name)

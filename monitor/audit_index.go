@@ -111,9 +111,9 @@ func (a *auditor) lostRace(fact *translog.Fact) bool {
 }
 
 // examineIndex returns an alarm if fact, the log entry at position entry, is a decision
-// that breaks the rules of its index. The follower, the monitor's reader of the log, must
-// have accepted the entry. The check needs no evidence, so it also covers decisions that
-// are never signed.
+// whose numbers or dates break the rules of its index. The follower, the monitor's reader
+// of the log, must have accepted the entry. The check needs no evidence, so it also covers
+// decisions that are never signed.
 func (a *auditor) examineIndex(entry int64, fact *translog.Fact) []Alarm {
 	if fact.Kind != translog.KindIndexDecision {
 		return nil

@@ -40,8 +40,8 @@ func signaturesOf(fact *translog.Fact) (subject, signatures) {
 }
 
 // examineSignatures is [auditor.examine] for an entry that reports signatures. It returns a
-// [LoneSignature] alarm if they were never allowed, and a [SignedAfterStop] alarm if a
-// withdrawal, revocation or new policy had since forbidden them.
+// [LoneSignature] alarm if they were never allowed, and a [SignedAfterStop] alarm if
+// [auditor.checkNotStopped] finds that they had since been forbidden.
 func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
 	decided, made := signaturesOf(fact)
 	kind, err := LoneSignature, a.checkAllowed(fact)
@@ -79,8 +79,8 @@ func (a *auditor) checkAllowed(fact *translog.Fact) error {
 var errOtherThanLogged = errors.New("it has another entry or signature than the log")
 
 // checkLoggedSignatures returns an error unless the evidence f has the signatures in
-// logged, and the certificates of its signatures were valid when they signed. For an item
-// of logged that has no digests, it compares only the number of signatures by that
+// logged, and the OpenPGP certificates of its signatures were valid when they signed. For
+// an item of logged that has no digests, it compares only the number of signatures by that
 // certificate.
 func checkLoggedSignatures(f *evidencefile.File, logged []signatures) error {
 	shown, err := f.Signatures()

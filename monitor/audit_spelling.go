@@ -12,9 +12,9 @@ import (
 // format, an honest signer may have decided different contents under two spellings.
 const spellingFormat = 5
 
-// examineSpellings returns a [NameTwice] alarm if the decision d, in the log entry at
-// index, gives a file other content than another spelling of its name has. It returns nil
-// if d is nil or its policy is older than spellingFormat.
+// examineSpellings returns a [NameTwice] alarm if [translog.Follower.CheckSpelling] refuses
+// a file of the decision d, in the log entry at index, because another spelling of its name
+// has other content. It returns nil if d is nil or its policy is older than spellingFormat.
 func (a *auditor) examineSpellings(index int64, d *translog.DecisionFact) []Alarm {
 	if d == nil {
 		return nil

@@ -170,9 +170,10 @@ const persistDelay = 2 * time.Hour
 // a secret signature. So the part of Explained that was not needed during a whole period of
 // [persistDelay] is discarded.
 type deviceRecord struct {
-	// Explained is the amount by which the device's count may exceed the log's for known
-	// reasons: the difference at the first reading, plus the signatures that the signer has
-	// since requested without receiving them.
+	// Explained is the amount by which the device's count may exceed the log's without an
+	// alarm. It starts as the difference at the first reading. It grows by the signatures
+	// that the signer requests without receiving them, by those that an ended log has lost,
+	// and by an excess that has been reported. A restore resets it.
 	Explained int64 `json:"explained"`
 	Count     int64 `json:"count"`   // the device's count at the last reading
 	Retries   int64 `json:"retries"` // the signers' total of signatures requested but not received, at the last reading
@@ -182,8 +183,9 @@ type deviceRecord struct {
 	Since attest.Time `json:"since"`
 
 	// Period is when the current period of [persistDelay] began, and Begun is the count at
-	// that time. Needed is the most by which the device has been ahead of the log in this
-	// period.
+	// that time, or any lower count since. Needed is the most by which the device has been
+	// ahead of the log in this period. New signatures that were requested but not received
+	// raise Needed to at least Explained.
 	Period attest.Time `json:"period,omitzero"`
 	Begun  int64       `json:"begun,omitzero"`
 	Needed int64       `json:"needed,omitzero"`
