@@ -11,18 +11,16 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// maxScan is the maximum number of entries that are searched for a policy that changed the
-// log's key. A monitor that runs regularly is not that far behind.
+// maxScan is roughly the maximum number of entries that one search for a policy reads, as
+// after a change of the log's key. A monitor that runs regularly is not that far behind.
 const maxScan = 1 << 16
 
 // verifyCheckpoint parses note, a signed checkpoint, and verifies it with the log key in
-// the newest policy of chain.
-//
-// A policy may change the log's key, and with it the log's name (the origin). From that
-// policy's own entry on, checkpoints are signed with the new key. So if the known key
-// fails, verifyCheckpoint searches the entries, starting at index from, for a policy whose
-// log key did sign. The admins' signatures authenticate that policy, even though the tree
-// is not verified yet.
+// the newest policy of chain. A policy may change the log's key, and with it the log's name
+// (the origin). From that policy's own entry on, checkpoints are signed with the new key.
+// So if the known key fails, verifyCheckpoint searches up to about maxScan entries,
+// starting at index from, for a policy whose log key did sign. The admins' signatures
+// authenticate that policy, even though the tree is not verified yet.
 func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, note []byte) (translog.Checkpoint, error) {
 	c, signatureErr := openUnder(chain, note)
 	if signatureErr == nil {
@@ -68,8 +66,8 @@ func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 // searchPolicies scans up to about maxScan entries of the unverified checkpoint's tree,
 // starting at index from, for policies that extend the chain after newest. It calls found
 // with each extended chain, until found returns true. It returns an error if the log is
-// unreachable, ctx is canceled or a policy is unreadable. Any other failure ends the search
-// without an error.
+// unreachable, ctx is canceled or a policy is unreadable. It skips invalid policies and
+// missing bodies. A missing or damaged bundle or tile ends the search without an error.
 func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, unverified translog.Checkpoint, from int64, found func(*policy.Chain) bool) error {
 	chain, tree := policy.ChainOf(newest), l.Tree(unverified)
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {

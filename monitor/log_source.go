@@ -48,9 +48,9 @@ const (
 
 // Source provides the files of a log. Implementations must be safe for concurrent use.
 type Source interface {
-	// Get returns the file at path, which is relative to the source's root. Errors wrap
-	// [ErrMissing], [ErrUnreachable] or, if the file has more than limit bytes,
-	// [ErrTooLarge].
+	// Get returns the file at path, which is relative to the source's root, and must be
+	// valid in a URL. Errors then wrap [ErrMissing], [ErrUnreachable] or, if the file has
+	// more than limit bytes, [ErrTooLarge].
 	Get(ctx context.Context, path string, limit int64) ([]byte, error)
 	// String returns a human-readable name of the source.
 	String() string

@@ -57,7 +57,8 @@ type VerifyOptions struct {
 // Verify checks a whole log, from its first entry to its checkpoint, as docs/spec/log.md
 // specifies. It starts from the pinned policy, the one in trust, and stores nothing. Unless
 // ctx has ended, errors wrap [ErrNotVerified], or [ErrUnreachable] if the log could not be
-// read. Even with an error, the report holds the results of the checks so far.
+// read. Even with an error, the report holds the results of the steps so far. It lacks the
+// alarms that later steps would report, even about entries that were already read.
 func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) (*Report, error) {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -387,7 +388,8 @@ func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, er
 }
 
 // approvals checks the evidence of the files and tags that were signed because people
-// approved them. It returns "" and checks no evidence if [Report.Approved] is zero.
+// approved them, unless WithoutEvidence is set. It returns "" and checks no evidence if
+// [Report.Approved] is zero.
 func (v *verification) approvals(ctx context.Context) (string, error) {
 	v.reportRaised(Unapproved)
 	if v.report.Approved == 0 {

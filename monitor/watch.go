@@ -237,7 +237,8 @@ func (w *watch) resolve(a *alarmRecord) {
 }
 
 // recordUnreachable records that part of the log could not be fetched in this pass. It
-// raises an [Unreachable] alarm once that has lasted for [Patience.Unreachable].
+// raises an [Unreachable] alarm once [Patience.Unreachable] has passed since the last pass
+// without such a failure, or since the first failure if there was no such pass.
 func (w *watch) recordUnreachable(err error) {
 	w.incomplete = true
 	w.recordMissed(err)
@@ -295,10 +296,10 @@ func (w *watch) lastCheckpoint() (translog.Checkpoint, error) {
 	return translog.ReadForeign(w.state.Seen)
 }
 
-// acceptCheckpoint checks that c is consistent with the last accepted checkpoint, and if so
-// stores it as the new one. Otherwise it records the problem, or switches to the next log.
-// It reports whether reading can proceed. An error means that the monitor's own state
-// failed.
+// acceptCheckpoint checks that the tree of c contains the tree of the last accepted
+// checkpoint, and if so stores c as the new one. Otherwise it records the problem, or
+// switches to the next log. It reports whether reading can proceed. An error means that the
+// monitor's own state failed.
 func (w *watch) acceptCheckpoint(ctx context.Context, signed []byte, c translog.Checkpoint) (bool, error) {
 	seen, err := w.lastCheckpoint()
 	if err != nil {
