@@ -8,10 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// CheckRelease returns an error if the release id must no longer be signed because of
-// something that has happened since it was opened. It applies [CheckNotWithdrawn] and
-// [CheckTag], to which it passes revoked. It also refuses file names that a newer policy
-// reserves for the holders of other tag keys, the keys that sign Git tags.
+// CheckRelease applies [CheckNotWithdrawn] and [CheckTag], to which it passes revoked, to
+// the release id. It also refuses file names that a newer policy reserves for the holders
+// of other tag keys, the keys that sign Git tags. For stolen keys that the release's
+// decision depends on, see [Decision.CheckNotStolen] and [Decision.Quorum].
 func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
 	if err := CheckNotWithdrawn(log, id, files); err != nil {
 		return err
@@ -52,9 +52,10 @@ func CheckNotWithdrawn(log *translog.Follower, id attest.Digest, files []attest.
 }
 
 // CheckNoLostWithdrawal returns an error if the file with the digest sha256 was withdrawn
-// in a part of the log that was lost in a restore from backup. A publisher's withdrawal
-// applies only to that publisher. publisher is empty if the signature was not requested by
-// one. what names the file in the error.
+// in a part of the log that was lost in a restore from backup, and the admins have not
+// lifted that withdrawal. A publisher's withdrawal applies only to that publisher.
+// publisher is empty if the signature was not requested by one. what names the file in the
+// error.
 func CheckNoLostWithdrawal(log *translog.Follower, what string, sha256 attest.Digest, publisher string) error {
 	w, withdrawn := log.LostWithdrawal(sha256, publisher)
 	if !withdrawn {
