@@ -31,10 +31,12 @@ func (f *fork) Unwrap() error { return coordinator.ErrForked }
 
 // checkSizeWithWitnesses asks the witnesses to confirm that they have not cosigned a larger
 // tree than the database has. It requires enough confirmations that any quorum includes one
-// of the confirming witnesses. r holds the policy's log key and witnesses. After one
-// success it does nothing until s.sizeConfirmed is cleared. That happens when the log key
-// changes, and when [Sequencer.publishLocked] fails with a fork or an unexpected error.
-// After a database error, the same address may lead to an older copy of the database.
+// of the confirming witnesses. r holds the policy's log key and witnesses.
+//
+// After one success it does nothing until s.sizeConfirmed is cleared. That happens when the
+// log key changes, and when [Sequencer.publishLocked] fails with a fork or an unexpected
+// error. After a database error, the same address may lead to an older copy of the
+// database.
 func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	if s.sizeConfirmed || !r.witnessed() {
 		return nil

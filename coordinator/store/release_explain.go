@@ -224,9 +224,11 @@ func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases [
 // wantedFrom assigns up to maxWantedFiles missing files of the given kinds to rebuilder,
 // and returns them. The column bringer holds the assignee. After uploadTimeout without an
 // uploaded piece, another rebuilder can take the file over; a repeated call does not extend
-// that time. A rebuilder that has reported a file as missing gets it again after n² hours,
-// where n counts all such reports for that file, because a mirror may be back, or the
-// policy may name a new one.
+// that time.
+//
+// A rebuilder that has reported a file as missing gets it again after n² hours, where n
+// counts all such reports for that file, because a mirror may be back, or the policy may
+// name a new one.
 func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, kinds ...string) ([]bus.BuildFile, error) {
 	var wanted []bus.BuildFile
 	err := w.txAsync(ctx, "looking for files to request", func(tx pgx.Tx) error {

@@ -78,9 +78,11 @@ func (p problem) code() policy.ReasonCode {
 }
 
 // reserve reserves the wanted names. It returns a problem for each release that cannot have
-// one of its names, or that has a withdrawn file. A name is free if it was never reserved,
-// or if its release ended before any decision bound the name. Releases of the same source
-// may share a name if the content is equal, as architecture-independent packages do.
+// one of its names, or that has a withdrawn file.
+//
+// A name is free if it was never reserved, or if its release ended before any decision
+// bound the name. Releases of the same source may share a name if the content is equal, as
+// architecture-independent packages do.
 func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	if len(r.wanted) == 0 {
 		return nil, nil

@@ -93,9 +93,10 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 
 // markUrgent marks an unfinished request as urgent and removes it from the queue. Marking a
 // request again has no effect, and does not count against the publisher's limit of urgent
-// requests. markUrgent returns an error if that limit is exceeded. It does not mark a
-// request that is paused because the database was restored from a backup. That is an error
-// only if the request waits for an attempt to be opened.
+// requests. markUrgent returns an error if that limit is exceeded.
+//
+// It does not mark a request that is paused because the database was restored from a
+// backup. That is an error only if the request waits for an attempt to be opened.
 func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	// In request_progress, wanted means that the request's next attempt has yet to be
 	// opened, and open means that the request is unfinished.

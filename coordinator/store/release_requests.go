@@ -14,13 +14,17 @@ import (
 
 // Submit stores the request s, and reports whether it is new. Each attempt at a request is
 // a release, which starts with an opening, a statement of the coordinator. If the request
-// already has releases, Submit returns the newest. quota limits the publisher's unfinished
-// requests. For a request that is new, or was abandoned before its first opening, Submit
-// returns [coordinator.ErrQuota] if the quota is reached, [coordinator.MissingFiles] if
-// files of the request are not uploaded, and a [bus.KindConflict] error if the version is
-// already open or decided with another Git commit. The transaction commits asynchronously,
-// so that the publisher's lock is held only briefly. The opening that follows makes the
-// request durable, and the publisher gets no reply before that.
+// already has releases, Submit returns the newest.
+//
+// quota limits the publisher's unfinished requests. For a request that is new, or was
+// abandoned before its first opening, Submit returns [coordinator.ErrQuota] if the quota is
+// reached, [coordinator.MissingFiles] if files of the request are not uploaded, and a
+// [bus.KindConflict] error if the version is already open or decided with another Git
+// commit.
+//
+// The transaction commits asynchronously, so that the publisher's lock is held only
+// briefly. The opening that follows makes the request durable, and the publisher gets no
+// reply before that.
 func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int) (newest *coordinator.Release, created bool, err error) {
 	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
@@ -48,6 +52,7 @@ type storedRequest struct {
 
 // storeRequest takes the publisher's lock, and stores the request s if it is new, or
 // revives it if it was abandoned before its first opening. It does not enforce the quota.
+//
 // The table request_progress tracks each request. The flag open means that the request is
 // unfinished, and wanted means that its next attempt has yet to be opened. attempts is the
 // number of its openings.

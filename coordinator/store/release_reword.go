@@ -11,11 +11,12 @@ import (
 )
 
 // Reword updates the explanations of up to limit releases, and returns how many it
-// processed. A release is due for this if it closed or ended without an explanation, or
-// received statements afterwards. Reword never changes a release's state. It passes judge
-// the time at which voting closed, or else at which the release ended. If the result does
-// not match the stored state, something other than votes ended the release, and the stored
-// explanation is kept.
+// processed. A release is due for this if it closed or ended without an explanation, or if
+// it received a late statement. Reword never changes a release's state.
+//
+// It passes judge the time at which voting closed, or else at which the release ended. If
+// the result does not match the stored state, something other than votes ended the release,
+// and the stored explanation is kept.
 func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
 	err = w.txAsync(ctx, "updating explanations after late statements", func(tx pgx.Tx) error {
 		type settled struct {

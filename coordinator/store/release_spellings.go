@@ -31,8 +31,10 @@ type namesake struct {
 // spellingConflicts returns a problem for each release in r with a file whose name is
 // already decided for the same version in another spelling and with other content, for
 // example as a short name instead of a qualified name. [wantedName.contradiction] has the
-// exact rule. It does not compare undecided names. If two conflicting releases get enough
-// votes at the same time, the signer decides one, and [endBlocked] then ends the other.
+// exact rule.
+//
+// It does not compare undecided names. If two conflicting releases get enough votes at the
+// same time, the signer decides one, and [endBlocked] then ends the other.
 func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	namesakes, err := r.namesakes(ctx, tx)
 	if err != nil {

@@ -51,9 +51,10 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	// A decision is secret until logged_at, so the query ignores it before then. A decided
 	// release is over only if an admin has withdrawn all its files or it has a successor.
 	// Its state does not suffice: it may be partly signed, and a thief of the publisher's
-	// key could have withdrawn it. An undecided release that has expired or is in conflict
-	// is over, unless it is the latest attempt at a request that still waits for the next
-	// to be opened.
+	// key could have withdrawn it.
+	//
+	// An undecided release that has expired or is in conflict is over, unless it is the
+	// latest attempt at a request that still waits for the next to be opened.
 	bus.ItemRelease: {
 		position: `o.id`,
 		rest: `o.id, NULL::bytea, concat_ws(' ', q.source, q.version, q.architecture), q.suite, q.source, q.git_commit,
