@@ -19,7 +19,8 @@
 //     has the approvers that its policy requires. A valid one is announced.
 //   - The numbers and dates in each decision about an index meet the policy's rules.
 //   - Logged signatures have evidence that verifies. Their certificate is one that the
-//     decision's policy names for them, and was valid when it signed.
+//     decision's policy names for them and, if it is an OpenPGP certificate, was valid when
+//     it signed.
 //
 // [Kind] lists the alarms. docs/spec/log.md defines the rules of the log.
 //
