@@ -19,9 +19,10 @@ var errStolenBefore = errors.New("its signatures were logged after a key was dec
 // checkNotStopped repeats some of the signer's checks on the entries read so far. It
 // returns an error if they forbid certificate to sign for the decision that decided
 // identifies. A decision can be stopped after it was made, for example by a withdrawal, by
-// a revocation, or by a policy that drops the certificate from all suites. It does not
-// check for reserved file names, or for the withdrawal of another request's release with
-// the same files. Stolen keys, except those of approvers, are left to
+// a revocation, or by a policy that drops the certificate from all suites.
+//
+// It does not check for reserved file names, or whether another request's withdrawn release
+// has the same files as a release. Stolen keys, except those of approvers, are left to
 // [auditor.checkStolen], which has the evidence.
 func (a *auditor) checkNotStopped(decided subject, certificate string) error {
 	log := a.follower

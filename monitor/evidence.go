@@ -60,11 +60,12 @@ func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 
 // trustFor returns the trust against which the evidence f is verified. Normally it pins
 // (trusts) own, the decision's policy from the log's chain, so that releases from before
-// the monitor's pinned policy verify too. A release can reuse signatures that were made for
-// an earlier decision. These refer to the log of that decision, which had another origin if
-// it has ended since. For such evidence, trustFor pins the first policy in the evidence, if
-// any, that is in the log's chain, is older than own, and lets it keep the witnesses that
-// apply to the release itself.
+// the monitor's pinned policy verify too.
+//
+// A release can reuse signatures that were made for an earlier decision. These refer to the
+// log of that decision, which had another origin if it has ended since. For such evidence,
+// trustFor pins the first policy in the evidence, if any, that is in the log's chain, is
+// older than own, and lets it keep the witnesses that apply to the release itself.
 func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.Trust {
 	t := evidence.Trust{Policy: own.Envelope, Witnesses: a.trust.Witnesses}
 	if f.Release == nil || len(f.Release.Earlier) == 0 {

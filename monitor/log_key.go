@@ -16,11 +16,13 @@ import (
 const maxScan = 1 << 16
 
 // verifyCheckpoint parses note, a signed checkpoint, and verifies it with the log key in
-// the newest policy of chain. A policy may change the log's key, and with it the log's name
-// (the origin). From that policy's own entry on, checkpoints are signed with the new key.
-// So if the known key fails, verifyCheckpoint searches up to about maxScan entries,
-// starting at index from, for a policy whose log key did sign. The admins' signatures
-// authenticate that policy, even though the tree is not verified yet.
+// the newest policy of chain.
+//
+// A policy may change the log's key, and with it the log's name (the origin). From that
+// policy's own entry on, checkpoints are signed with the new key. So if the known key
+// fails, verifyCheckpoint searches up to about maxScan entries, starting at index from, for
+// a policy whose log key did sign. The admins' signatures authenticate that policy, even
+// though the tree is not verified yet.
 func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, note []byte) (translog.Checkpoint, error) {
 	c, signatureErr := openUnder(chain, note)
 	if signatureErr == nil {

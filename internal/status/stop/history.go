@@ -20,10 +20,12 @@ var _ coverage.Stops = History{}
 
 // Stopped returns an error if the named file is in the valid decisions of one or more
 // releases in suite, and all of these releases are stopped. It does not check whether the
-// file or the releases are withdrawn. The log does not record who voted for a release. So
-// an unsigned file is stopped if it might depend on a stolen key, or if the rules for Git
-// tags no longer admit it. A signed file is stopped here only if it certainly depends on a
-// stolen key. [History.StolenVote] checks the remaining files by their votes.
+// file or the releases are withdrawn.
+//
+// The log does not record who voted for a release. So an unsigned file is stopped if it
+// might depend on a stolen key, or if the rules for Git tags no longer admit it. A signed
+// file is stopped here only if it certainly depends on a stolen key. [History.StolenVote]
+// checks the remaining files by their votes.
 func (h History) Stopped(suite, name string) (err error) {
 	// Nearly every package of a large index takes this fast path.
 	if h.InForce().Stolen == nil && h.DecidedAndSigned(suite, name) {
