@@ -20,7 +20,7 @@ import (
 // If the approval passes the checks, the reply contains a new decision that the file or tag
 // may be signed. If the log already has a signature on this approval, or one over the same
 // bytes by the certificate that would sign, the reply names that signature's decision
-// instead.
+// instead, or is a refusal if that decision fails [checkNamedDecision].
 func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
 	var reply bus.SignReply
 	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) (err error) {

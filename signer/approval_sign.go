@@ -65,7 +65,8 @@ type approvedWarrant struct {
 
 // approvedWarrant looks up the decision that envelope holds in the signer's copy of the
 // log, checks its approval again, and returns the warrant to sign. Since the decision, the
-// approval may have been withdrawn or may have expired.
+// approval may have been withdrawn or may have expired. An expired approval passes only if
+// its signature exists already.
 func (s *Signer) approvedWarrant(ctx context.Context, envelope *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {
 	if envelope == nil {
 		return nil, refusal(bus.KindInvalid, "decision missing")
@@ -188,8 +189,8 @@ func (s *Signer) certificateForExistingSignature(c *approvedCase, fingerprint st
 }
 
 // certificateForNewSignature returns the certificate for a decision that is not signed yet,
-// if the signer would make the same decision now. A refusal with [bus.KindConflict] makes
-// the coordinator request a new decision.
+// if the signer would make the same decision now. A refusal with [bus.KindConflict] advises
+// the coordinator to request a new decision.
 func (s *Signer) certificateForNewSignature(v ledger.View, c *approvedCase, state translog.ApprovedState) (Certificate, error) {
 	if _, err := s.verifyApproval(v, c); err != nil {
 		return Certificate{}, err

@@ -25,8 +25,8 @@ func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Tim
 	}
 	// The log frees the name of an unsigned tag when its approval expires, but a
 	// coordinator can keep a signature out of the log. So the signer also treats a name as
-	// taken once it has stored a promise for it, the record that it writes to disk before
-	// each signature.
+	// taken once it has stored a promise for the tag, unless that tag is withdrawn. A
+	// promise is the record that it writes to disk before each signature.
 	for _, d := range v.DecisionsOnTag(a) {
 		_, promised := s.promises.Given(d.Decision.Certificate, d.Approval.SHA512)
 		_, withdrawn := v.WithdrawnApproval(d.Approval)

@@ -28,8 +28,8 @@ func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.S
 }
 
 // DecideIndex checks the repository index of a request against its rule in the policy,
-// which says which of the listed packages need a decision in the log. If the index passes,
-// the reply contains the decision that it may be signed.
+// which says which of the listed packages need a decision in the log. If this and the
+// signer's other checks pass, the reply contains the decision that the index may be signed.
 func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
 	return s.handleIndexRequest(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
 		reply.Index, err = s.decideIndex(ctx, request, false)

@@ -13,7 +13,8 @@ import (
 
 // checkHeader checks that the requested file identifies itself as the next version of this
 // index, for example by its name and date. If the signer accepted another repository's
-// file, every package of this index would count as removed, and could not be listed again.
+// file, the packages of this index would count as removed, and some might not be allowed to
+// return.
 func (c *indexCase) checkHeader(requested *repository, earlier earlierIndexes) error {
 	if err := c.checkIsNextVersion(requested, earlier); err != nil {
 		return refusal(bus.KindDenied, "index %s of %s: %w", c.rules.Name, c.suite.Name, err)

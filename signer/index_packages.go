@@ -118,10 +118,10 @@ func (c *indexCase) refusePackage(e repoindex.Entry, err error) error {
 	return refusal(bus.KindDenied, "the entry of %s is new, but the package was not uploaded with the index; run the command again", rpmname.Abbreviate(e.File))
 }
 
-// refuseRevoked returns result with a refusal added for each rpm package that embeds the
-// signature of a revoked key. Clients must drop that key, and could then not install these
-// packages. It returns a result that already has refusals unchanged, so that no package is
-// counted twice.
+// refuseRevoked returns result with a refusal added for each rpm package that reprosign has
+// signed with a key that is now revoked. Clients must drop that key, and could then not
+// install these packages. It returns a result that already has refusals unchanged, so that
+// no package is counted twice.
 func (c *indexCase) refuseRevoked(result coverage.Result, requested *repository) coverage.Result {
 	if !requested.index.Format.SignerReadsPackages || result.Refused > 0 {
 		return result

@@ -75,7 +75,8 @@ func (s *Signer) sealIndexSignatures(w *indexWarrant, c Certificate, signatures 
 // indexWarrant finds decision in the log, reads its index again, and returns the warrant to
 // sign the index. The decision alone is not enough, because a thief of the signer's
 // statement key could have forged it. So the warrant's checkNotStopped, which
-// [Signer.execute] calls before and after the device signs, evaluates all packages again.
+// [Signer.execute] calls, evaluates all packages again before the device signs, and once
+// more afterwards if the log's size has changed.
 func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, decision attest.Digest) (*indexWarrant, error) {
 	w := &indexWarrant{}
 	isPublished := func(v ledger.View) bool {
@@ -106,9 +107,9 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	w.checkMaySign = c.checkMaySign
 	w.promisedOther = errSignedBefore
 
-	// The first call always evaluates the packages. The second does so only if the log has
-	// grown, because evaluating a large index locks the signer's copy of the log for a
-	// quarter of a second.
+	// The first call always evaluates the packages. The second does so only if the log's
+	// size has changed, because evaluating a large index locks the signer's copy of the log
+	// for a quarter of a second.
 	var judgedLogSize int64
 	w.checkNotStopped = func(v ledger.View) error {
 		if v.Size() == judgedLogSize {
@@ -224,7 +225,8 @@ func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged
 }
 
 // checkDecisionMatchesIndex evaluates the index again. It returns a refusal if the index no
-// longer passes, or if the newest decision misstates its dates, counts or removed packages.
+// longer passes, or if the newest decision misstates its dates or its number of packages,
+// overstates their coverage, or omits packages that left the index.
 func (c *indexCase) checkDecisionMatchesIndex(v ledger.View, requested *repository, earlier earlierIndexes) error {
 	result := c.evaluate(v, requested, earlier)
 	if result.Refused > 0 {
