@@ -132,7 +132,7 @@ func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, 
 }
 
 // checkInForce returns a refusal unless the policies are free of contradictions and the
-// newest is in force at the time at. If the policy has witnesses, their time must also show
+// newest is in force at the time at. If m has a time from the witnesses, it must also show
 // that the signer's view of the log is recent, and that its clock is not behind. Every
 // decision and signature requires this check.
 func (m logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {

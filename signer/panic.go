@@ -9,9 +9,9 @@ import (
 )
 
 // recoverPanic calls do. If do panics, it logs the panic and returns it as a refusal.
-// Package bus recovers panics only in the goroutine that handles a request, so every other
-// goroutine needs this function. Otherwise one bad message would crash the signer, and the
-// coordinator's retry would crash it again after each start.
+// Package bus recovers panics only in the goroutine that handles a request, so the
+// goroutines that a request starts need this function. Otherwise one bad message would
+// crash the signer, and the coordinator's retry would crash it again after each start.
 func (s *Signer) recoverPanic(ctx context.Context, do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -21,7 +21,7 @@ const (
 
 // pending reserves the file names of decisions that are not in the log yet. The log
 // prevents a second content under a name, but only once it has the first decision. Until
-// then, pending prevents it.
+// then, for at most pendingTime, pending keeps this process from deciding one.
 type pending struct {
 	mu             sync.Mutex
 	names          map[suiteName]reservation

@@ -13,8 +13,8 @@ import (
 )
 
 // maxParallel limits how many signatures the signer requests from the device at a time, in
-// one call of [Signer.execute]. The device has a lower limit of its own, so this number
-// only keeps the device's queue full.
+// one call of [Signer.execute]. A hardware device has a lower limit of its own, so this
+// number only keeps the device's queue full.
 const maxParallel = 8
 
 // deviceError marks an error from step 3 of [Signer.execute], after the checks had
@@ -67,7 +67,7 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	//
 	// From here on the signatures exist, and the device has counted them. Monitors compare
 	// that count with the log to detect secret signatures, so a repeated request is served
-	// from a cache.
+	// from the cache of recent signatures where possible.
 	signatures, err := s.signAll(ctx, w.orders)
 	if err != nil {
 		s.metrics.failed.Inc()
@@ -154,8 +154,9 @@ func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 }
 
 // discardSignatures removes the signatures of orders from the cache, after step 4 of
-// [Signer.execute] has failed. The device has counted them although they are not handed
-// out, so it adds them to the metric that explains such differences to monitors.
+// [Signer.execute] has read the log and refused them. The device has counted them although
+// they are not handed out, so it adds them to the metric that explains such differences to
+// monitors.
 func (s *Signer) discardSignatures(orders []order) {
 	for _, o := range orders {
 		if s.cache.remove(o.cacheKey()) {

@@ -12,7 +12,8 @@ import (
 )
 
 // order describes one signature completely. It is plain data, so the code that checks a
-// request and creates orders never handles a key. Equal orders give equal signatures.
+// request and creates orders never signs with a key of the device. Equal orders give equal
+// signatures.
 type order struct {
 	name        string // what is signed, for error messages
 	certificate string // the fingerprint of the certificate that signs

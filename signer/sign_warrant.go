@@ -38,16 +38,18 @@ type loggedDecision struct {
 
 	// late is true if the decision's policy had already ended when the decision entered the log.
 	late bool
-	// signed is true for an approval whose signature exists, so that the signer only
-	// returns it again. It may do so with keys that have since expired or left the policy,
-	// but not with keys that were stolen.
+	// signed is true for an approval whose signature exists and was promised by this
+	// signer, so that the signer only repeats it. It may do so after the certificate has
+	// expired or the statement key has left the policy, but not if the decision depends on
+	// a stolen key.
 	signed bool
 	// advice tells the reader of a refusal how to get a new decision.
 	advice error
 }
 
 // checkWarrant returns a refusal unless w still permits all of its signatures, according to
-// the log in v and the signer's current time. The ledger must be locked.
+// the log in v and the signer's current time. It does not check again whether an approval
+// has expired. The ledger must be locked.
 func (s *Signer) checkWarrant(v ledger.View, w *warrant) error {
 	newest := v.Chain().Newest()
 	now := attest.At(s.now())
@@ -100,10 +102,12 @@ func (w *warrant) checkCertificate(newest *policy.Version, certificate string) e
 }
 
 // checkDecision returns a refusal if the decision depends on a key that the newest policy
-// declares stolen. Unless d.signed is set, it also applies checkNotOutdated.
+// declares stolen. It leaves the keys of rebuilders and approvers to
+// [warrant].checkNotStopped. Unless d.signed is set, it also applies checkNotOutdated.
 //
-// A decision that was logged in time stays valid after its policy has ended. Otherwise each
-// renewal of the policy would strand every release that is decided but not yet signed.
+// It does not refuse a decision that was logged in time merely because its policy has since
+// ended. Otherwise each renewal of the policy would strand every release that is decided
+// but not yet signed.
 func (d loggedDecision) checkDecision(newest *policy.Version) error {
 	if err := d.CheckNotStolen(newest); err != nil {
 		return refusal(bus.KindDenied, "%w; %w", err, d.advice)

@@ -183,8 +183,8 @@ func (e *kindError) Error() string { return e.err.Error() }
 func (e *kindError) Unwrap() error { return e.err }
 
 // busError converts err to the error that is sent to the coordinator. If err has no kind,
-// the kind is invalid for malformed input, unavailable for a device fault that [key.Fault]
-// recognizes, and otherwise denied.
+// the kind is invalid for malformed input, unavailable for a canceled request or a device
+// fault that [key.Fault] recognizes, and otherwise denied.
 //
 // The reply becomes public. So for a recognized fault it contains only a fixed sentence,
 // and none of the device's own text.
