@@ -69,8 +69,8 @@ func (l *Ledger) storeAwaited(a awaited) error {
 	return durable.Replace(filepath.Join(l.directory, awaitedName), data, fileMode)
 }
 
-// clearAwaited resets l.awaited and removes its file. A crash may undo the removal. That
-// does no harm, because the ledger's file already holds the awaited state.
+// clearAwaited resets l.awaited and removes its file. A crash may undo the removal. That is
+// safe, because the ledger then only awaits the same state again.
 func (l *Ledger) clearAwaited() error {
 	l.awaited = awaited{}
 	err := os.Remove(filepath.Join(l.directory, awaitedName))
@@ -80,9 +80,10 @@ func (l *Ledger) clearAwaited() error {
 	return err
 }
 
-// checkAwaited returns an error if the log lacks anything in l.awaited, or has not reached
-// the pinned policy (the one that the operator trusts). Once the log has everything in
-// l.awaited, it clears l.awaited. The caller must have read the log to its end.
+// checkAwaited returns an error if the log lacks something in l.awaited, or has not reached
+// the pinned policy (the one that the operator trusts). [Ledger.checkAwaitedPolicy] can
+// waive the awaited policy. Once nothing more is awaited, checkAwaited clears l.awaited.
+// The caller must have read the log to its end.
 func (l *Ledger) checkAwaited() error {
 	a := l.awaited
 	if a.Checkpoint == nil && a.Policy == nil && a.Serial == 0 {
@@ -105,7 +106,7 @@ func (l *Ledger) checkAwaited() error {
 
 // checkAwaitedPolicy checks e, a policy that was once unreadable, or nil. Unless the
 // operator has pinned a newer policy, it returns an error if this program cannot read e
-// either, or if the log now withholds e.
+// either, or if the log lacks e although e follows from the log's policies.
 func (l *Ledger) checkAwaitedPolicy(e *attest.Envelope) error {
 	if e == nil {
 		return nil

@@ -30,10 +30,11 @@
 //
 // # When it halts
 //
-//   - The log's key signed two histories ([ErrForked]). Both checkpoints are written to a
-//     file, and the ledger halts until a person has removed that file.
-//   - The admins signed a policy that this program cannot read ([ErrUnreadablePolicy]). The
-//     ledger halts until a newer program runs.
+//   - The log's key signed two histories, or the served entries do not match the signed
+//     history ([ErrForked]). Both checkpoints are written to a file, and the ledger halts
+//     until a person has removed that file.
+//   - The admins signed a policy that this program cannot read ([ErrUnreadablePolicy]).
+//     Ending the halt normally requires a newer program.
 //   - The admins replaced the log by a next log, for example after they restored a backup,
 //     and that log lacks verified entries ([ErrNextLog]). The ledger halts until its
 //     operator names that log.

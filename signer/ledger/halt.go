@@ -19,8 +19,8 @@ var (
 	// do not match the signed history. The halt lasts until a person removes the file that
 	// records the fork.
 	ErrForked = translog.ErrForked
-	// ErrShrunk means that the newest published checkpoint is smaller than one that was
-	// verified before: the log's database was restored, or the log is dishonest.
+	// ErrShrunk means that the published log lacks entries or a policy that the ledger has
+	// seen before: the log's database was restored, or the log is dishonest.
 	ErrShrunk = errors.New("log has become shorter")
 	// ErrMissingBody means that the reader does not serve an entry, or the envelope that an
 	// entry names.
@@ -33,7 +33,8 @@ var (
 	// lasts until [Config].NextLog names that log.
 	ErrNextLog = errors.New("the log has ended")
 	// ErrUnreadablePolicy means that the admins signed a policy that this program cannot
-	// read. The halt lasts until a newer version of the program is installed.
+	// read. The halt lasts until a newer version of the program is installed. If the log
+	// does not contain that policy, pinning a newer policy can end it too.
 	ErrUnreadablePolicy = policy.ErrUnreadable
 	// ErrUnwitnessed means that fewer witnesses than the policy requires have cosigned the
 	// newest checkpoint.

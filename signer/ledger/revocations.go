@@ -8,7 +8,8 @@ import (
 
 // Revocations returns the revocations of signing certificates among the log entries that
 // the ledger has read, without contacting a coordinator. It also works while the ledger has
-// halted, and fails only if ctx ends before it gets the ledger's lock.
+// halted, but returns none if [Open] found a recorded fork and so loaded nothing. It fails
+// only if ctx ends before it gets the ledger's lock.
 func (l *Ledger) Revocations(ctx context.Context) ([]translog.RevocationFact, error) {
 	select {
 	case l.sem <- struct{}{}:

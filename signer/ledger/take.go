@@ -98,9 +98,9 @@ func (l *Ledger) catchUp(ctx context.Context, resp *readResponse) error {
 	}
 }
 
-// applyResponse verifies and applies resp. It halts the ledger if resp reveals a fault, and
-// otherwise ends an earlier halt. done is true if the ledger now has every entry that the
-// checkpoint in resp covers.
+// applyResponse verifies and applies resp. It halts the ledger if resp reveals a fault or a
+// local error occurs, and otherwise ends an earlier halt. done is true if the ledger now
+// has every entry that the checkpoint in resp covers.
 func (l *Ledger) applyResponse(ctx context.Context, resp *readResponse) (done bool, err error) {
 	done, err = l.verifyResponse(ctx, resp)
 	if done && err == nil {

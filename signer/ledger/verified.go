@@ -7,8 +7,9 @@ import (
 )
 
 // Verified returns the newest checkpoint that the ledger has verified, or nil if there is
-// none, and the newest policy that it knows. It also works while the ledger has halted, and
-// fails only if ctx ends before it gets the ledger's lock.
+// none, and the newest policy that it knows. It also works while the ledger has halted, but
+// returns no checkpoint if [Open] found a recorded fork and so loaded nothing. It fails
+// only if ctx ends before it gets the ledger's lock.
 func (l *Ledger) Verified(ctx context.Context) (checkpoint []byte, newest *policy.Version, err error) {
 	select {
 	case l.sem <- struct{}{}:

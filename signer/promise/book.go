@@ -260,8 +260,8 @@ func (b *Book) promiseLastDecision(certificate string, sha512 attest.Digest512) 
 	b.promised[signatureKey{[32]byte(sha512[:32]), number}] = uint32(len(b.decisions) - 1)
 }
 
-// write returns when joined, the batch to which the caller has added its promises, is on
-// disk. The first caller writes it, and later callers get the same result.
+// write returns when the batch joined is on disk, or could not be written. The first caller
+// writes it, and later callers get the same result.
 func (b *Book) write(joined *batch) error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
