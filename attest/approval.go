@@ -16,7 +16,8 @@ type ApprovalKind string
 const (
 	// ApprovalLift lifts withdrawals, the statements that stop a release or file. The files
 	// that they cover may be signed again, in new releases. The withdrawn releases stay
-	// withdrawn.
+	// withdrawn. An item of [Lost] that the approval names by its ID, however, is lifted
+	// entirely.
 	ApprovalLift ApprovalKind = "lift-withdrawal"
 	// ApprovalListing exempts files from the rules of repository indexes until a given
 	// time: an index may list them although the log has no decision to sign them, or
@@ -35,8 +36,8 @@ var ErrTooFewSigned = errors.New("too few admins signed")
 const MaxApproved = 64
 
 // Approval is a statement that permits an action which a single admin may not permit. It
-// must be signed by as many admins as the newest policy requires. To approve the signing of
-// a file or tag, use [SigningApproval].
+// must be signed by as many admins as the policy in force at its log entry requires. To
+// approve the signing of a file or tag, use [SigningApproval].
 //
 // An approval lists digests, not names of releases or files, so it cannot be replayed for a
 // newer withdrawal or file.

@@ -4,8 +4,8 @@ package attest
 const GitBackend = "git"
 
 // GitSource identifies the source code that a recipe of [GitBackend] builds. Rebuilders
-// verify the tag, the commit and the image. Repository is not verified: the publisher may
-// set it to any text.
+// verify the commit and the image. They authenticate the tag only if the policy has keys
+// for the source's tags. Repository is not verified: the publisher may set it to any text.
 type GitSource struct {
 	Repository string `json:"repository"`
 	Tag        string `json:"tag"`

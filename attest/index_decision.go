@@ -14,8 +14,9 @@ import (
 const GroundCoverage Ground = "coverage"
 
 // IndexRule determines which packages of an index must be covered, unless the admins exempt
-// them. A package is covered if the log has a decision to sign exactly its bytes, and the
-// index describes it as that decision does.
+// them. A package is covered if the log has a still valid decision to sign exactly its
+// bytes (for an rpm, the bytes before reprosign signed it), and the index describes it as
+// that decision does.
 type IndexRule string
 
 // The rules, from the weakest to the strictest.
@@ -47,7 +48,8 @@ func KeyOfPackage(name, architecture string) Key {
 // return as long as no other version of the package has been listed. That other version can
 // be for a specific architecture or for all architectures, so a file is recorded twice. For
 // example, a file of hello for amd64 has one record for hello on amd64, and one for hello
-// on "all".
+// on "all". Records of this type also encode the epochs of rpm files; see
+// [IndexDecision].Removed.
 type Removed struct {
 	Package Key
 	File    Key // key of the file's SHA-256
@@ -93,8 +95,9 @@ type IndexDecision struct {
 	Previous Digest
 	Counts   Counts
 	// Removed lists the files that have just left the index with no other version of their
-	// package in their place. For an rpm file that leaves, it also holds records that
-	// encode the file's epoch; see package coverage. It is sorted by package, then by file.
+	// package in their place, unless the log still records them as removed. For an rpm file
+	// that leaves, it also holds records that encode the file's epoch; see package
+	// coverage. It is sorted by package, then by file.
 	Removed []Removed
 	// Barred lists the files that another version of their package has just replaced. They
 	// may return only as docs/spec/coverage.md allows. It is sorted.

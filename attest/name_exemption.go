@@ -18,8 +18,9 @@ const MaxExemptNames = 2048
 // whose policy enables exemptions by name. The publisher alone then chooses the bytes and
 // dependencies of these packages.
 //
-// The exemption must be signed by as many admins as the newest policy requires. If several
-// exemptions name the same package, the newest applies; see [Period.Supersedes].
+// The exemption must be signed by as many admins as the policy in force at its log entry
+// requires. If several exemptions name the same package, the newest applies; see
+// [Period.Supersedes].
 //
 // Unlike an [ApprovalListing], it permits neither a downgrade nor the return of a file that
 // another version has replaced.
