@@ -17,8 +17,7 @@ var nativeArchitectures = map[string]map[string]string{
 // Guess returns the name, version and architecture that the packaging tool nfpm gives a
 // package by default, judging by its file name. kind is the kind of package, and tagged the
 // version of the Git tag. Guess returns false unless file has that version and a known
-// architecture, in the form described at [Package.FitsName]. The result only helps people
-// to find a package in a list; verification does not depend on it.
+// architecture, in the form described at [Package.FitsName].
 func Guess(file, kind, tagged string) (Package, bool) {
 	stem, _ := cutLastPart(strings.TrimSuffix(file, "."+kind), "hardfloat", "softfloat")
 	rest, known := cutLastPart(stem, append(slices.Concat(architectures...), "riscv64", "s390x")...)
