@@ -26,7 +26,7 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 	}
 	found, err := q.index.findFaults()
 	if err != nil {
-		if _, malformed := q.index.readListing(); malformed != nil {
+		if _, parseErr := q.index.readListing(); parseErr != nil {
 			return nil //nolint:nilerr // The signer refuses this index, and reports the reason.
 		}
 		return fmt.Errorf("%s: %w", q.index.path, err)
