@@ -37,9 +37,11 @@ func ofSchedules(p *policy.Policy, work map[string]WorkView, now attest.Time) []
 }
 
 // pause returns the time from the last heartbeat of a scheduled agent (a process of the
-// rebuilder) to its next run, to the nearest minute. Of several such agents it uses the
-// last in w.Agents. It returns 0 if no scheduled agent is expected back, or if a permanent
-// agent builds in the meantime.
+// rebuilder) to its next run, to the nearest minute. The result is negative if the
+// announced run precedes that heartbeat.
+//
+// Only agents that are online ([AgentStatus.Online]) count, and of several the last in
+// w.Agents. pause returns 0 if there is none, or if one is permanent (has no next run).
 func (w WorkView) pause(now attest.Time) policy.Seconds {
 	var pause time.Duration
 	for _, a := range w.Agents {

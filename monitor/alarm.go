@@ -74,8 +74,8 @@ const (
 	// Approved: a file or a Git tag may be signed because people approved it; nobody
 	// rebuilt it. This is an announcement.
 	Approved Kind = "approved"
-	// Unapproved: a decision by approval is not allowed by its policy, or is about a tag
-	// name that is already taken.
+	// Unapproved: a decision by approval is invalid. For example, its policy does not allow
+	// it, its tag name is already taken, or it is logged twice.
 	Unapproved Kind = "decision-without-approval"
 	// Repurposed: a policy lets a certificate sign by approval that had another use before, or the reverse.
 	Repurposed Kind = "certificate-repurposed"

@@ -16,8 +16,9 @@ import (
 // of a rebuilder) that died, plus a margin.
 const redeliveryTime = bus.AckWait + 5*time.Second
 
-// heldTask is a task that this run holds. The bus delivers it to no other agent until it is
-// acknowledged or returned.
+// heldTask is a task that this run has leased from the bus. The run renews the lease until
+// it acknowledges or returns the task. If the lease runs out, the bus may deliver the task
+// to another agent.
 type heldTask struct {
 	bus.TaskMessage
 

@@ -21,8 +21,9 @@ import (
 // can upload at most a quarter of that many packages.
 const maxConfirmed = 4 * bus.MaxRepositoryFiles
 
-// logDelay is how long after an index's decision the signer waits for the log to report its
-// signature.
+// logDelay is how long after an index's decision the signer assumes that the log may still
+// lack its signature. During that time, [indexCase.refusePackage] makes the refusal for a
+// missing package retryable.
 const logDelay = 10 * time.Minute
 
 // confirmedEntries caches the index entries that the signer has compared with their

@@ -6,9 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// BodyOf returns the digest of the statement that leaf commits to. The log publishes the
-// statement's envelope, the body, under this digest. BodyOf returns an error if leaf does
-// not have the form that [Leaf] produces.
+// BodyOf returns the digest in leaf: the SHA-256 of the bytes that were signed for the
+// entry's statement (see [BodyDigest]). The log publishes the statement's envelope, called
+// the body, under this digest. BodyOf returns an error if leaf does not have the form that
+// [Leaf] produces.
 func BodyOf(leaf []byte) (attest.Digest, error) {
 	body, _, _, err := openLeaf(leaf)
 	if err != nil {
@@ -17,11 +18,13 @@ func BodyOf(leaf []byte) (attest.Digest, error) {
 	return body, nil
 }
 
-// BodiesOf returns the digests of the additional envelopes that a [Follower] needs to read
-// the entry for statement. For an opening, which starts a release, this is the publisher's
-// request. For a record, with which a coordinator logs other parties' envelopes, these are
-// those envelopes. It returns nil for other statements, and for a statement that cannot be
-// parsed.
+// BodiesOf returns the digests of the other envelopes that statement refers to, and that a
+// [Follower] needs to read its entry. In contrast, [BodyOf] identifies the entry's own
+// envelope.
+//
+// For an opening, which starts a release, this is the publisher's request. For a record,
+// with which a coordinator logs other parties' envelopes, these are those envelopes.
+// BodiesOf returns nil for other statements, and for a statement that cannot be parsed.
 func BodiesOf(statement *attest.Envelope) []attest.Digest {
 	switch attest.PredicateType(statement.Payload) {
 	case attest.OpeningType:

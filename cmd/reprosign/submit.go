@@ -93,6 +93,8 @@ queue and the quota, and rebuilders build the release next. This also works for 
 				return failure.Usagef("--commit is empty")
 			case dryRun && policyFile == "":
 				return failure.Usagef("--dry-run requires --policy; reprosign build tries a release")
+			// --recipe (s.Name) and --policy exclude each other, so the concatenation is
+			// whichever was passed.
 			case len(args) == 1 && s.Name+policyFile != "":
 				err := failure.Usagef("%s and %s were both passed; submit only one of them", args[0], s.Name+policyFile)
 				return failure.Mark(err, console.ErrUnexpectedArgument)
@@ -172,12 +174,16 @@ func (a *app) submit(ctx context.Context, s publisher.Source, flags submitFlags)
 		return err
 	}
 	defer c.Conn.Close()
+	// The policy says which derived values to request. These are values that rebuilders
+	// compute from a built file and vote on, such as an rpm header.
 	if c.Policy == nil && a.settings.Trust != "" {
 		if c.Policy, err = a.newestPolicy(ctx, c.Conn); err != nil { // a recipe can be submitted without the policy
 			c.Progress.Warnf("the request asks for no derived values, because the newest policy is unavailable: %v", err)
 		}
 	}
 	defer a.watchHealth(ctx, c.Conn)()
+	// The files of the user's own build (--claim) need no download, and are compared with
+	// the rebuilt files if they differ.
 	flags.Local = prepared.Claimed
 	flags.noEnvironment = s.NoEnvironment
 	if recipe.IsDSC(s.Name) {
@@ -240,9 +246,13 @@ func (a *app) noteSeparateBus() {
 	}
 }
 
-// sendPolicy submits the policy in file, and prints the coordinator's health warnings,
-// except those that the new policy may make obsolete. It returns that policy, and the
-// accepted policies for [app.advanceTrust].
+// sendPolicy submits the policy in file. It returns that policy, and the accepted policies
+// for [app.advanceTrust].
+//
+// It replaces client.Connect, so that connecting also fetches the earlier policies and
+// prints the coordinator's health warnings, except those that the new policy may make
+// obsolete. After the submission, it prints the warnings about the new policy and about the
+// certificates that are still in use.
 func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, []*attest.Envelope, error) {
 	var certificateFindings []health.Finding
 	var earlier []*attest.Envelope

@@ -21,11 +21,13 @@ import (
 // use. If no such entry is new, it only warns, because a refusal would also block every
 // fix. It does not check rpm indexes.
 func (q *indexRequest) checkReadable(ctx context.Context) error {
+	// Only rpm has SignerReadsPackages.
 	if q.index.format.SignerReadsPackages {
 		return nil // The signer refuses an entry that clients cannot read.
 	}
 	found, err := q.index.findFaults()
 	if err != nil {
+		// Check whether the signer's parser fails on the index too.
 		if _, parseErr := q.index.readListing(); parseErr != nil {
 			return nil //nolint:nilerr // The signer refuses this index, and reports the reason.
 		}
@@ -132,9 +134,10 @@ func (q *indexRequest) warnOfUnreadable(found []readable.Finding) error {
 	return nil
 }
 
-// hidesLowerVersion reports whether removing the package of f from listed would leave some
-// machines with a lower version as the newest. The signer allows such a removal only in a
-// rollback, which needs the admins' permission.
+// hidesLowerVersion reports whether the package of f is all that keeps some machines from
+// seeing a lower version in listed as the newest. For example, 2.0 hides 1.0 unless 3.0 is
+// listed too. The signer allows the removal of such a package only in a rollback, which
+// needs the admins' permission.
 func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) bool {
 	return slices.ContainsFunc(listed, func(lower repoindex.Entry) bool {
 		if lower.Name != f.Name || !x.format.ShareClients(lower.Architecture, f.Architecture) {
@@ -158,6 +161,7 @@ func (q *indexRequest) describeRemoval(f readable.Finding) string {
 		args := slices.Concat(p.commandStart(), []string{"--remove", path.Base(f.File)}, p.Name.Flags())
 		return fmt.Sprintf("run `%s`", q.Invocation.Here(args...))
 	}
+	// Only pacman has SelfContained.
 	if x.format.SelfContained {
 		database := filepath.Join(x.Root, filepath.Base(x.path))
 		return fmt.Sprintf("run `%s`, through repo-sign if you use that hook", words.Shell("repo-remove", database, f.Name))

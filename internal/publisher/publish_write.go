@@ -208,7 +208,7 @@ func (run *publishRun) nextDate(ctx context.Context) (time.Time, error) {
 	switch wait := time.Until(date) - maxAhead; {
 	case wait <= time.Second: // normally no wait; a short one if indexes come faster than one per second
 		return date, retry.Sleep(ctx, wait)
-	case run.format.Undated: // An earlier index was dated by a wrong clock.
+	case run.format.Undated: // an earlier index was dated ahead, or this machine's clock is behind
 		return time.Now().Truncate(time.Second), nil
 	}
 	return date, run.poll(ctx, func() (string, error) {

@@ -12,7 +12,11 @@ const keyringSpec = "keyring.spec"
 
 // TagKeyring is a directory of the export that a project commits to its Git repository.
 // Each signed tag then builds a keyring package from it, which brings new keys to users as
-// an ordinary upgrade. Several products (source packages) can share one such package.
+// an ordinary upgrade.
+//
+// An [Offer] is a package repository on the installation page, and its products are the
+// source packages that users can install from it. Offers with the same Name count as one
+// project, and their products share the package NAME-keyring.
 type TagKeyring struct {
 	Dir, Package string
 	// Owner is the only product whose tags build the package, so that the versions of two
@@ -22,12 +26,13 @@ type TagKeyring struct {
 	// Others are the other products that commit the directory, and whose users get the
 	// package too.
 	Others []string
-	// HasNewOwner reports whether there are Others, and the previous export's build script
-	// did not name Owner. Others may then have published the package with a higher version
-	// than Owner's.
+	// HasNewOwner reports whether the package is shared with Others, and the previous
+	// export had a build script that did not reserve it for Owner. One of Others may then
+	// have published a higher version, which would keep users from upgrading to Owner's.
 	HasNewOwner bool
-	// HasRPM reports whether the directory can build the package as an rpm. It does so only if the
-	// project's build file asks for that, because older build files do not install rpmbuild.
+	// HasRPM reports whether the directory can build the package as an rpm. The project's
+	// build file must ask for that with keyring/build --rpm, because older build files do
+	// not install rpmbuild.
 	HasRPM bool
 	// HasNewRPM reports whether the directory can build the rpm, and the previous export's could not.
 	HasNewRPM bool
@@ -75,7 +80,9 @@ func (p *packages) projects(hasFormat func(Offer) bool) []string {
 	return names
 }
 
-// productsOf returns [TagKeyring.Owner] and [TagKeyring.Others] for the package NAME-keyring.
+// productsOf returns the product whose tags build the package NAME-keyring, and the other
+// products that share it. It omits from others a product that has its own keyring package.
+// If there is no owner, others is empty.
 func (p *packages) productsOf(name string) (owner string, others []string) {
 	for _, o := range p.offers {
 		if !o.FromGit || o.Name != name {
@@ -101,6 +108,8 @@ func (p *packages) addTagKeyring(to *collection, k TagKeyring, name string, hasD
 		RPM *keyringRPM
 	}{TagKeyring: k}
 	if hasDeb {
+		// The deb's postinst takes over the keys and .sources files that users have
+		// installed by hand, and keeps them up to date.
 		script.Deb = new(p.addTakeover(to, name, dir, dir))
 		to.render(dir+"control", "tag-control", script.Deb)
 	}

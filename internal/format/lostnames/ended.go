@@ -17,11 +17,14 @@ import (
 // maxLine bounds a line of a signer's copy of the log, in bytes.
 const maxLine = 64 << 20
 
-// InEndedLog reads the signer's copy of a log at path, to recover what a restore from
-// backup has lost. It returns the log's withdrawals, and the names of the signed files,
-// each bound to its content. It takes names only from the entries for which isLost returns
-// true. It also returns the names and withdrawals that the log had carried over from an
-// earlier restore.
+// InEndedLog reads the signer's copy of an ended log at path. A log is ended, and a new one
+// begun, when a restore from backup has lost entries. Users may already have the files that
+// those entries signed, so their names must not be signed again with other content.
+//
+// InEndedLog returns the log's withdrawals, and the names of the signed files, each bound
+// to its content. It takes names only from the entries for which isLost returns true; a
+// fact is the signer's summary of one entry. It also returns the names and withdrawals that
+// the log had carried over from an earlier restore.
 //
 // It omits the names and withdrawals that the admins have lifted (canceled).
 func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool) (attest.Lost, error) {
@@ -42,6 +45,7 @@ func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool)
 		if err != nil {
 			return attest.Lost{}, err
 		}
+		// Skip an entry that breaks the log's rules.
 		if fact.Problem != "" {
 			continue
 		}
@@ -178,6 +182,7 @@ func (l *endedLog) withoutLifted() attest.Lost {
 // that it covers. The next log needs both, because it may have neither the opening of the
 // release nor its decision.
 func (l *endedLog) withdrawalOf(record *translog.RecordFact) attest.LostWithdrawal {
+	// Bodies holds the digests of the envelopes that the record logs, here the withdrawal.
 	w := attest.LostWithdrawal{Statement: record.Bodies[0], Role: record.Role, By: record.By, OnlyRelease: record.OnlyRelease, Signed: record.Withdrawal}
 	if w.Role == "" { // facts of older programs name no role
 		w.Role = attest.RoleAdmin

@@ -146,8 +146,8 @@ func (a apt) repair(dir string) error {
 }
 
 // linkOrCopy hard-links from to the path to, and creates its directory. It falls back to
-// copying, because some file systems have no hard links, and Linux allows none to the files
-// of another user. A crash can undo the link until [syncDirectories] has returned.
+// copying, because some file systems have no hard links, and Linux may refuse a link to
+// another user's file. A crash can undo the link until [syncDirectories] has returned.
 func linkOrCopy(from, to string) error {
 	if err := webfile.MakeDirectory(filepath.Dir(to)); err != nil {
 		return err

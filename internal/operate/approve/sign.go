@@ -40,11 +40,13 @@ type Signed struct {
 	Written []string // paths of the files written
 }
 
-// Sign submits the approval a, with which enough people permit signing a file or tag that
-// nobody rebuilds. It waits for the signature, and verifies and writes the evidence. For a
-// file, it writes the signature beside the file. For a tag, it creates the signed tag. The
-// client c must have its trusted policies and the newest policy, but needs no key.
+// Sign gets a file or Git tag signed because enough people have approved it, without a
+// rebuild. It submits their approval a, waits for the signature, and verifies and writes
+// the evidence. For a file, it writes the signature beside the file. For a tag, it creates
+// the signed tag. The client c must have its trusted policies and the newest policy, but
+// needs no key.
 func Sign(ctx context.Context, c *publisher.Client, a *Approval, s Signing) (*Signed, error) {
+	// s.File must be set for a file, and empty for a tag.
 	if err := a.checkCopy(s.File); err != nil {
 		return nil, err
 	}
@@ -102,6 +104,7 @@ func (q *request) signFile(ctx context.Context) (*Signed, error) {
 	if err := out.check(); err != nil {
 		return nil, err
 	}
+	// Hash the file, and compare its size and digests with the approval.
 	state, err := f.compare(ctx, q.approval, nil, q.Progress)
 	if err != nil {
 		return nil, err
@@ -194,6 +197,8 @@ func (q *request) obtain(ctx context.Context, state attest.State) (e verifiedEvi
 	if e.data == nil { // for example, it was withdrawn a moment ago
 		return e, failure.Advise(errors.New("the coordinator reported a signature, but has no evidence"), "run the command again")
 	}
+	// Evidence from an older policy may need a proof that its decision was logged before
+	// that policy ended. WithProof then adds the proof, and verifies again.
 	e.data, err = q.WithProof(ctx, e.data, func(data []byte) error {
 		b, err := evidence.ParseApproved(data)
 		if err != nil {

@@ -18,22 +18,26 @@ import (
 const lostDatabaseAdvice = "if the database is lost, run reprosign restore FILE --database admin.dsn, which names an empty server"
 
 // checkDatabase returns an error if the target PostgreSQL cannot load the backup's dump.
-// The target is either the separate server that r.Database names, or the private database,
-// which the coordinator runs itself. r.progress records what an interrupted restore has
-// done. If that restore has already loaded the dump into the separate server, checkDatabase
-// sets r.loaded.
+// The target is either the separate server that r.Database (--database) names, or the
+// private database, which the coordinator runs itself.
+//
+// For a separate server, it sets r.admin to the server's admin account. It also sets
+// r.loaded if an interrupted restore, which r.progress describes, has already loaded the
+// dump there.
 func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	switch in := r.result.Existing; {
 	case !r.mustUnpack():
 		return nil
+	// The interrupted restore was started with --database.
 	case r.Database == "" && r.progress.Loads:
 		return failure.Usagef("the unfinished restore in %s requires --database again", in.Public(""))
 	case r.Database == "" && in.PrivateDatabase():
 		return checkPrivate(ctx, in.Data.Database(), r.manifest.Postgres)
 	case r.Database == "":
 		return nil
-	// An earlier call has put a database in place, and the installation may have run with
-	// it since.
+	// An earlier call has put a database in place (Unpacked), in a planned move to this
+	// machine (Moved) or as the private database. The installation may have run with it
+	// since.
 	case r.progress.Unpacked && (r.progress.Moved || in.PrivateDatabase()):
 		return failure.Usagef("the unfinished restore in %s has its database already; omit --database", in.Public(""))
 	}
@@ -88,9 +92,13 @@ func checkMajor(who string, major, dumpMajor int) error {
 	return failure.Advise(fmt.Errorf("the backup is of PostgreSQL %d, and %s has version %d", dumpMajor, who, major), "install version %d or a newer one", dumpMajor)
 }
 
-// checkSurvivor is for a coordinator whose machine has survived. It checks that the
-// installation can keep its files and get only the database from the backup, and configures
-// r for that.
+// checkSurvivor prepares r to restore only the database, for a coordinator whose machine
+// has survived with the installation here. It returns an error if here has an intact
+// private database that is not being moved, does not fit the backup, or (except in a dry
+// run) is running.
+//
+// It sets r.keepsFiles and r.result.Existing. It clears r.result.Moved if the backup
+// replaces a damaged database, because that is not a planned move.
 func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error {
 	if r.replacesDatabase {
 		r.result.Moved = false
@@ -101,6 +109,7 @@ func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error 
 		return failure.Advise(failure.Usagef("the installation in %s has its own database, which may be newer than the backup", here.Public("")),
 			"to move that database, begin with reprosign restore --prepare --database; nothing was changed")
 	}
+	// The backup's policies must fit the policy that this machine trusts.
 	if _, err := withPinned(here, envelopes(r.policies)); err != nil {
 		return failure.Advise(err, "use a backup of the installation in %s; nothing was changed", here.Public(""))
 	}
@@ -121,6 +130,7 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 		if err := in.UseDatabase(ctx, r.admin); err != nil {
 			return err
 		}
+		// Read the backup again to load its dump, and skip its files.
 		if err := r.readAgain(ctx, func(dump io.Reader) error { return db.load(ctx, dump) }, func(entry) error { return nil }); err != nil {
 			return err
 		}
@@ -129,6 +139,7 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	if err := r.admin.Migrate(ctx, &output); err != nil {
 		return fmt.Errorf("%w: %s", err, output.String())
 	}
+	// Mark the tasks of unfinished releases for sending again.
 	if _, err := db.query(ctx, afterLoad); err != nil {
 		return err
 	}
@@ -142,14 +153,18 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	return nil
 }
 
-// rejoin reconnects a restored coordinator to a separate database that has outlived it. If
-// that database lacks entries, rejoin fails rather than begin a new log, because a newer
-// copy of the database may exist.
+// rejoin reconnects a restored coordinator to a separate database that has outlived it, and
+// allows the installation to start. If that database lacks entries, rejoin fails rather
+// than begin a new log, because a newer copy of the database may exist.
+//
+// If the log's key has changed since the backup, rejoin only warns. The database may then
+// hold a new log, whose size cannot be compared with the backup's.
 func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	db, err := openDatabase(ctx, in)
 	if err != nil {
 		return err
 	}
+	// examine sets Before (the newest policy), Entries and Lost in r.result.
 	if _, err := r.examine(ctx, &r.result, db); err != nil {
 		return err
 	}

@@ -14,7 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// JoinOptions are the options of [Installer.Join].
+// JoinOptions are the options of [Installer.Join]. A party is a participant that the policy
+// lists, such as a rebuilder or a publisher. It joins by sending the admins a request with
+// its public keys.
 type JoinOptions struct {
 	// Invitation is the path of the admins' file with the address of the bus and the policy
 	// to trust. For a witness it may also be a signed policy or a trust file.
@@ -62,8 +64,8 @@ type Joined struct {
 	Role     string
 	Trusted  *policy.Version // the policy of the invitation
 	Settings string          // the role's main settings file
-	// SharesKeys is true if the machine runs an existing rebuilder with that rebuilder's
-	// keys, so the admins need no request.
+	// SharesKeys is true if this is an additional machine of an existing rebuilder. It gets
+	// that rebuilder's keys from the invitation, so the admins need no request.
 	SharesKeys bool
 	// The following fields are empty after a dry run.
 
@@ -103,6 +105,8 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	if err != nil {
 		return Joined{}, err
 	}
+	// The place is where the files go: o.Dir, or the system's directories. An instance is a
+	// separate place for a rebuilder that serves an additional installation.
 	place, err := placeOf(o.Dir)
 	if err != nil {
 		return Joined{}, err
@@ -130,9 +134,10 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	return g.join(ctx, planned)
 }
 
-// loadInvitation reads the invitation and any earlier request into g, and checks that they
-// fit the place and the options. It fills in the party's name. For a rebuilder under
-// systemd, it may change g.Place to an instance, which has its own settings directory.
+// loadInvitation reads the invitation, its policy (g.trusted) and any earlier request into
+// g, and checks that they fit the place and the options. It fills in the party's name. For
+// a rebuilder under systemd, it may change g.Place to an instance, if another installation
+// already uses the system's directories.
 func (g *joiner) loadInvitation(r role) (err error) {
 	o := &g.options
 	if !g.System() && g.hasOnlyWitness() {
@@ -146,6 +151,7 @@ func (g *joiner) loadInvitation(r role) (err error) {
 			return err
 		}
 	}
+	// An additional machine of a rebuilder takes that rebuilder's name and operator.
 	if shared := g.invitation.Rebuilder; shared != nil {
 		if err := shared.copyIdentity(o); err != nil {
 			return err
@@ -172,6 +178,8 @@ func (g *joiner) loadInvitation(r role) (err error) {
 func (g joiner) join(ctx context.Context, planned rolePlan) (j Joined, err error) {
 	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: planned.settings, SharesKeys: g.invitation.Rebuilder != nil}
 	j.Outcome.Plan = g.plan(planned)
+	// If the bus has a new address or certificate, prepare the changed files. update writes
+	// them below.
 	busFiles, err := g.followBus(planned.settings)
 	if err != nil {
 		return j, err

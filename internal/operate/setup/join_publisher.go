@@ -13,14 +13,17 @@ import (
 )
 
 // publisherSettings is the name of a publisher's settings file if [commandSettings] already
-// belongs to another party.
+// belongs to another publisher or to a rebuilder's admin.
 const publisherSettings = "publisher.toml"
 
-// planPublisher plans a publisher's keys and settings. The settings name no dashboard, so
-// that the commands need only the bus, which may be all that a CI job can reach, and which
-// outlasts any one coordinator. Their paths are relative, so that a CI job can unpack the
-// directory anywhere.
+// planPublisher plans a publisher's keys and settings. The paths in the settings are
+// relative, so that a CI job can unpack the directory anywhere.
+//
+// The settings omit the dashboard's URL, because some commands would then query the
+// dashboard instead of the bus. The bus may be all that a CI job can reach, and it outlasts
+// any one coordinator.
 func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
+	// AnswersFile marks a directory that reprosign init has set up.
 	if osfile.NameExists(g.Public(AnswersFile)) {
 		return rolePlan{}, failure.Advise(failure.Usagef("%s contains a full installation, which has a publisher", g.Public("")), "choose another directory with --dir")
 	}
@@ -59,11 +62,12 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	}, nil
 }
 
-// updatePinnedPolicy returns the invitation's policy as the new content of the file with
-// the pinned (trusted) policy. It does so only if the invitation's policy is newer and
-// follows from the pinned one, and the user has not replaced the file. Services fetch new
-// policies by themselves, but a publisher's verifications depend on this file: they take
-// the insecure flag and the stolen keys from it.
+// updatePinnedPolicy returns the invitation's policy (g.trusted) as the new content of the
+// file with the pinned policy, which this machine has trusted so far. It does so only if
+// the invitation's policy is newer and follows from the pinned one, and the user has not
+// replaced the file. Services fetch new policies by themselves, but a publisher's
+// verifications depend on this file: they take the insecure flag and the stolen keys from
+// it.
 func (g joiner) updatePinnedPolicy(context.Context) ([]fileContent, error) {
 	pinned, err := config.LoadPolicy(g.Public(policyFile))
 	if err != nil || pinned.Newest().Serial >= g.trusted.Serial {

@@ -1,9 +1,13 @@
-// Package repohook gets the indexes that reprepro, aptly and repo-add write signed, and
-// publishes them. Fill in a [Hook] and call the method for the tool.
+// Package repohook lets the repository tools reprepro, aptly and repo-add use reprosign. A
+// hook gets the tool's index signed, and publishes it. Fill in a [Hook] and call the method
+// for the tool.
 //
-// Each index is dated with its own second, waiting if necessary, so a hook can be called at
-// any rate. A refused index changes nothing for clients. If signing is interrupted, the
-// next call finishes or replaces that index.
+// Each index gets a later date than the served one, because the signer requires a later
+// date or different bytes, and HTTP compares times in whole seconds. A hook waits for that
+// date, so it can be called at any rate.
+//
+// A refused index changes nothing for clients. If signing is interrupted, the next call
+// finishes or replaces that index.
 package repohook
 
 import (
@@ -35,11 +39,14 @@ type Signer interface {
 	// longest validity that the policy allows, or zero if the index need not expire.
 	Find(ctx context.Context, index string) (validity time.Duration, err error)
 	// Sign gets the index signed, and writes the signatures and the evidence beside it, as
-	// reprosign index sign does. root is the directory that is served to clients (see
-	// [publisher.Index].Root). If root is empty, it is derived from the path of the index.
+	// reprosign index sign does. If so configured (--wait), it also waits for listed
+	// packages that are not signed yet.
+	//
+	// root is the directory that is served to clients (see [publisher.Index].Root). If root
+	// is empty, it is derived from the path of the index.
 	Sign(ctx context.Context, index, root string) error
 	// Resume is like Sign, for an index that was requested before. It never waits for
-	// packages.
+	// listed packages to be signed.
 	Resume(ctx context.Context, index, root string) error
 	// UpdatePackages updates the signature files of the packages that database lists. The
 	// packages are in dir. See [publisher.Client.UpdatePackageSignatures].
@@ -68,6 +75,8 @@ func (h *Hook) reportUnlisted(served, signed string) {
 	if h.Unlisted == nil {
 		return
 	}
+	// Left returns the files that have left the index. It warns if the tool seems to have
+	// worked on a stale copy of the repository.
 	for _, file := range publisher.ReadListed(served).Left(signed, h.Warn) {
 		h.Unlisted(file)
 	}

@@ -26,7 +26,8 @@ var (
 		`((?:\$?\{\{[^}\n]*\}\}|\$\([^)\n]*\)|` + "`[^`\n]*`" + `|[^\s"'\\])*)`)
 	// goPlain matches text that is safe between a shell's double quotes.
 	goPlain = regexp.MustCompile(`\A[\w./~+-]+\z`)
-	// goStripped matches the linker flags that strip a program.
+	// goStripped matches the linker flags -s and -w, which strip a program, if they are
+	// adjacent.
 	goStripped = regexp.MustCompile(`-s -w\b|-w -s\b`)
 	// goWithoutV matches a number, and the usual ways to cut the v off a tag.
 	goWithoutV = regexp.MustCompile(`\A\d|#(refs/tags/)?v|s.\^?v[/|,#]|v%|subst v,|-c ?2-|tr -d .?v`)

@@ -139,8 +139,9 @@ const adviceNewerPython = "old build tools do this; reprosign build --init says 
 var flitCommand = regexp.MustCompile(`\bflit (build|publish)\b.*`)
 
 // describeIgnoredFlit returns a warning if the built-in rule for Python applies, and the
-// project runs flit build or flit publish without --no-use-vcs. These commands pack other
-// files than flit's build back-end. Otherwise it returns "".
+// project runs flit build or flit publish without --no-use-vcs. These commands may pack
+// other files than flit's build back-end. Otherwise it returns "". It checks only the first
+// such command in each file.
 func describeIgnoredFlit(t *tree) string {
 	if !t.rules.Python {
 		return ""

@@ -46,7 +46,7 @@ func (p *publisherFixture) wantStale(t *testing.T, add ...string) {
 	p.wantStaleWith(t, "--supersede", add...)
 }
 
-// wantStaleWith is [publishing.wantStale] for a refusal whose hints contain advice.
+// wantStaleWith is [publisherFixture.wantStale] for a refusal whose hints contain advice.
 func (p *publisherFixture) wantStaleWith(t *testing.T, advice string, add ...string) {
 	t.Helper()
 	made := p.IndexDevice.Made.Load()

@@ -134,7 +134,8 @@ func (a *Catalog) planBuilt(ctx context.Context, dir string) (archive.Plan, erro
 type planner struct {
 	*Catalog
 
-	// scratch is the directory for the plan's downloads and generated files.
+	// scratch is the directory for the plan's generated files and some of its downloads,
+	// such as the packages to rebuild. Others go to the shared cache.
 	scratch    string
 	unattended bool // fail instead of warning if the build seems to need the network
 }

@@ -42,7 +42,8 @@ func (t *translator) planArchives(p *plan) {
 		t.warnUnknownSettings(a, "archives", archiveSettings)
 		for _, format := range formatsOf(a, p.os) {
 			switch {
-			// Skip the format if the translation has exceeded its work limit.
+			// spend(0) charges one step without text, and returns false if the translation
+			// has exceeded its work limit. The format is then skipped.
 			case !t.spend(0), format == "none":
 			case format == "binary", format == "gz":
 				t.planSingleFiles(p, a, programs, format)
@@ -92,6 +93,9 @@ func (t *translator) planSingleFiles(p *plan, a *node, programs []program, forma
 
 // planArchive packs programs and the files of a, an entry of the "archives" section, into
 // one archive.
+//
+// The first argument of [block.add] and [block.extend] is raw shell code. The others get
+// quoted.
 func (t *translator) planArchive(p *plan, a *node, programs []program, format string) {
 	s := p.scopeFor(a, programs[0])
 	name := s.archiveName(a)
@@ -107,7 +111,11 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	case "false":
 		wrap = ""
 	}
+	// staged returns a member's path in the staging directory. Cleaning it as an absolute
+	// path keeps a ".." in member from leaving that directory.
 	staged := func(member string) string { return t.scratch(path.Join(".archive", wrap, path.Clean("/"+member))) }
+	// inPlace are shell patterns for the files that keep their paths. moves are the
+	// commands that copy the other files into the staging directory.
 	inPlace, moves := t.archiveFiles(s, a.Get("files"), staged)
 	needsStaging := wrap != "" || moves != nil
 	var b block
