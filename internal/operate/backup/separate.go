@@ -157,8 +157,8 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 // allows the installation to start. If that database lacks entries, rejoin fails rather
 // than begin a new log, because a newer copy of the database may exist.
 //
-// If the log's key has changed since the backup, rejoin only warns. The database may then
-// hold a new log, whose size cannot be compared with the backup's.
+// If the log's key has changed since the backup, rejoin only warns. Another restore may
+// have begun a new log, which can rightly be shorter than the backup's.
 func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	db, err := openDatabase(ctx, in)
 	if err != nil {
