@@ -182,7 +182,9 @@ func (x *Approved) Parts(tb testing.TB) evidence.ApprovedParts {
 	}
 }
 
-// Bundle assembles the evidence without verifying it, so it may be invalid.
+// Bundle returns the evidence of x. It does not verify the bundle as a whole, so the result
+// may be invalid. It fails the test if the decision's signature or its inclusion proof is
+// invalid.
 func (x *Approved) Bundle(tb testing.TB) *evidence.ApprovedBundle {
 	tb.Helper()
 	p := x.Parts(tb)
