@@ -33,10 +33,8 @@ func (f *fork) Unwrap() error { return coordinator.ErrForked }
 // tree than the database has. It requires enough confirmations that any quorum includes one
 // of the confirming witnesses. r holds the policy's log key and witnesses.
 //
-// After one success it does nothing until s.sizeConfirmed is cleared. That happens when the
-// log key changes, and when [Sequencer.publishLocked] fails with a fork or an unexpected
-// error. After a database error, the same address may lead to an older copy of the
-// database.
+// After one success it does nothing until the log key changes, or until
+// [Sequencer.forgetConfirmedSize] is called. The caller holds s.mu.
 func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	if s.sizeConfirmed || !r.witnessed() {
 		return nil
@@ -57,6 +55,15 @@ func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	})
 	s.sizeConfirmed = err == nil
 	return err
+}
+
+// forgetConfirmedSize makes the sequencer ask the witnesses for their tree size again before
+// it signs. [Sequencer.Drain] calls it after a fork and after any unexpected error, because
+// the next connection to the same address may reach an older copy of the database.
+func (s *Sequencer) forgetConfirmedSize() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sizeConfirmed = false
 }
 
 // checkWitnessSize returns a [contradiction] if w has cosigned a larger tree than the

@@ -1,9 +1,11 @@
 package sequencer_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"os"
@@ -180,6 +182,9 @@ func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 		t.Fatalf("drain: %v", err)
 	}
 	f.integrate = nil
+	for _, o := range w.servers {
+		o.forbidCheckpoint(t, 4)
+	}
 	before := w.servers[0].size(t, w)
 	if err := q.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
 		t.Errorf("drain: %v, want ErrForked", err)
@@ -188,6 +193,24 @@ func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 		t.Errorf("the witness went from size %d to %d", before, after)
 	}
 	wantUnpublished(t, f, 3)
+}
+
+// forbidCheckpoint fails the test if the witness receives a checkpoint of the given size.
+// Even a checkpoint that the witness refuses shows that the log has signed it.
+func (o *testWitness) forbidCheckpoint(t *testing.T, size int64) {
+	t.Helper()
+	start := fmt.Appendf(nil, "%s\n%d\n", evidencetest.Origin, size)
+	o.setFault(func(rw http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return // The sequencer has canceled the request.
+		}
+		if bytes.Contains(body, start) {
+			t.Errorf("the log signed a checkpoint of size %d, and sent it to %s", size, o.name)
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		o.Handler().ServeHTTP(rw, r)
+	})
 }
 
 // ahead is a store that calls between after each look at what is committed, once

@@ -245,6 +245,9 @@ func (s *Sequencer) Drain(ctx context.Context) error {
 		if errors.Is(err, errOvertaken) {
 			continue
 		}
+		if err != nil && !isWaiting(err) {
+			s.forgetConfirmedSize()
+		}
 		s.metrics.recordDrain(err)
 		s.updateFindings(err)
 		if err != nil {
@@ -255,6 +258,12 @@ func (s *Sequencer) Drain(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// isWaiting reports whether err only means that too few witnesses have responded, or that
+// the interval between checkpoints has not passed.
+func isWaiting(err error) bool {
+	return errors.As(err, new(*missingError)) || errors.As(err, new(*earlyError))
 }
 
 // integrate adds one batch of entries to the tree, and returns the number of entries. If the log has
@@ -310,8 +319,7 @@ func (s *Sequencer) publish(ctx context.Context) error {
 		s.delay.Store("")
 		s.forked.Store(false)
 		return nil
-	// Too few witnesses have responded, or the interval between checkpoints has not passed.
-	case errors.As(err, new(*missingError)), errors.As(err, new(*earlyError)):
+	case isWaiting(err):
 		s.delay.Store(err.Error())
 		s.forked.Store(false)
 		// Await does not wait. It sets the status text of the releases that are decided but
@@ -319,15 +327,11 @@ func (s *Sequencer) publish(ctx context.Context) error {
 		if storeErr := s.store.Await(ctx, "decided, "+err.Error()); storeErr != nil {
 			return storeErr
 		}
-		return err
 	case errors.Is(err, coordinator.ErrForked):
 		s.delay.Store(halted)
 		s.forked.Store(true)
 		err = errors.Join(err, s.store.Await(ctx, "decided, but the log is "+halted))
 	}
-	// The next connection may reach an older copy of the database, so the witnesses must confirm the size
-	// again.
-	s.sizeConfirmed = false
 	return err
 }
 
