@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -191,20 +192,21 @@ func indexDocumentOf(x Index) indexDocument {
 // ParseDuration parses a duration such as 90s, 2d, 1w or 1d12h. After an optional minus
 // sign, the text may have a whole number of weeks and a whole number of days, in this
 // order. Any rest is parsed with [time.ParseDuration], and must not be negative. A day is
-// 24 hours.
+// 24 hours. It is an error if the sum does not fit into a [time.Duration].
 func ParseDuration(text string) (time.Duration, error) {
+	const day = 24 * time.Hour
 	rest, negative := strings.CutPrefix(text, "-")
-	var sum time.Duration
+	var days int64
 	for _, unit := range []struct {
-		name   string
-		length time.Duration
-	}{{"w", 7 * 24 * time.Hour}, {"d", 24 * time.Hour}} {
+		name string
+		days int64
+	}{{"w", 7}, {"d", 1}} {
 		number, after, ok := strings.Cut(rest, unit.name)
 		n, err := strconv.ParseUint(number, 10, 16)
 		if !ok || err != nil {
 			continue
 		}
-		sum += time.Duration(n) * unit.length
+		days += int64(n) * unit.days
 		rest = after
 		if rest == "" {
 			rest = "0s"
@@ -214,7 +216,10 @@ func ParseDuration(text string) (time.Duration, error) {
 	if err != nil || more < 0 {
 		return 0, fmt.Errorf("duration %q is not written like 90s, 1h30m or 2d", clip(text))
 	}
-	sum += more
+	if days > int64((math.MaxInt64-more)/day) {
+		return 0, fmt.Errorf("duration %q is longer than the limit of 292 years", clip(text))
+	}
+	sum := time.Duration(days)*day + more
 	if negative {
 		sum = -sum
 	}

@@ -341,7 +341,7 @@ func TestDurationsMayHaveDaysAndWeeks(t *testing.T) {
 			t.Errorf("%s: got %v, %v, want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "soon", "d", "1", "1d1w", "1.5d", "--1s", "1d-1h", "99999999d", "1 d"} {
+	for _, text := range []string{"", "soon", "d", "1", "1d1w", "1.5d", "--1s", "1d-1h", "99999999d", "1 d", "15251w", "30501w", "15250w2d", "15250w48h"} {
 		if got, err := policy.ParseDuration(text); err == nil {
 			t.Errorf("%q is read as %v", text, got)
 		}
