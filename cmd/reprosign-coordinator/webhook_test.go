@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestWebhookSettingsAreCheckedAtTheStart(t *testing.T) {
@@ -46,5 +48,28 @@ func TestWebhookSettingsAreCheckedAtTheStart(t *testing.T) {
 		if test.refused == "" && (err != nil || run == nil) || test.refused != "" && (err == nil || !strings.Contains(err.Error(), test.refused)) {
 			t.Errorf("%+v: got %v, want an error about %q", test.webhooks, err, test.refused)
 		}
+	}
+}
+
+func TestPrintConfigMasksTheURLsOfWebhooks(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "coordinator.toml")
+	const webhooks = `
+[[webhook]]
+url = "https://chat.example.org/hooks/hunter2"
+suites = ["stable"]
+[[webhook]]
+url = "https://repo.example.org/?token=hunter2"
+`
+	testkit.Check(t, os.WriteFile(file, []byte(webhooks), 0o600))
+	var out strings.Builder
+	cmd := newCommand(nil)
+	cmd.SetOut(&out)
+	cmd.SetArgs([]string{"--config", file, "--print-config"})
+	testkit.Check(t, cmd.ExecuteContext(t.Context()))
+	if strings.Contains(out.String(), "hunter2") {
+		t.Errorf("the output has the token of a webhook:\n%s", &out)
+	}
+	if !strings.Contains(out.String(), "stable") {
+		t.Errorf("the output lacks the suites of a webhook:\n%s", &out)
 	}
 }

@@ -166,6 +166,27 @@ func TestSecretsHaveNoFlagAndAreMasked(t *testing.T) {
 	}
 }
 
+func TestSecretsInAListOfTablesAreMasked(t *testing.T) {
+	t.Parallel()
+	type receiver struct {
+		Name string `toml:"name"`
+		URL  string `toml:"url" secret:"true"`
+	}
+	cfg := struct {
+		Receivers []receiver `toml:"receiver"`
+	}{[]receiver{{Name: "chat", URL: "hunter2"}}}
+	text, err := config.Effective(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := "[[receiver]]\nname = 'chat'\nurl = '(set, not shown)'\n"; text != want {
+		t.Errorf("got\n%s\nwant\n%s", text, want)
+	}
+	if cfg.Receivers[0].URL != "hunter2" {
+		t.Error("masking changed the settings in force")
+	}
+}
+
 func TestKeysSurviveTheirFiles(t *testing.T) {
 	t.Parallel()
 	for _, alg := range []attest.Algorithm{attest.Ed25519, attest.ECDSAP256} {

@@ -87,7 +87,7 @@ func settingsInStruct(v reflect.Value, path string, secret bool) []setting {
 		}
 		s := setting{
 			key: path + name, help: field.Tag.Get("help"),
-			secret: secret || field.Tag.Get("secret") == "true", value: v.Field(i),
+			secret: secret || isSecret(field), value: v.Field(i),
 		}
 		switch {
 		case s.hasTextForm():
@@ -179,25 +179,40 @@ func (s setting) text() string {
 const masked = "(set, not shown)"
 
 // Effective returns the settings as TOML. It masks secret strings, and zeroes secrets of
-// other types. It does not look for secrets inside maps and lists of tables.
+// other types, also in lists of tables. It does not look for secrets inside maps.
 func Effective[T any](cfg T) (string, error) {
-	settings, err := settingsOf(&cfg) // cfg is a copy, so masking does not change the caller's settings
-	if err != nil {
-		return "", err
-	}
-	for _, s := range settings {
-		if !s.secret || s.value.IsZero() {
-			continue
-		}
-		if s.value.Kind() == reflect.String {
-			s.value.SetString(masked)
-		} else {
-			s.value.SetZero()
-		}
-	}
+	maskSecrets(reflect.ValueOf(&cfg).Elem()) // cfg is a copy of the caller's settings
 	data, err := toml.Marshal(cfg)
 	if err != nil {
 		return "", fmt.Errorf("writing the configuration: %w", err)
 	}
 	return string(data), nil
 }
+
+// maskSecrets masks the secret fields of v and of all structs in v. It replaces each slice
+// with a copy first, because the caller's settings share the slice's elements.
+func maskSecrets(v reflect.Value) {
+	if v.Kind() == reflect.Slice && !v.IsNil() {
+		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
+		for i := range v.Len() {
+			maskSecrets(v.Index(i))
+		}
+	}
+	if v.Kind() != reflect.Struct {
+		return
+	}
+	for field, value := range v.Fields() {
+		switch {
+		case !field.IsExported() || value.IsZero():
+		case !isSecret(field):
+			maskSecrets(value)
+		case value.Kind() == reflect.String:
+			value.SetString(masked)
+		default:
+			value.SetZero()
+		}
+	}
+}
+
+// isSecret reports whether field is tagged as a secret.
+func isSecret(field reflect.StructField) bool { return field.Tag.Get("secret") == "true" }

@@ -44,7 +44,8 @@ type Anchor struct {
 
 // Webhook configures a receiver that is notified of the outcomes of releases.
 type Webhook struct {
-	URL string `toml:"url"`
+	// URL is a secret, because many receivers expect a token in the path or the query.
+	URL string `toml:"url" secret:"true"`
 	// Key is the file with the Ed25519 key that signs the notifications.
 	Key string `toml:"key" path:"input"`
 	// Suites limits the notifications to these suites. If it is empty, all suites are
