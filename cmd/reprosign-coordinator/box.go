@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -190,4 +191,17 @@ func (l *localServices) close(log *slog.Logger) {
 			log.Error("stopping the private database failed", slog.Any("reason", err))
 		}
 	}
+}
+
+// dataDirectories returns the data directories of the private servers below the directory
+// state, keyed by their names in health findings.
+func (l *localServices) dataDirectories(state string) map[string]string {
+	all := map[string]string{}
+	if l.postgres != nil {
+		all[health.DatabaseDisk] = filepath.Join(state, "postgresql")
+	}
+	if l.nats != nil {
+		all[health.BusDisk] = filepath.Join(state, "nats")
+	}
+	return all
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -67,5 +68,17 @@ func TestBusOfASingleBoxCanHaveTLS(t *testing.T) {
 	})
 	if !strings.HasPrefix(b.natsURL, "tls://") || !conn.Connected() {
 		t.Errorf("the address is %s, connected %v", b.natsURL, conn.Connected())
+	}
+}
+
+func TestTheDiskOfAPrivateBusIsWatchedBesideAnExternalDatabase(t *testing.T) {
+	var state string
+	b, _ := newSingle(t, func(s *settings.Coordinator) { state = s.State })
+	directories := b.dataDirectories(state)
+	if _, err := os.Stat(directories[health.BusDisk]); err != nil {
+		t.Errorf("the directory of the bus is not watched: %v", err)
+	}
+	if dir, watched := directories[health.DatabaseDisk]; watched {
+		t.Errorf("%s is watched, although the database is on another machine", dir)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -140,7 +139,7 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	certificates.report(ctx, p.Log, certificates.logRevocations(ctx))
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: trust, Key: openingKey.VerifierKey, Instance: health.ThisInstance(s.Listen),
-		Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: dataDirectories(s), Log: p.Log,
+		Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: services.dataDirectories(s.State), Log: p.Log,
 	})
 	p.Diagnose(examiner.Findings)
 	p.Measure(domain, seq)
@@ -168,17 +167,4 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	p.Log.InfoContext(ctx, "coordinator ready", slog.Any("coordinator", s.Name), slog.Any("policy", trust.Newest().Serial))
 	ready()
 	return group.Wait()
-}
-
-// dataDirectories returns the data directories of the database and the bus, keyed by their
-// names in health findings. It omits a service whose address is set in s.
-func dataDirectories(s settings.Coordinator) map[string]string {
-	all := map[string]string{}
-	if s.Database.DSN == "" {
-		all[health.DatabaseDisk] = filepath.Join(s.State, "postgresql")
-	}
-	if s.NATS.URL == "" {
-		all[health.BusDisk] = filepath.Join(s.State, "nats")
-	}
-	return all
 }
