@@ -78,8 +78,6 @@ type Device struct {
 
 var _ key.SHA256Device = (*Device)(nil)
 
-var _ key.SHA256Device = (*Device)(nil)
-
 // Open returns the device. It does not connect, so the agent need not be running yet.
 func Open(config Config) *Device {
 	config.Patience = cmp.Or(config.Patience, DefaultPatience)

@@ -50,8 +50,6 @@ type Device struct{ client *client }
 
 var _ key.SHA256Device = (*Device)(nil)
 
-var _ key.SHA256Device = (*Device)(nil)
-
 // Open validates config and returns a Device. It sends no request. An error wraps
 // key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {

@@ -67,8 +67,6 @@ type Device struct {
 
 var _ key.SHA256Device = (*Device)(nil)
 
-var _ key.SHA256Device = (*Device)(nil)
-
 // Open checks that the module is installed, finds [Program] unless c names its path, and
 // returns the device. It does not contact the token, which may be absent. An error wraps
 // [key.ErrMisconfigured].

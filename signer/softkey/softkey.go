@@ -42,8 +42,6 @@ type Device struct {
 
 var _ key.SHA256Device = (*Device)(nil)
 
-var _ key.SHA256Device = (*Device)(nil)
-
 // Open opens the directory of keys. Each key is read on its first use. An error wraps
 // key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
