@@ -81,8 +81,11 @@ func pemBundle(file string) ([]byte, error) {
 		return nil, err
 	}
 	certificates, err := x509.ParseCertificates(data)
-	if err != nil || len(certificates) == 0 {
-		return nil, fmt.Errorf("%s holds %d certificates: %w", file, len(certificates), err)
+	if err != nil {
+		return nil, fmt.Errorf("parsing the certificates in %s: %w", file, err)
+	}
+	if len(certificates) == 0 {
+		return nil, fmt.Errorf("%s has no certificates", file)
 	}
 	var bundle bytes.Buffer
 	for _, c := range certificates {
