@@ -65,7 +65,7 @@ type Existing struct {
 	Installation
 	Data Data
 
-	Pinned    string            // file with the pinned policy of the coordinator, or else the signer
+	Pinned    string            // file with the pinned policy: the coordinator's, the signer's, or else [Installation.PolicyFile]
 	Witnesses map[string]string // addresses in the coordinator's settings, by name
 	// Outside lists the keys, policies and certificates that the settings name by an
 	// absolute path outside the settings directory.

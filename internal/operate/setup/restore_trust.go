@@ -71,6 +71,9 @@ func (e Existing) keyFile(party Party, process, setting, credentialFile string) 
 // file's path relative to p, the place for which it was written, and text is its content.
 // The result is empty for files as init and join write them, except for the code of a
 // signing device. If text cannot be parsed, all its lines are returned.
+//
+// A setting for the go command or for diffoscope is not returned if the program has that
+// base name, whatever its directory.
 func (p Place) Programs(name string, text []byte) []string {
 	var values map[string]any
 	var processes processesDocument
