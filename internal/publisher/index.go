@@ -141,8 +141,8 @@ func fileMatches(path string, want bus.RepositoryFile) (bool, error) {
 }
 
 // Packages calls each for every entry of the index. It skips lists that are missing, and
-// lists that equal an earlier list. A package that occurs in several different lists is
-// passed once for each.
+// may skip a list that equals an earlier list of the same component. A package that occurs
+// in several lists can be passed more than once.
 func (x *Index) Packages(each func(repoindex.Entry) error) error {
 	if err := x.parsed.ReadDistinct(x.open, func(string) bool { return true }, each); err != nil {
 		return fmt.Errorf("%s: %w", x.path, err)

@@ -175,8 +175,8 @@ func chooseForRelease(x *Index, all indexTargets) (IndexTarget, error) {
 		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })
 	if len(found) == 0 {
 		// Fall back to the indexes without published_as, even if their names do not match.
-		// A wrong guess is safe, because the signer refuses a Release file whose name
-		// differs from that of its predecessor.
+		// The signer catches a wrong guess if the index was signed before, because it
+		// refuses a Release file whose name differs from that of its predecessor.
 		found = all.filter(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
 			prefer(func(t IndexTarget) bool { return isCalled(t.Suite.Name) }).
 			prefer(func(t IndexTarget) bool { return isCalled(t.Index.Name) }).

@@ -19,7 +19,8 @@ import (
 
 // checkReadable refuses the index if it has a new entry that clients (apt or pacman) cannot
 // use. If no such entry is new, it only warns, because a refusal would also block every
-// fix. It does not check rpm indexes.
+// fix. No entry counts as new if [Client.Publish] wrote the index, because Publish has
+// checked the files that it added. checkReadable does not check rpm indexes.
 func (q *indexRequest) checkReadable(ctx context.Context) error {
 	// Only rpm has SignerReadsPackages.
 	if q.index.format.SignerReadsPackages {

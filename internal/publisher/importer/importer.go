@@ -119,8 +119,9 @@ func (r *Result) Tries() (n int) {
 }
 
 // Run requests the sources that no earlier run has requested, and the further tries that
-// the conflicts of earlier releases call for. It waits while o.MaxOpen releases are open,
-// but does not wait for the last releases to end. c.Policy must be set.
+// the conflicts of earlier releases call for. Unless c.Urgent is set, it waits while
+// o.MaxOpen releases are open. It does not wait for the last releases to end. c.Policy must
+// be set.
 //
 // A problem that concerns only one source causes a warning. It causes an error too if the
 // run has requested nothing, unless the state file already records that source as faulty.

@@ -119,7 +119,7 @@ func (r *scheduler) recordFailure(s source, err error) {
 func (r *scheduler) passOver(s source, why error, result *Result) error {
 	result.PassedOver = append(result.PassedOver, PassedOver{Source: s.Name, Version: s.Version, Reason: why.Error()})
 	r.client.Progress.Warnf("passed over %v", why)
-	// Together stands for all builds of the source.
+	// Only pacman sources are reported as unbuildable, and Together is their only build.
 	return r.state.add(s, archive.Together)
 }
 
