@@ -145,9 +145,10 @@ func (a apt) repair(dir string) error {
 	return storeByDigest(dir, release)
 }
 
-// linkOrCopy hard-links from to the path to, and creates its directory. It falls back to
-// copying, because some file systems have no hard links, and Linux may refuse a link to
-// another user's file. A crash can undo the link until [syncDirectories] has returned.
+// linkOrCopy creates a hard link at the path to for the file at the path from, with any
+// missing directories. It falls back to copying, because some file systems have no hard
+// links, and Linux may refuse a link to another user's file. A crash can undo the link
+// until [syncDirectories] has returned.
 func linkOrCopy(from, to string) error {
 	if err := webfile.MakeDirectory(filepath.Dir(to)); err != nil {
 		return err

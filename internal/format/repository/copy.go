@@ -17,7 +17,7 @@ import (
 
 // A repository stores each index in a numbered directory below a hidden directory of
 // indexes. There, currentLink is a symlink to the published one, and clients reach it
-// through further symlinks in the served directory.
+// through further symlinks at the paths that they request.
 //
 // An object store has no symlinks. So a downloaded copy of a repository has files and
 // directories in place of its symlinks, or lacks them, and it may lack the whole directory

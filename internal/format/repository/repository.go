@@ -3,8 +3,8 @@
 //
 // Each index is written to its own numbered directory, and clients reach the published
 // index through a symlink. Publish replaces the old index, together with its signatures, by
-// a single rename. Clients therefore never see an index with the signature of another
-// index.
+// a single rename. The repository therefore never holds an index beside the signature of
+// another index.
 //
 // An index that was sent to the signer may be signed even if this process ends. So
 // [Repository.Keep] stores it with its packages, and the next process that opens the

@@ -3,8 +3,8 @@
 //
 // Only the holder of a primary key can make a revocation, so no file has to be trusted. But
 // admins also prepare revocations that they may never use, and a revocation cannot be
-// undone. So a file that has only a revocation certificate is ignored: a revocation counts
-// only if it is stored together with its certificate.
+// undone. So a file that has only a revocation certificate is ignored: a revocation in a
+// file counts only if it is stored together with its certificate.
 package revoked
 
 import (
