@@ -17,8 +17,9 @@
 // Witnesses, which cosign the log, cannot prove that nothing was lost, because a lost
 // policy may have replaced them. So a log continues from a backup only in a planned move.
 // [Prepare] stores a one-time ticket at the new place. [Write] blocks the old installation
-// and names the ticket in the backup. [Restore] deletes the ticket before the new
-// installation can start. So only one backup can continue the log, and only once.
+// and names the ticket in the backup. [Restore] records which backup has used the ticket
+// before it unpacks anything, and deletes the ticket at the end. So only one backup can
+// continue the log, and only once.
 //
 // A separate database can outlive its coordinator. The coordinator then gets only its files
 // back, and the log continues. A database that is loaded from a backup gets new passwords,

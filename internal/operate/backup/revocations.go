@@ -138,9 +138,9 @@ func (o RestoreOptions) searchFiles(s *revoked.Search, files []string) {
 	}
 }
 
-// isPrivate reports whether only the owner of file can read it. reprosign key revoke uses
-// that mode for a revocation that is prepared in advance, and that the admins may never put
-// into force.
+// isPrivate reports whether only the owner of file can read it. The command
+// reprosign-signer key revoke uses that mode for a revocation that is prepared in advance,
+// and that the admins may never put into force.
 func isPrivate(file string) bool {
 	const readableByOthers = 0o044
 	info, err := os.Stat(file)

@@ -17,9 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// unpack writes the content of the backup to its place. It first blocks the installation,
-// so that no service can start meanwhile. It records its progress, so that an interrupted
-// restore can be resumed.
+// unpack writes the content of the backup to its place. Before that, it records its
+// progress, so that an interrupted restore can be resumed, and blocks the installation, so
+// that no service can start meanwhile.
 func (r *restore) unpack(ctx context.Context) error {
 	in := r.result.Existing
 	r.progress = progress{Backup: r.manifest.Time, Moved: r.result.Moved, Loads: r.Database != "", KeepsFiles: r.keepsFiles}

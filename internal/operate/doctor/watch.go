@@ -17,9 +17,9 @@ const (
 	// The pause between two polls grows from firstPause to longestPause.
 	firstPause   = 50 * time.Millisecond
 	longestPause = 2 * time.Second
-	// A finding is reported after it has lasted for findingGrace. A process that is not
-	// ready is reported after startGrace, because it needs some seconds to start on a busy
-	// machine.
+	// A finding is reported after it has lasted for findingGrace, or at once if all
+	// processes are ready. A process that is not ready is reported after startGrace,
+	// because it needs some seconds to start on a busy machine.
 	findingGrace = 3 * time.Second
 	startGrace   = 20 * time.Second
 )
