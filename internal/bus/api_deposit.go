@@ -51,8 +51,9 @@ type Schedule struct {
 }
 
 // OnceAPI contains the operations for rebuilder processes that run once and exit, such as
-// scheduled CI jobs. A coordinator serves them on api.v1.receipts.<rebuilder>. Clients use
-// the methods of [Conn] with the same names.
+// scheduled CI jobs. Processes that run permanently call Deposit too. A coordinator serves
+// these operations on api.v1.receipts.<rebuilder>. Clients use the methods of [Conn] with
+// the same names.
 type OnceAPI interface {
 	Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, *Error)
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) *Error

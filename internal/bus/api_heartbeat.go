@@ -9,8 +9,8 @@ import (
 )
 
 // Working is the heartbeat of an agent, which is one process of a rebuilder. It lists the
-// releases that the agent is building, so that people can see that it is running, and which
-// releases wait in its queue.
+// releases that the agent is building. It lets people see that the agent is running, and
+// tell the releases that it builds from those that still wait.
 type Working struct {
 	Agent    string          `json:"agent"`    // unique among the rebuilder's agents, unless it is ScheduledAgent; one line of 1 to 64 bytes
 	Releases []attest.Digest `json:"releases"` // at most MaxWorking

@@ -14,8 +14,9 @@ import (
 // Signing takes two steps. The signer first issues a decision, its permission to sign, and
 // signs only after the coordinator has logged that decision. Each step has one method for
 // releases, one for repository indexes, and one for files and tags that people have
-// approved instead of rebuilding them. For these, state is the SHA-512 state after hashing
-// the approved bytes, which lets the signer sign without having them.
+// approved instead of rebuilding them. For an approved file, state is the SHA-512 state
+// after hashing it, which lets the signer sign without having the file. For a tag, state is
+// empty.
 //
 // The methods are called concurrently. This package verifies no signature in a request, and
 // the methods must expect nil envelopes.
