@@ -22,9 +22,9 @@ import (
 const requestTime = 15 * time.Second
 
 // A response body stays in memory until its client has read it, so the large ones share a
-// budget of maxSending bytes. They are the exports, and the files of more than largeFile
-// bytes that are loaded for a single client. A request that would exceed the budget fails
-// with errBusy.
+// budget of maxSending bytes. They are the exports, the downloads of build files, and the
+// files of more than largeFile bytes that are loaded for a single client. A request that
+// would exceed the budget fails with errBusy.
 const (
 	largeFile  = 1 << 20
 	maxSending = 512 << 20

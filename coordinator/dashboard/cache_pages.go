@@ -16,9 +16,10 @@ const (
 	maxCachedPages = 256
 )
 
-// pageCache caches HTML pages until the next change of the data. Concurrent requests for
-// the same page share one read of the database. The cache is disabled until the first call
-// of invalidate, and after stop, because it relies on [Board.Run] to report changes.
+// pageCache caches HTML pages until the next change of the data, but at most for pageTTL.
+// Concurrent requests for the same page share one read of the database. The cache is
+// disabled until the first call of invalidate, and after stop, because it relies on
+// [Board.Run] to report changes.
 type pageCache struct {
 	mu    sync.Mutex
 	pages map[string]*cachedPage // by cacheKey; nil while the cache is disabled
