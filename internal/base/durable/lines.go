@@ -20,9 +20,9 @@ var (
 // is [io.EOF], or [ErrTorn] if bytes without a line feed follow. The line is valid until
 // the next read.
 //
-// To bound memory, ReadLine returns [ErrTooLong] if r's buffer fills up again after more
-// than limit bytes of one line. So a returned line can exceed limit by up to the buffer's
-// size.
+// To bound memory, ReadLine returns [ErrTooLong] if it has read more than limit bytes
+// without finding a line feed. It checks this only when r's buffer is full, so a returned
+// line can exceed limit by up to the buffer's size.
 func ReadLine(r *bufio.Reader, limit int) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {

@@ -2,9 +2,9 @@
 //
 // The permission rule has two parts. The web server runs as another user, so everybody may
 // read these files and their directories, whatever the umask is. If a directory is shared,
-// which means that its group may write it, the group also gets write access to the
-// directories and lock files in it, so that several users can maintain a repository. The
-// owner limits access with the mode of the top directory.
+// which means that its group may write it and it has no sticky bit, the group also gets
+// write access to the directories and lock files in it, so that several users can maintain
+// a repository. The owner limits access with the mode of the top directory.
 //
 // [File], [Copy] and [MakeDirectory] create files and directories by this rule. [Repair]
 // and [RepairTop] fix existing ones, and only ever add permissions.
