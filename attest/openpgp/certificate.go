@@ -107,9 +107,9 @@ func (c *Certificate) Binary() []byte { return bytes.Clone(c.raw) }
 func (c *Certificate) Armor() []byte { return encodeArmor(blockCertificate, c.raw) }
 
 // checkValidAt refuses a time before the keys had their first self-signatures, and any time
-// from the expiry on. Sequoia's verifier sqv applies the same rule. To postpone the expiry,
-// one must therefore add a self-signature and keep the older ones, or else earlier
-// signatures would become invalid.
+// from the expiry on. Sequoia's verifier sqv also refuses a signature that is older than the
+// self-signatures. To postpone the expiry, one must therefore add a self-signature and keep
+// the older ones, or else earlier signatures would become invalid.
 func (c *Certificate) checkValidAt(t time.Time) error {
 	tooEarly := t.Before(c.validFrom)
 	expired := !c.expires.IsZero() && !t.Before(c.expires)

@@ -8,7 +8,8 @@ import (
 // CheckRPM returns an error if a self-signature has a critical subpacket other than the
 // creation time, the issuer or the key flags. rpm 4.18 refuses to import certificates with
 // such subpackets, although other programs accept them. Only the holder of the primary key
-// can remove the critical marks, by a new self-signature.
+// can remove the critical marks, by replacing the self-signature. Adding a newer one is not
+// enough, because CheckRPM checks them all.
 func (c *Certificate) CheckRPM() error {
 	p, err := readParts(c.raw)
 	if err != nil {

@@ -53,8 +53,8 @@ type File struct {
 	SHA512 attest.Digest512 // zero if the Release file gives no SHA-512
 }
 
-// ParseRelease reads a Release file. For an InRelease file, pass the text inside. Errors wrap
-// [ErrMalformed] and name a line.
+// ParseRelease reads a Release file. For an InRelease file, pass the text inside. Errors
+// wrap [ErrMalformed], and most name a line.
 func ParseRelease(text []byte) (*Release, error) {
 	p, err := scanRelease(text)
 	if err != nil {

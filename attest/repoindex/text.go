@@ -52,8 +52,8 @@ func (a *alphabet) checkWord(text string) error {
 
 // checkPath returns an error unless name is a plain relative path. It may contain only
 // pathCharacters, must begin with a letter or digit, and may have no element that is empty
-// or begins with a dot. This rules out parent directories, percent escapes and absolute
-// URLs, which could lead a client to another place.
+// or begins with a dot. This rules out parent directories, percent escapes and URLs with a
+// host, which could lead a client to another place.
 func checkPath(name string) error {
 	if err := pathCharacters.checkWord(name); err != nil {
 		return err

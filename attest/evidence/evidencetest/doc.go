@@ -1,7 +1,7 @@
 // Package evidencetest builds complete test fixtures, called worlds: parties with their
 // keys, a signed policy, an in-memory log, and fully signed releases. Keys are derived from
-// names and times are fixed, so a world has the same bytes in every run. Everything else
-// uses the production code.
+// names and times are fixed, so a world has the same bytes in every run, except for
+// ML-DSA-44 cosignatures, which are randomized. Everything else uses the production code.
 //
 //	world := evidencetest.New(t, evidencetest.Options{Rebuilders: 7, Threshold: 4})
 //	release := world.Release(t, 1)

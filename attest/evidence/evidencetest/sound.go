@@ -121,9 +121,9 @@ func Sounds() []Sound {
 		{Name: "a witness that came back", World: Options{Witnesses: 3}, Make: func(tb testing.TB, w *World) *evidence.Bundle {
 			r := w.Release(tb, 2)
 			w.Release(tb, 3) // the log grows meanwhile
-			// The second attempt opens an hour after Opened, has a deadline of 3600
-			// seconds, and then a grace period of 600. The new proofs are cosigned in the
-			// last second of that period.
+			// The second attempt opens an hour after Opened, has a deadline of 3600 seconds,
+			// and then a grace period of 600. The second witness, who completes the quorum,
+			// cosigns the new proofs in the last second of that period.
 			w.Log.Now = Opened + hour + 3600 + 599
 			b := r.Bundle(tb)
 			reproveDecision(tb, r, b)
