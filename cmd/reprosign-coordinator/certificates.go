@@ -104,8 +104,9 @@ func (p certificatePublisher) logRevocationsOf(ctx context.Context, fingerprint 
 }
 
 // storeCertificates fetches the newest policy's certificates from the signers, and stores
-// those that are new or supersede the stored version. It stops without an error at the
-// first certificate that it cannot fetch.
+// those that are new or supersede the stored version. It skips a certificate that the
+// responding signer does not have, and stops without an error if a request to the signers
+// fails.
 func (p certificatePublisher) storeCertificates(ctx context.Context) error {
 	for _, fingerprint := range fingerprints(&p.trust.Newest().Policy) {
 		offered, err := p.conn.SignerCertificate(ctx, fingerprint)

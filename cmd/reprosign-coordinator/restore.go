@@ -12,8 +12,9 @@ import (
 )
 
 // logLost adds to the log what a restore from a backup would otherwise lose: the file names
-// that were signed, the withdrawals and the key revocations from after the backup.
-// reprosign restore stores those that it finds in the directory of policyFile.
+// that were signed, the withdrawals and the key revocations from after the backup. It reads
+// them from the directory of policyFile, where reprosign restore has stored those that it
+// could find.
 func logLost(ctx context.Context, coord *coordinator.Coordinator, policyFile string) error {
 	lost, err := lostnames.ReadLost(filepath.Dir(policyFile))
 	if err != nil {

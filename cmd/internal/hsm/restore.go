@@ -26,10 +26,12 @@ import (
 // File, URL or Trust takes its value from an interrupted restore, if there is one.
 type RestoreOptions struct {
 	File string // the backup; by default the newest
-	// URL is the new device's address. Trust is how its TLS certificate is verified, such
-	// as by a list of pinned fingerprints. They default to the signer's settings.
+	// URL is the new device's address. Trust is how its TLS certificate is verified, such as
+	// by a list of pinned fingerprints. They default to the signer's settings, but Rehearse
+	// requires URL.
 	URL, Trust string
-	// DryRun checks the backup, the device and the shares, and changes nothing.
+	// DryRun makes Restore check the backup, the device and the shares, and change nothing.
+	// Rehearse ignores it.
 	DryRun bool
 }
 

@@ -21,9 +21,9 @@ type SetupOptions struct {
 	// sets the signer's passphrase on the device if the device rejects it, and generates no
 	// key.
 	Restored bool
-	// RemoveUsers lists the users to delete. The signer's user and the backup user are then
-	// created again. Naming an administrator that reprosign needs, or a user of another
-	// namespace, is an error.
+	// RemoveUsers lists the users to delete. If it lists the signer's user or the backup
+	// user, that user is created again. Naming an administrator that reprosign needs, or a
+	// user of another namespace, is an error.
 	RemoveUsers []string
 	// RetireKeys lists keys that stay in the device, but that the signer's user may no
 	// longer use. The settings must not name them.

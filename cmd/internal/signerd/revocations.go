@@ -9,8 +9,8 @@ import (
 )
 
 // currentKeys returns a function that reads the OpenPGP keys from the settings. While the
-// settings cannot be read, the function returns the last keys that it has read, or at first
-// keys.
+// settings cannot be read, the function returns the result of the last successful read, or
+// the argument keys if there was none.
 func currentKeys(file settingsFile, keys []signingkey.Key) func() []signingkey.Key {
 	return func() []signingkey.Key {
 		if s, err := file.read(); err == nil {
