@@ -37,9 +37,10 @@ type Publication struct {
 	// an older version of a package: no added file replaces another file, and a file to
 	// remove may be gone already.
 	IsRollback bool
-	// Awaited holds the base names of older files that the admins have only just allowed,
-	// by a permission or by withdrawing a later version. The run waits as long as the
-	// signer's only objection is to the versions of these files.
+	// Awaited holds the base names of older files that the admins allow as part of this
+	// change, by a permission or by withdrawing a later version. If the signer's only
+	// objection is to the versions of these files, the run retries for a limited time; see
+	// [indexRequest.decide].
 	Awaited []string
 
 	// Confirm, if not nil, asks the user to confirm a risky change, such as one that stops
@@ -92,13 +93,14 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 
 // PublishAll is like [Client.Publish] for every index that p concerns; one directory can
 // serve both debs and rpms. It passes each result to report, and stops at the first error,
-// except that a publication which adds no packages continues after a refusal. An index with
-// more new rpm packages than the signer reads at once is published in several rounds, each
-// with its own result.
+// except that in a directory, a publication that adds no packages continues after a
+// refusal. An index with more new rpm packages than the signer reads at once is published
+// in several rounds, each with its own result.
 //
 // If p.Remote is set, PublishAll continues the indexes that the remote serves, as described
 // at [continuation]. It gets the signer's verdict on all indexes, and uploads the new
-// packages, before it requests any signature.
+// packages, before it requests any signature. If an index needs several rounds, this covers
+// only the first.
 func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*IndexResult) error) error {
 	if p.Prune != nil && *p.Prune < 0 {
 		return failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")

@@ -419,7 +419,7 @@ func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
 
 // signAsListed embeds in the downloaded package the signature with which the entry e lists
 // it, and returns the path of the signed file. It returns [ErrNoCopy] if no release has
-// that signature.
+// that signature. If e names no certificate of reprosign, it returns downloaded itself.
 func (run *publishRun) signAsListed(ctx context.Context, e repoindex.Entry, downloaded string) (string, error) {
 	repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
 	if repoPath.Certificate == "" {

@@ -113,9 +113,9 @@ func (run *publishRun) changeListing() error {
 // they were added.
 //
 // The report is an error only if all added files are too old, because a CI job may pass all
-// its packages every time. Even then it is only a warning in the later rounds of a
-// publication that is split over several indexes, and on a remote, where the job still has
-// to make its release.
+// its packages every time. Even then it is only a warning after the first round (see
+// [publishRun.splitIntoRounds]), and on a remote, where the job still has to make its
+// release.
 func (run *publishRun) dropOldVersions(tooOld []string) error {
 	passedOver := append(tooOld, run.repo.DropOldVersions()...)
 	if len(passedOver) == 0 {

@@ -67,8 +67,8 @@ func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed
 
 // nameBlockersInResults sets ToRollBack in each result to NAME=VERSION of its blockers. A
 // blocker is a higher signed version that makes the signer refuse the run's version. The
-// default values of ToRollBack are of no use for a remote: they are paths in the temporary
-// copy, and no served index lists a version that was signed for a thief.
+// default values of ToRollBack are of no use for a remote: they can be paths in the
+// temporary copy, and no served index lists a version that was signed for a thief.
 func (s *Site) nameBlockersInResults(ctx context.Context, refused []refusedRun) {
 	for _, r := range refused {
 		if r.result == nil {

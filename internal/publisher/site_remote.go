@@ -189,10 +189,11 @@ func (s *Site) upload(ctx context.Context) error {
 	return err
 }
 
-// checkDelivered verifies after an upload that a bucket has the uploaded files and the last
-// signed indexes. If two jobs upload at the same time, the bucket can end up with a mix of
-// their files, or with the earlier index. A branch needs no check, because it accepts only
-// one of two concurrent pushes.
+// checkDelivered verifies after an upload that a bucket has the copy's indexes with their
+// signatures and evidence, and that they are the last signed indexes. It does not check
+// packages. If two jobs upload at the same time, the bucket can end up with a mix of their
+// files, or with the earlier index. A branch needs no check, because it accepts only one of
+// two concurrent pushes.
 func (s *Site) checkDelivered(ctx context.Context, runs []*publishRun) error {
 	if s.address.IsBranch() {
 		return nil

@@ -225,7 +225,7 @@ func (b *branch) draft(ctx context.Context, edit change) (map[string]treeEntry, 
 
 // pushDraft commits and pushes the draft. edit is the change that produced the draft, and
 // tree is its content. If the push fails, it fetches the branch, and returns errMoved if
-// the tip is now another commit.
+// another job has moved the tip.
 func (b *branch) pushDraft(ctx context.Context, edit change, tree map[string]treeEntry) error {
 	parent := b.tip
 	commit, err := b.clone.commitDraft(ctx, parent, edit.subject)

@@ -6,8 +6,8 @@
 // date or different bytes, and HTTP compares times in whole seconds. A hook waits for that
 // date, so it can be called at any rate.
 //
-// A refused index changes nothing for clients. If signing is interrupted, the next call
-// finishes or replaces that index.
+// After a refusal, clients still get the old index. If signing is interrupted, the next
+// call finishes or replaces that index.
 package repohook
 
 import (
