@@ -56,10 +56,11 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 	return nil
 }
 
-// sameSource reports whether the request earlier builds the same source as q: the same
-// commit for Git, and otherwise the same files and the same part (any or all) of a Debian
-// source. Suite, source name and version must be equal too. q must not have a build
-// environment yet, because that would count as one of its files.
+// sameSource reports whether the request earlier builds the same source as q: for Git, the
+// same commit and subdirectory. Otherwise earlier must have all source files of q, and
+// build the same part (any or all) of a Debian source. Suite, source name and version must
+// be equal too. q must not have a build environment yet, because that would count as one of
+// its files.
 func sameSource(earlier, q attest.Request) bool {
 	if q.Recipe.Backend == attest.GitBackend {
 		return sameCommit(earlier, q)

@@ -22,7 +22,7 @@ const (
 	pollUnknown = 4 * time.Second
 	// maxLongPoll is the maximum duration of a long poll. It bounds how late a changed
 	// reason is shown, because a coordinator responds early only when the release has
-	// reached the requested state.
+	// reached the requested state or has ended.
 	maxLongPoll = 3 * time.Second
 	// usualBuild is how long a build counts as routine. After that, each new result of a
 	// rebuilder is shown to the user.

@@ -49,8 +49,10 @@ func Decided(q attest.Request, name, kind string) string {
 }
 
 // keepsShortName reports whether name must stay unqualified. That is the case for a plain
-// file or executable whose name contains a release, for a deb, rpm or pacman package whose
-// name contains a version, and for all other kinds. Indexes list packages under such names.
+// file or executable whose name begins with a project and a version, such as hello-1.0.zip
+// (see [namesRelease] and [namesOtherRelease]). It is also the case for a deb, rpm or
+// pacman package whose name contains a version, and for all other kinds. Indexes list
+// packages under such names.
 func keepsShortName(q attest.Request, name, kind string) bool {
 	switch kind {
 	case packaging.File, packaging.Executable:

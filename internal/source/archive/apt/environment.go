@@ -45,8 +45,8 @@ func DSCEnvironment(ctx context.Context, c archive.Config, dsc []byte, packages 
 // Environment returns the build environment for the source package that dsc describes.
 //
 // If one of the archives has exactly this .dsc as the preferred source of its name and
-// version, the dependencies are chosen as Debian's builders would choose them for that
-// archive. Otherwise they are chosen from all archives.
+// version, the dependencies are chosen from that archive and from those that its policy
+// entry names in With. Otherwise they are chosen from all archives.
 func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environment, error) {
 	described, err := packaging.ReadDSC(dsc)
 	if err != nil {
