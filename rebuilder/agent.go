@@ -31,8 +31,10 @@
 // A release that is already decided is built when no other task is waiting.
 //
 // An agent never publishes votes for two artifact sets of one release: a vote is stored
-// before it is published, is never replaced, and its release is never built again. If
-// several agents share a key, they all publish the statement that was deposited first.
+// before it is published, is never replaced, and its release is never built again. Agents
+// that share a key rely on the coordinator for this: they publish only the statement that
+// it reports as deposited first. If it accepts no deposit for the release, each agent in
+// [Agent.Run] publishes its own statement.
 //
 // The agent also reads the evidence log. If a decision wrongly omits a statement that a
 // receipt confirmed as counted, it publishes a complaint, and repeats it until it is in the
@@ -41,7 +43,9 @@
 // A release's digests are secret until its embargo ends. After that, if its builds differ
 // or failed, the coordinators can request the end of the build log, the .buildinfo, the
 // outputs that differ and the published files that they differ from. The agent uploads them
-// if [Config.Explainer] is set.
+// if [Config.Explainer] is set, and leaves checking the embargo to the coordinators. Even
+// without an Explainer, it uploads the outputs that the coordinators request for
+// publishers.
 package rebuilder
 
 import (
@@ -136,7 +140,8 @@ type Config struct {
 	// evidence and logs of finished builds in the spool. Zero means DefaultKeep.
 	Keep int64
 	// Explainer receives the logs and outputs of builds that differ or failed, so that
-	// everybody can see why. If it is nil, the agent does not upload them.
+	// everybody can see why. If it is nil, the agent does not upload them for that purpose.
+	// It still uploads outputs for publishers.
 	Explainer bus.Explainer
 	// ExplainPause is the interval at which the agent polls for the files that the
 	// coordinators want. Zero means DefaultExplainPause.

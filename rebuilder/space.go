@@ -183,7 +183,7 @@ func uploadedFirst(builds []storedBuild) []storedBuild {
 
 // isFinished reports whether a release no longer waits for votes or signatures. That
 // includes a release that the coordinator does not know, as after a restore from a backup,
-// and one in the state "stolen", which was signed on the strength of a stolen key.
+// and one in the state "stolen", whose decision needed a key that is declared stolen.
 func (a *Agent) isFinished(ctx context.Context, release attest.Digest) (bool, error) {
 	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if bus.KindOf(err) == bus.KindNotFound {

@@ -86,7 +86,7 @@ func (a *Agent) disputeAll() error {
 	return nil
 }
 
-// dispute signs a complaint about the stored decision on release, if the receipt confirms
+// dispute makes a complaint about the stored decision on release, if the receipt confirms
 // the statement as counted and the decision had no valid reason to omit it. It stores the
 // complaint durably before it can be sent, and stores at most one for a release. If the
 // complaint would be unjustified, it drops the stored decision. If the receipt or the key

@@ -70,10 +70,11 @@ type Options struct {
 	// of the build command's output; zero means sandbox.DefaultLogLimit.
 	Log      io.Writer
 	LogLimit int64
-	// Keep is a directory that receives a copy of every artifact, and KeepEvidence a
-	// directory for the evidence files. Each must exist and be empty, or be "" to keep no
-	// copies. They are separate because an artifact and an evidence file may have the same
-	// name. Copies are written while the files are hashed, so they match the digests.
+	// Keep is a directory that receives a copy of every artifact except derived values, and
+	// KeepEvidence a directory for the evidence files. Each must exist and be empty, or be
+	// "" to keep no copies. They are separate because an artifact and an evidence file may
+	// have the same name. Copies are written while the files are hashed, so they match the
+	// digests.
 	Keep, KeepEvidence string
 	// NoVote is set if the report will not become a vote, as in a local build. The
 	// artifacts then keep the names that the build gave them. Lists of checksums among them

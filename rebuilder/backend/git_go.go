@@ -16,10 +16,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// The directories for Go in a build from a Git tag. Such a build has no network, so the
-// rebuilder downloads the toolchain into goRoot and the modules into goProxy beforehand.
-// Both are below the fetched inputs, where they cannot collide with a source, whose name
-// cannot begin with a dot. goScratch is below the build's scratch directory.
+// The directories for Go in a build of the back-ends git and archlinux. Such a build has no
+// network, so the rebuilder downloads the modules into goProxy beforehand, and for git the
+// toolchain into goRoot. Both are below the fetched inputs, where they cannot collide with
+// a source, whose name cannot begin with a dot. goScratch is below the build's scratch
+// directory.
 const (
 	goRoot    = ".go/root"
 	goProxy   = ".go/proxy"

@@ -14,9 +14,10 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// The paths at which commands see a site's directories. They are the same on all
-// rebuilders, since compilers write paths into their output. A Debian build may replace
-// buildPath, see Site.scratch.
+// The paths at which commands see a site's directories. They are fixed, since compilers
+// write paths into their output. At isolation levels without namespaces, commands see the
+// host's paths instead; see [Site.path]. A Debian build may replace buildPath (see
+// Site.scratch), and an Arch Linux build may replace outPath.
 const (
 	inPath       = "/in"       // fetched inputs, read-only
 	buildPath    = "/build"    // scratch

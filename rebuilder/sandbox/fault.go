@@ -19,8 +19,8 @@ import (
 //
 // A build failure that is blamed on the source code can end its release for everybody,
 // whereas a fault of the machine only costs time. So a doubtful case counts as a fault of
-// the machine. A build can fake such a fault, but is then only repeated until its own
-// release expires.
+// the machine. A build can fake such a fault, but is then only repeated, at most until its
+// own release's deadline.
 type Fault struct {
 	Cause  attest.Cause
 	Remedy string // what the operator has to do

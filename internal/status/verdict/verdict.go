@@ -1,8 +1,8 @@
 // Package verdict is the structured form of the signer's verdict on a repository index.
 //
 // On the bus, a verdict describes each package in a sentence, and released programs reject
-// additional members. [Parse] and [Verdict.Message] are the only conversions between these
-// sentences and a [Problem].
+// additional members. [Parse] and [Verdict.Message] convert between such a message and a
+// [Verdict].
 package verdict
 
 import (
