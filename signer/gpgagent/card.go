@@ -21,9 +21,9 @@ type keyStorage struct {
 	counts bool // it is the signing slot of an OpenPGP card; the other slots count no signatures
 }
 
-// locate returns how the agent stores the key whose keygrip (GnuPG's key id) is grip. It
-// fails if the key's card is not inserted or reports a blocked PIN. Call it before signing,
-// because without the card the agent would wait for a person.
+// locate returns how the agent stores the key whose keygrip (the agent's id for a key) is
+// grip. It fails if the key's card is not inserted or reports a blocked PIN. Call it before
+// signing, because without the card the agent would wait for a person.
 func (s *session) locate(grip string) (keyStorage, error) {
 	r, err := s.command("KEYINFO "+grip, nil)
 	if err != nil {

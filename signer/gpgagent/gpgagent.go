@@ -31,7 +31,7 @@ const (
 	MaxPIN = 254
 
 	// DefaultPatience is the default timeout of a call. It is longer than a card waits for
-	// a touch, and shorter than the coordinator waits for the signer.
+	// a touch.
 	DefaultPatience = 40 * time.Second
 
 	// keygripLength is the number of hex digits in a keygrip, the id by which gpg-agent

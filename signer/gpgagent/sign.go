@@ -202,7 +202,8 @@ func (r *request) waitReason() string {
 }
 
 // answer handles an inquiry from the agent. Before it returns the PIN, it records the try
-// with the device's guard. It never sends a PIN to a card that has only one try left.
+// with the device's guard. It never sends a PIN to a card that reports only one try left.
+// That counter is read only from OpenPGP cards.
 func (r *request) answer(ctx context.Context, question string) (data []byte, err error) {
 	switch keyword, _, _ := strings.Cut(question, " "); {
 	case keyword == "PINENTRY_LAUNCHED", question == "CONFIRM 0": // only notices, such as "touch the card"

@@ -29,10 +29,11 @@ type KeyImport struct {
 	Tags    []string      // the key's tags, set when it is imported
 }
 
-// ImportKey imports a key into the device, which never exports it again. If the id is
-// taken, the error wraps key.ErrMisconfigured. The import may have succeeded although no
-// response arrived, so check for the key before retrying. In any case, compare the device's
-// public key with the imported one. Existing copies of the private key remain usable.
+// ImportKey imports a key into the device, which exports it only in encrypted backups. If
+// the id is taken, the error wraps key.ErrMisconfigured. The import may have succeeded
+// although no response arrived, so check for the key before retrying. In any case, compare
+// the device's public key with the imported one. Existing copies of the private key remain
+// usable.
 func (a *Admin) ImportKey(ctx context.Context, k KeyImport) error {
 	if err := a.importKey(ctx, k); err != nil {
 		return fmt.Errorf("importing key %q into the NetHSM at %s: %w", k.ID, a.client.base.Host, err)

@@ -42,8 +42,8 @@ const (
 //	insecure-plain-http                         no TLS: passphrases travel in the clear
 //
 // The first form, a list of pins, is the usual choice, since the certificate that a device
-// makes for itself names no host. Two pins allow for a change of certificates. The error
-// wraps key.ErrMisconfigured.
+// makes for itself names no host. The digits must be lower-case. Two pins allow for a
+// change of certificates. The error wraps key.ErrMisconfigured.
 func ParseTrust(text string) (Trust, error) {
 	switch text {
 	case systemWord:
@@ -101,8 +101,9 @@ func (t Trust) scheme() string {
 func (t Trust) tlsConfig() *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.kind == trustPins {
-		// This turns off only the checks of the host name and the authority. crypto/tls still calls
-		// VerifyConnection, which compares the certificate with the pins.
+		// This turns off the checks of the host name, the authority and the certificate's
+		// expiry. crypto/tls still calls VerifyConnection, which compares the certificate
+		// with the pins.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = t.verifyPin
 	}

@@ -53,9 +53,9 @@ type Config struct {
 // Device is a token. It is safe for concurrent use.
 type Device struct {
 	config Config
-	// A token may require a different PIN for each signature than for the session. Each PIN
-	// has its own guard, so that a successful login of one kind does not vouch for the
-	// other.
+	// The device sends the same PIN for the session and for a signature, but a token may
+	// expect different ones. Each kind of login has its own guard, so that a successful
+	// login of one kind does not vouch for the other.
 	userPIN, signaturePIN *pin.Guard
 
 	life         context.Context // ends with Close
