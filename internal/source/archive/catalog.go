@@ -81,7 +81,8 @@ type Catalog interface {
 	Find(name, version string) (Available, bool)
 	// Builds returns the builds that produce the published packages of s. Some formats
 	// build architecture-dependent and architecture-independent packages separately. For
-	// those, passing [Dependent] or [Independent] as only leaves out the other build.
+	// those, if the parameter only is [Dependent] or [Independent], the other build is left
+	// out.
 	Builds(s Available, only Packages) []Packages
 	// Resolve checks the parts of t's package URL other than name and version, such as the
 	// vendor, and returns the target to plan. Its errors are usage errors.
@@ -95,7 +96,8 @@ type Catalog interface {
 	Close()
 }
 
-// Available is a source package that can be rebuilt. Every format sets Archive, Name and Version.
+// Available is a source package that can be rebuilt. In the result of [Catalog.Available],
+// every format sets Archive, Name and Version.
 type Available struct {
 	Archive, Component string
 	Name, Version      string

@@ -42,8 +42,8 @@ type tagRules struct {
 }
 
 // newTagRules returns the rules for the history that want requests. Tags may point to
-// ancestors, and in a submodule also to its commit. The released commit may have no other
-// tag, because git describe could prefer it, for example the tag of a release candidate,
+// ancestors, and in a submodule also to its commit. The history must not contain another tag
+// of the released commit, such as that of a release candidate. git describe could prefer it,
 // and the build would get another version.
 func newTagRules(want packRequest, release string, ancestors []string) *tagRules {
 	r := &tagRules{commits: map[string]bool{}, names: map[string]bool{}}

@@ -32,8 +32,9 @@ type LFSRule int
 const (
 	// RefuseLFS refuses every pointer.
 	RefuseLFS LFSRule = iota
-	// ReplaceLFS refuses a pointer unless one of [Selection.Inputs], the files that the
-	// build downloads, has its digest. The build then replaces the pointer with that file.
+	// ReplaceLFS refuses a pointer unless one of [Selection.Inputs], the files that are
+	// downloaded for the build, has its digest. The build then replaces the pointer with that
+	// file.
 	ReplaceLFS
 	// IgnoreLFS is for a caller that only reads the tree, and builds nothing.
 	IgnoreLFS

@@ -13,8 +13,8 @@ import (
 )
 
 // MaxInputs is how many inputs a build file (.reprosign.yaml) may have. An input is a file
-// that the build downloads, given by its URL and SHA-256. Each Git LFS object of a source
-// needs one.
+// that rebuilders download before the build, given by its URL and SHA-256. Each Git LFS
+// object of a source needs one.
 const MaxInputs = 128
 
 // serverPlaceholder stands for the host name in the suggested URL of a file that the user

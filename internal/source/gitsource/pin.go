@@ -194,9 +194,9 @@ func (m *Mirror) Choose(ctx context.Context, revision string) error {
 // abbreviatedID matches a full or abbreviated commit ID.
 var abbreviatedID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
-// Include pins the commits that words name by a tag, or by an id of at least seven hex
-// digits. Git resolves such a hex word, so it can also match a branch of that name. Include
-// ignores other words, so the caller can pass all words of a PKGBUILD. It returns the
+// Include pins each commit that an element of words names, by a tag or by an id of at least
+// seven hex digits. Git resolves such a hex word, so it can also match a branch of that name.
+// Include ignores other words, so the caller can pass all words of a PKGBUILD. It returns the
 // commits that were not pinned before.
 func (m *Mirror) Include(ctx context.Context, words []string) ([]string, error) {
 	var names []string

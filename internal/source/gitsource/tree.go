@@ -24,9 +24,8 @@ type Tree struct {
 	Annotated bool
 	// Submodules are the paths of the submodules that were not skipped, parents first.
 	Submodules []string
-	// LFS lists the files that the tree's Git LFS pointers stand for, unless the build
-	// file's [Selection] has [IgnoreLFS]. A checkout has the pointers, and the build
-	// replaces them.
+	// LFS lists the files that the tree's Git LFS pointers stand for. It is set only under
+	// [ReplaceLFS]. A checkout has the pointers, and the build replaces them.
 	LFS []LFSObject
 
 	top          *node

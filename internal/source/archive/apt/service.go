@@ -45,8 +45,8 @@ func (a *Catalog) recordOutage(ctx context.Context, service string, cause error)
 }
 
 // download returns the file at path below service, of at most limit bytes. Its error wraps
-// [fetch.ErrNotFound] or [ErrUnavailable], or is the cause of ctx. After an outage, it
-// fails without a request for servicePause.
+// [fetch.ErrNotFound] or [ErrUnavailable], or is the cause of ctx. For servicePause after an
+// outage, it returns the same error without sending a request.
 func (a *Catalog) download(ctx context.Context, service, path string, limit int64) (data []byte, err error) {
 	if o := a.outages[service]; o.err != nil && time.Since(o.since) < servicePause {
 		return nil, o.err

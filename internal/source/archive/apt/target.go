@@ -60,8 +60,8 @@ func completeFromBuildInfo(t *archive.Target, path string) error {
 	return nil
 }
 
-// Resolve implements [archive.Catalog]. It finds the source package that the package URL of
-// t means, which selects among the archives, and between a source package and a binary
+// Resolve implements [archive.Catalog]. It finds the source package that t's package URL
+// refers to. The URL selects among the archives, and between a source package and a binary
 // package of the same name. If Plan would otherwise choose another source, Resolve changes
 // the name and version in t. It does not report a package or version that no index lists;
 // Plan does.

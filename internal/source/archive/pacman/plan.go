@@ -428,9 +428,9 @@ func (p *planner) addData(plan *archive.Plan, name string, data []byte) error {
 // file is in dir, where makepkg also leaves its downloads.
 //
 // Rebuilders download a source with a plain web URL themselves. Any other source must be in
-// dir, and is uploaded to the coordinators. Downloads are never uploaded, because the
-// .SRCINFO is not signed, and its URLs could name the publisher's key file, or a server
-// that only the publisher can reach.
+// dir, and is uploaded to the coordinators. A file that addSource downloads is never
+// uploaded, because the .SRCINFO is not signed, and its URLs could name the publisher's key
+// file, or a server that only the publisher can reach.
 func (p *planner) addSource(ctx context.Context, plan *archive.Plan, s source, dir string) error {
 	found, err := s.verifyIn(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
