@@ -73,8 +73,9 @@ func (m *Module) setToolchain(w *workspace, o Options) error {
 }
 
 // Toolchain returns the release of Go that a new request pins, such as go1.27.5. That is
-// the toolchain that the source names, or else the later of defaultToolchain and the
-// version in the go line.
+// the toolchain that the source names, or else the later of defaultToolchain and the version
+// in the go line. A toolchain line that is not newer than the go line counts as naming the go
+// line's version.
 func (m *Module) Toolchain() string {
 	return cmp.Or(m.namedToolchain, later(m.minToolchain, defaultToolchain))
 }

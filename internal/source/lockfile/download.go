@@ -182,10 +182,10 @@ func (r *downloadRun) save(ctx context.Context, f file) (buildenv.File, error) {
 	return r.store.Save(ctx, download.File{Name: f.String(), Key: key, Locate: locate, Limit: MaxFileBytes, Verify: f.digest.verify}, filepath.Join(r.dir, f.path))
 }
 
-// inParallel calls do concurrently for each index below n. After a failure it ends its
-// loop, but lets the pending calls finish. It returns the error with the lowest index, so
-// that retries report the same error: a rebuilder signs a new failure statement for each
-// new reason. If ctx is done, it returns the cause instead.
+// inParallel calls do concurrently for each index below n. After a failure it skips the
+// remaining indexes, but does not cancel the pending calls. It returns the error with the
+// lowest index, so that retries report the same error: a rebuilder signs a new failure
+// statement for each new reason. If ctx is done, it returns the cause instead.
 func inParallel(ctx context.Context, n int, do func(context.Context, int) error) error {
 	errs := make([]error, n)
 	g, groupCtx := errgroup.WithContext(ctx)

@@ -180,8 +180,9 @@ func containsAny(directories, names []string) bool {
 }
 
 // hasVendored reports whether the sources seem to contain vendored dependencies for t. For
-// Go, it checks the vendor directory beside the first candidate. For cargo, whose
-// configuration can name any directory, a vendored crate anywhere outside testDirs counts.
+// Go, it checks the vendor directory beside the first candidate, if there is one. Otherwise a
+// file named t.vendored anywhere outside testDirs counts, because cargo's configuration can
+// name any directory.
 func (s *Sources) hasVendored(t tool, candidates []string) bool {
 	if t.vendored == goVendored && candidates != nil {
 		_, found := s.files[path.Join(path.Dir(candidates[0]), "vendor", goVendored)]

@@ -262,8 +262,8 @@ func (d *draft) addConfigureToArchive(t *tree, script string) {
 // autoconfError matches the code with which a configure script fails.
 var autoconfError = regexp.MustCompile(`AC_MSG_(ERROR|FAILURE)|A[CS]_ERROR|\bexit 1`)
 
-// needAutoconfChecks records as needs of the build the pkg-config modules that the text
-// configure checks for, and the libraries, headers and programs whose check is closely
+// needAutoconfChecks adds to d.needs what the Autoconf code in configure checks for: the
+// pkg-config modules, and those libraries, headers and programs whose check is closely
 // followed by an error. It does not evaluate conditions, because a needless package only
 // costs time.
 func (d *draft) needAutoconfChecks(configure string) {

@@ -97,9 +97,9 @@ func (d *draft) usesGo(t *tree) bool {
 }
 
 // followGoVersion sets the draft's toolchain to the version of Go that the release jobs
-// use, unless the draft has one or go.mod already selects it. If some jobs visibly build
-// with Go, only these count. It warns if the jobs do not agree on one exact, usable
-// release.
+// use, unless the draft has one, or the jobs take it from a toolchain line that the build
+// reads too. If some jobs visibly build with Go, only these count. It warns if the jobs do
+// not agree on one exact, usable release.
 func (d *draft) followGoVersion(t *tree) {
 	if !d.usesGo(t) || d.toolchain != "" || len(d.goChoices) == 0 {
 		return

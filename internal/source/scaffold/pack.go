@@ -14,8 +14,9 @@ import (
 )
 
 // packScript makes a deb and an rpm from a directory of installed files. A generated build
-// file calls it if the project has a package repository. Each project commits a copy, so a
-// later version of reprosign cannot change the packages of an old tag.
+// file calls it if the project has a package repository and the template installs files to
+// pack; see [payload]. Each project commits a copy, so a later version of reprosign cannot
+// change the packages of an old tag.
 //
 //go:embed pack.sh
 var packScript string
