@@ -244,9 +244,9 @@ func (c pacers) usableQuota(quota int) int {
 	return quota - quota/10
 }
 
-// operatorsWithRoom counts the operators that can accept another release. It returns zero
-// if any of their rebuilders is in reserved, so that this lane cannot overtake the lane
-// that waits for that rebuilder.
+// operatorsWithRoom counts the operators that can accept another release. It returns zero if
+// any rebuilder of c is in reserved, so that this lane cannot overtake the lane that waits
+// for that rebuilder.
 func (c pacers) operatorsWithRoom(reserved []string) (n int) {
 	for _, members := range c.operators {
 		if slices.ContainsFunc(members, func(m member) bool { return slices.Contains(reserved, m.name) }) {

@@ -2,8 +2,8 @@
 // equal. The coordinator stores the result, and commands, pages and webhooks show the
 // stored text.
 //
-// The result depends only on which builds exist, not on the order or time of the votes. It
-// does not influence any decision.
+// The result does not depend on the order or time of the votes, and does not influence any
+// decision.
 package diagnosis
 
 import (

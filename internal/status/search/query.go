@@ -1,9 +1,9 @@
 // Package search finds releases by a digest prefix, NAME=VERSION, or a package URL.
-// Coordinators and dashboards give the same results, because both call [Query.Run]. It
-// searches only public data, so it reveals nothing that is under embargo.
+// Coordinators and dashboards give the same results, because both call [Query.Run]. That
+// method searches only public data, so it reveals nothing that is under embargo.
 //
-// For coordinators it also finds approvals, indexes and exemptions, and the items that
-// depend on a given key.
+// For coordinators the package also finds approvals, indexes and exemptions, and the items
+// that depend on a given key. These searches read data under embargo too; see [ItemRow].
 package search
 
 import (

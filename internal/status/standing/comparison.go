@@ -50,7 +50,8 @@ type Count struct {
 	Result string // the text of a [Result]; empty in counts of published versions
 	// Rated is the category under which the reproducibility rate counts these packages: a
 	// [Comparison] other than [PartlyCompared], or the value of Result if that is "failed"
-	// or "waiting". In counts of published versions it is a [Rating].
+	// or "waiting". In counts of published versions it is a [Rating], or empty if no version
+	// is published.
 	Rated    string
 	Signed   bool
 	Refused  bool // a later version ended unsigned; set only in counts of published versions
