@@ -15,7 +15,7 @@ import (
 
 // maxBatchBytes limits the total size of the votes that a coordinator has queued or is
 // storing. The same limit applies separately to the votes that it has requested from the
-// server. Without it, a batch of the largest votes would take half a gigabyte.
+// server. Without it, a batch of the largest votes could take a gigabyte.
 const maxBatchBytes = 8 << 20
 
 // awaitVotesTimeout bounds [Conn.AwaitVotes], so that its caller can answer within requestTimeout.

@@ -57,8 +57,8 @@ func (p *packages) pacmanKeys(r keyring) joined {
 }
 
 // isForPacman reports whether any policy has used the purpose for pacman's packages or
-// databases. If the purpose has ended, its keyring package is still needed to disable its
-// keys.
+// databases. Earlier policies count because the keyring package of a removed index must
+// still disable its keys, and the keys of a removed suite's files must stay trusted.
 func (p *packages) isForPacman(wanted purpose) bool {
 	return slices.ContainsFunc(p.policies, func(v *policy.Version) bool {
 		suite, err := v.Suite(wanted.suite)

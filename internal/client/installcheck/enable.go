@@ -19,9 +19,10 @@ import (
 // s may omit the suite if only one suite of that policy has an index for the package
 // manager.
 //
-// Enable fails before it stores any settings if the newest policy cannot meet them. It also
-// fails if it cannot get the repository's trust file and notices (the withdrawals and
-// exemptions of files), unless s.Warn is set.
+// Enable fails before it stores any settings if the newest policy cannot meet them, or if it
+// cannot get the repository's trust file and notices (the withdrawals and exemptions of
+// files). With s.Warn, the latter is only a warning. Enable then ignores whether the policy
+// can meet the settings, unless the cause is that one of these files is missing.
 //
 // If the name is already enabled, Enable replaces its settings, including the allowed
 // files. The machine keeps the policies, notices and keys that it has, so passing an older

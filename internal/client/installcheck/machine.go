@@ -143,7 +143,7 @@ func (m *Machine) repositories() ([]*repository, error) {
 
 // Allow records, in the settings of the named repository, that the file with this SHA-256
 // may be installed without evidence. The file then passes whichever source of that package
-// manager lists it. Indexes must still verify.
+// manager lists it, even if it is withdrawn. Indexes must still verify.
 func (m *Machine) Allow(ctx context.Context, name string, file attest.Digest) error {
 	if err := m.checkEnabled(name); err != nil {
 		return err

@@ -58,9 +58,9 @@ type Hook struct {
 type Mirror interface {
 	// Fetch downloads paths, which are relative to the base URL. It calls the function each
 	// exactly once for every path, in any order and never concurrently. The error for a
-	// file wraps [ErrMissing], or [ErrTooLarge] if the file exceeds limit bytes, or else
-	// reports why the repository is unavailable. Memory use must not grow with the number
-	// of files.
+	// file wraps [ErrMissing], or [ErrTooLarge] if the file exceeds limit bytes. Any other
+	// error is a local disk fault (see [IsDiskFault]), or reports why the repository is
+	// unavailable. Memory use must not grow with the number of files.
 	Fetch(ctx context.Context, paths []string, limit int64, each func(path string, data []byte, err error))
 }
 
