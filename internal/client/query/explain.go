@@ -36,9 +36,9 @@ type Explanation struct {
 	Diagnosis bus.Diagnosis `json:"diagnosis,omitzero"`
 	// NextStep is the dashboard's advice for a release that ended unsigned.
 	NextStep string `json:"nextStep,omitzero"`
-	// Uncovered is true if the target is in no decided release and is not withdrawn.
-	// Release, if set, is then only a related release, such as the newest one of the same
-	// source.
+	// Uncovered is true if the target is a file or a digest that is in no decided release
+	// and is not withdrawn. Release, if set, is then only a related release, such as the
+	// newest one of the same source.
 	Uncovered bool `json:"uncovered,omitzero"`
 	// DiffersFrom is the file of Release that was signed under the target's name, with other content.
 	DiffersFrom *Artifact `json:"differsFrom,omitzero"`

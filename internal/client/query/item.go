@@ -15,8 +15,8 @@ import (
 
 // Items returns the items that text names. An item ([bus.Item]) is a release, an index, an
 // approval or a similar record of the coordinator. text is the start of an id or of a
-// file's SHA-256, or SOURCE=TAG. Items returns none for a dashboard or an older
-// coordinator.
+// file's SHA-256, or SOURCE=TAG. A release is not found by its files. Items returns none
+// for a dashboard or an older coordinator.
 func Items(ctx context.Context, s Searcher, text string) ([]bus.Item, error) {
 	found, err := s.Items(ctx, bus.ItemsRequest{Named: text})
 	if bus.KindOf(err) == bus.KindInvalid {

@@ -37,7 +37,7 @@ type Release struct {
 	Outside      *outsidetag.Outside `json:"outside_tag,omitzero"` // build inputs that are not in the Git tag; set with Git
 	Policy       Policy              `json:"policy"`
 	State        string              `json:"state"`
-	// the release has ended
+	// no later state and no further attempt will come
 	Final bool `json:"final"`
 	// why the logged decision permits signing
 	Ground   string `json:"ground,omitzero"`
@@ -189,7 +189,8 @@ func (d *Release) LacksDownload() bool {
 	return d.State == "building" && reason.OfRelease(d.Reason, d.Code).Download != ""
 }
 
-// EndedUnsigned reports whether the release has ended without signatures that can be relied on.
+// EndedUnsigned reports whether the release is final, and has no signatures that can be
+// relied on. It is false for an expired release that another attempt follows.
 func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
 // ContradictsClaim reports whether the release has ended unsigned because builds differ:

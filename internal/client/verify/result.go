@@ -54,9 +54,9 @@ type Result struct {
 // and advice.
 func (r *Result) Err() error { return r.err }
 
-// Unwitnessed reports whether the evidence is valid, but its log need not be cosigned by
-// enough independent witnesses. There are enough if every quorum of witnesses includes two
-// operators other than the log's.
+// Unwitnessed reports whether the evidence is valid, but too few independent witnesses are
+// required to cosign its log. There are enough if every possible quorum of witnesses
+// includes two operators other than the log's.
 func (r *Result) Unwitnessed() bool { return r.unwitnessed }
 
 // DecidedUnder returns the serial of the policy under which the signer decided to sign the

@@ -120,8 +120,8 @@ func (f *SignedFile) LooksAttached() bool {
 
 // Check verifies that f is the artifact called name in the release's decision, with at
 // least one signature from the evidence attached and with no other change, except to the
-// checksum of an EFI program. An empty name matches any artifact. The result lists the
-// signatures that f contains. A mismatch wraps [evidence.ErrNotVerified].
+// checksum and the final zero padding of an EFI program. An empty name matches any artifact.
+// The result lists the signatures that f contains. A mismatch wraps [evidence.ErrNotVerified].
 func (f *SignedFile) Check(report *evidence.Report, name string) (*evidence.Embedded, error) {
 	decided, err := report.CheckDerived(name, f.Derivation, f.Value())
 	if err != nil {

@@ -26,7 +26,8 @@ const (
 
 // compressions returns an unpacker for each libarchive filter that would accept head, the
 // beginning of a file. pacman reads its databases with libarchive, so a file must be
-// checked in every form to which libarchive could decompress it.
+// checked in every form to which libarchive could decompress it. compressions omits the
+// filters that [unsupportedFormat] detects, such as lz4; [search.checkLayer] rejects those.
 func compressions(head []byte) (all []unpacker) {
 	for _, c := range []struct {
 		fits   bool

@@ -14,7 +14,7 @@ const zisofsMagic = "\x37\xe4\x53\x96\xc9\xdb\xd6\x07"
 // formats returns a check for each archive format that head, the beginning of a file,
 // matches in libarchive, the library with which pacman reads its databases. Each check
 // rejects an archive that pacman could use as a database. formats omits mtree, whose
-// members have no content.
+// members have no content, and the formats that [unsupportedFormat] detects, such as 7z.
 func (s *search) formats(head []byte) (all []func(layer) error) {
 	onOneReader := func(check func(*bufio.Reader) error) func(layer) error {
 		return func(l layer) error { return l(check) }
