@@ -29,8 +29,8 @@ type onceStore interface {
 // describes.
 func (c api) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, *bus.Error) {
 	// First wait until the votes on the bus are stored, so that the store knows of them.
-	// Such a vote may have no deposit, because a permanent agent sent it or the database
-	// was restored.
+	// Such a vote may have no deposit, for example because an agent of an earlier version
+	// sent it, or because the database was restored.
 	if err := c.bus.AwaitVotes(ctx); err != nil {
 		return bus.Deposited{}, toBusError(err)
 	}
