@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -202,7 +201,10 @@ func (b *base) checkUnknown(ctx context.Context, x *Index, errIfSameRepo error) 
 	if err != nil {
 		return errIfSameRepo // The run reports the damage when it reads the lists.
 	}
-	return cmp.Or(b.checkSameRepository(ctx, listed), errIfSameRepo)
+	if err := b.checkSameRepository(ctx, listed); err != nil {
+		return err
+	}
+	return errIfSameRepo
 }
 
 // stalef returns a refusal that wraps [ErrStale].
