@@ -51,3 +51,10 @@ func (c *checkFixture) leaveList(dir, suite string, f *packageFile) (list attest
 	testkit.Check(c.t, os.WriteFile(strings.TrimSuffix(inRelease, "InRelease")+"main_binary-all_Packages", content, 0o644))
 	return attest.SHA256(content), inRelease
 }
+
+func (c *checkFixture) wantNoTheft(printed string) {
+	c.t.Helper()
+	if strings.Contains(printed, "stolen") {
+		c.t.Errorf("a false alarm:\n%s", printed)
+	}
+}

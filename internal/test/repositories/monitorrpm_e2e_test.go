@@ -19,6 +19,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
@@ -78,4 +80,11 @@ func TestE2EAMonitorAcceptsTheRPMsOfAnHonestRotationAndRevocation(t *testing.T) 
 	v.AwaitState(t, v.RebuildPackages(t, again), coordinator.Signed)
 	v.shell(failure.OK, "reprosign publish www 1.0/*.rpm")
 	v.wantContentMonitor()
+}
+
+// writeOldRPM writes a package that another program has signed into dir.
+func (v *mixedVendor) writeOldRPM(dir, name, version string) {
+	v.t.Helper()
+	p := rpmtest.Package{Name: name, Version: version}
+	v.Write(v.t, dir+"/"+p.FileName(), string(repotest.SignAsOther(v.t, rpmtest.Pack(p))))
 }

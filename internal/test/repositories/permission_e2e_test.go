@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -69,4 +70,13 @@ func (l *repoFixture) wantPermissions(want int) {
 	if len(got) != want {
 		l.t.Fatalf("%d permissions to go back, want %d", len(got), want)
 	}
+}
+
+// replaceSecondAdmin brings in a new admin, whose key is in NAME.pem.
+func (l *repoFixture) replaceSecondAdmin(name string) {
+	key := evidencetest.Ed25519Key(l.t, "admin", name)
+	l.must(config.WriteKey(l.in(name+".pem"), evidencetest.Ed25519("admin "+name)))
+	l.Admins = append(l.Admins, key)
+	l.enactPolicy(func(p *policy.Policy) { p.Admins.Keys[1] = key.VerifierKey })
+	l.Admins = append(l.Admins[:1], key)
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
@@ -29,21 +27,11 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// withEachFormat runs a test on a repository of reprosign publish for apt, and on one for pacman.
-func withEachFormat(t *testing.T, test func(l *repoFixture, programs string)) {
-	t.Helper()
-	programs := t.TempDir()
-	harness.BuildPrograms(t, programs)
-	for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
-		t.Run(string(format), func(t *testing.T) {
-			t.Parallel()
-			tool := repoTool{format: format, refused: failure.Refused, start: startPublish, command: publishCommand}
-			l := newRepoFixture(t, tool, programs)
-			l.random = rand.New(rand.NewPCG(1, 1))
-			test(l, programs)
-		})
-	}
-}
+// The first hints about a wrong place begin with these words.
+const (
+	wrongDirectory = "the directory is probably not the one that has the repository"
+	wrongRemote    = "REMOTE in the job, or --remote, probably points to another place"
+)
 
 // offer asks for a rebuilt file, and has a rebuilder answer as its process would.
 func (l *repoFixture) offer(f *packageFile, rebuilder string, o bus.Offer) (bus.ExplainClient, *bus.ArtifactPiece) {
@@ -54,24 +42,6 @@ func (l *repoFixture) offer(f *packageFile, rebuilder string, o bus.Offer) (bus.
 	next, err := client.OfferArtifacts(l.t.Context(), o)
 	l.must(err)
 	return client, next
-}
-
-// onServer returns a rebuilt package that the server can deliver.
-func (l *repoFixture) onServer(name string, number int) *packageFile {
-	f := l.rebuilt(name, number)
-	client, next := l.offer(f, l.Rebuilders[0].Name(), bus.Offer{})
-	l.must(client.UploadArtifact(l.t.Context(), *next, bytes.NewReader(l.read(f.path))))
-	return f
-}
-
-// goneFromServer returns a rebuilt package that no rebuilder has any more.
-func (l *repoFixture) goneFromServer(name string, number int) *packageFile {
-	f := l.rebuilt(name, number)
-	for _, rebuilder := range l.quorum() {
-		l.offer(f, rebuilder.Name(), bus.Offer{})
-		l.offer(f, rebuilder.Name(), bus.Offer{Missing: f.path})
-	}
-	return f
 }
 
 // refused runs reprosign publish, wants a refusal without a signature, and returns the output.
@@ -111,104 +81,6 @@ func (l *repoFixture) wantOffered(files ...*packageFile) {
 		l.listed[f.name] = f
 	}
 	l.wantClientMatchesModel()
-}
-
-func (l *repoFixture) poolPath(f *packageFile) string {
-	if l.tool.format == policy.IndexApt {
-		return "www/pool/stable/" + f.path
-	}
-	return "www/" + f.path
-}
-
-func TestE2EEveryWayToLoseARepositoryLeadsToItsRestore(t *testing.T) {
-	t.Parallel()
-	withEachFormat(t, func(l *repoFixture, programs string) {
-		t := l.t
-		hello, world := l.onServer("hello", 1), l.onServer("world", 1)
-		first := "reprosign publish www " + hello.path + " " + world.path
-		list := "www/main.db"
-		if l.tool.format == policy.IndexApt {
-			first += " --field Origin=Example --field Label=Tools" // apt fails if these change
-			list = "www/dists/stable/main/binary-amd64/Packages"
-		}
-		l.sh(first + "; cp -a www yesterday")
-		hello = l.onServer("hello", 2)
-		l.sh("reprosign publish www " + hello.path)
-		l.wantOffered(hello, world)
-
-		for _, c := range []struct{ fault, says string }{
-			{"rm -r www", "there is no such directory, and a new repository would take 2 packages out of index main of suite stable: hello 1.2-1, world 1.1-1"},
-			{"rm -r www; mkdir www", "it has no index at all, and a new repository would take 2 packages"},
-		} {
-			l.sh(c.fault)
-			harness.Expect(t, l.refused("www"), c.says, "#restore-a-lost-repository")
-			l.sh("reprosign publish www --restore")
-			l.wantOffered(hello, world)
-		}
-
-		l.sh("rm -r www; cp -a yesterday www")
-		out := l.refused("www")
-		harness.Expect(t, out, "this copy lacks hello 1.2-1\n")
-		l.sh(l.advised(out, "--restore"))
-		l.wantOffered(hello, world)
-
-		l.sh("rm " + l.poolPath(hello) + "; printf x | dd conv=notrunc of=" + l.poolPath(world))
-		harness.Expect(t, l.sh("reprosign publish www"), hello.path, "`reprosign publish www --restore`")
-		harness.Expect(t, l.sh("reprosign publish www --restore"), "restored 2 package files")
-		l.wantOffered(hello, world)
-
-		// An index that is cut off can still be read, and lists nothing.
-		out = l.sh(": >" + list + "; ! reprosign publish www")
-		l.sh(l.advised(out, "--restore"))
-		l.wantOffered(hello, world)
-
-		added := l.rebuilt("added", 1)
-		l.sh("rm -r www")
-		l.refused("www", added.path)
-		if osfile.Exists(l.in("www")) {
-			t.Error("the refused run has created the directory")
-		}
-		l.sh("reprosign publish www --restore " + added.path)
-		l.wantOffered(added, hello, world)
-		if l.tool.format == policy.IndexPacman {
-			l.sh("test -s " + l.poolPath(hello) + ".sig")
-		}
-		l.files = append(l.files, added, hello, world)
-		l.installChecked(programs)
-	})
-}
-
-func TestE2EARestoreNamesWhatTheServerLacksAndLeavesOutWhatIsWithdrawn(t *testing.T) {
-	t.Parallel()
-	withEachFormat(t, func(l *repoFixture, _ string) {
-		t := l.t
-		l.nextPolicy(func(x *policy.Index) { x.Rule = attest.IndexReport })
-		kept, bad := l.onServer("kept", 1), l.onServer("bad", 1)
-		gone, unbuilt := l.goneFromServer("gone", 1), l.packed("unbuilt", 1)
-		l.Run(t, 0, "reprosign", "publish", "www", kept.path, bad.path, gone.path, unbuilt.path)
-		l.withdrawFile(bad)
-		l.sh("mv www mirror")
-
-		out := l.refused("www", "--restore")
-		harness.Expect(t, out, "bad 1.1-1 is not restored, because "+l.Admins[0].Name()+" has withdrawn it: malware",
-			"gone 1.1-1 is missing: no rebuilder has", attest.SHA256(l.read(gone.path)).String(),
-			"unbuilt 1.1-1 is missing: it was never rebuilt", attest.SHA256(l.read(unbuilt.path)).String())
-		l.refused("www") // The unfinished restore does not count as a repository.
-		l.sh(strings.Replace(l.advised(out, "COPY"), "COPY", "mirror", 1))
-		l.wantOffered(kept, gone, unbuilt)
-		if osfile.Exists(l.in(l.poolPath(bad))) {
-			t.Error("the withdrawn file is back")
-		}
-
-		l.sh("rm -r www; mv " + unbuilt.path + " original")
-		unbuilt.fields = map[policy.IndexFormat]string{policy.IndexApt: "Homepage: none\n", policy.IndexPacman: "url = none\n"}[l.tool.format]
-		l.pack(unbuilt)
-		harness.Expect(t, l.Run(t, failure.Failed, "reprosign", "publish", "www", "--restore", unbuilt.path), "with other content")
-
-		out = l.refused("www", "--restore", gone.path)
-		harness.Expect(t, l.sh(l.advised(out, "leave these packages out")), "unlisted: "+strings.TrimPrefix(l.poolPath(unbuilt), "www/"))
-		l.wantOffered(kept, gone)
-	})
 }
 
 func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
@@ -307,9 +179,6 @@ func (s *misleadingStore) Piece(ctx context.Context, p bus.PieceOf) ([]byte, err
 	return data, err
 }
 
-// DropFiles keeps the files of earlier indexes.
-func (*misleadingStore) DropFiles(context.Context) error { return nil }
-
 func (p *publisherFixture) restoreError(t *testing.T, dir string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -349,47 +218,9 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	harness.Expect(t, fmt.Sprint(p.restoreError(t, p.dir)), "nothing was restored")
 }
 
-func TestE2EARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *testing.T) {
-	t.Parallel()
-	p, store := newMisledPublishing(t)
-	earlier := p.publish(t, nil, buildDeb(t, "hello", "1")).Request
-	p.publish(t, nil, buildDeb(t, "world", "1"))
-	// The coordinator deletes the files of an index when it has signed the next index.
-	replace := func(data []byte, err error) ([]byte, error) {
-		if store.last.Swap(nil) != nil {
-			return nil, bus.Errorf(bus.KindNotFound, "no such file")
-		}
-		return data, err
-	}
-	store.pieces.Store(&replace)
-
-	for _, place := range []publisher.Publication{{Dir: t.TempDir()}, {Remote: t.TempDir()}} {
-		store.last.Store(&earlier)
-		place.Add = []string{p.dir}
-		place.Restore = true
-		testkit.Check(t, p.client.PublishAll(t.Context(), place, func(*publisher.IndexResult) error { return nil }))
-		p.dir = place.Dir + place.Remote
-		wantListed(t, p.releaseFile(), "hello 1", "world 1")
-	}
-}
-
 func (p *publisherFixture) target() publisher.IndexTarget {
 	suite := &p.Version.Suites[0]
 	return publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]}
-}
-
-func TestE2EACoordinatorThatCannotGiveOutTheIndexStillProtectsIt(t *testing.T) {
-	t.Parallel()
-	p, store := newMisledPublishing(t)
-	hello, world := buildDeb(t, "hello", "1"), buildDeb(t, "world", "1")
-	p.publish(t, nil, hello, world)
-	older := func([]byte, error) ([]byte, error) { return nil, bus.Errorf(bus.KindInvalid, "unknown member") }
-	store.pieces.Store(&older)
-
-	err := p.restoreError(t, t.TempDir())
-	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "the coordinator is too old", "upgraded")
-	p.dir = t.TempDir()
-	p.wantStaleWith(t, wrongDirectory, hello)
 }
 
 func TestE2EAPublisherDownloadsOnlyTheFilesOfASignedIndex(t *testing.T) {

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package guides_test
 
@@ -33,7 +33,7 @@ apt-get --error-on=any update
 reprosign-verify refresh --state /home/user/state
 apt-get --yes --reinstall install reprosign-sample=1.1 2>&1`
 
-func TestE2EAMachineWithTheCheckInstallsWhileLostIndexesArePublishedAgain(t *testing.T) {
+func TestLongAMachineWithTheCheckInstallsWhileLostIndexesArePublishedAgain(t *testing.T) {
 	t.Parallel()
 	m, run := newRestoreSite(t)
 	m.Start(t, "reprosign run "+restoreDir)

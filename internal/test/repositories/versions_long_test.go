@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-func TestE2EAfterAFileThatWasNeverRebuiltIsRemovedOneExemptionLetsThePackageReturn(t *testing.T) {
+func TestLongAfterAFileThatWasNeverRebuiltIsRemovedOneExemptionLetsThePackageReturn(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
@@ -35,7 +35,7 @@ func TestE2EAfterAFileThatWasNeverRebuiltIsRemovedOneExemptionLetsThePackageRetu
 	l.wantClientMatchesModel()
 }
 
-func TestE2EAptChoosesTheNewerVersionIfAReplacedVersionReturnsBesideIt(t *testing.T) {
+func TestLongAptChoosesTheNewerVersionIfAReplacedVersionReturnsBesideIt(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -11,13 +11,12 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestE2EARenewedLiftReachesAMachineThatMissedTheFirstAndFreesNothingElse(t *testing.T) {
+func TestLongARenewedLiftReachesAMachineThatMissedTheFirstAndFreesNothingElse(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) {
 		p.Suites[0].Kinds = []string{packaging.Deb, packaging.File}
@@ -80,13 +79,4 @@ func (l *repoFixture) wantPublishedButRefused(m userMachine, f *packageFile) str
 	}
 	harness.Expect(l.t, string(out), "malware")
 	return printed
-}
-
-// replaceSecondAdmin brings in a new admin, whose key is in NAME.pem.
-func (l *repoFixture) replaceSecondAdmin(name string) {
-	key := evidencetest.Ed25519Key(l.t, "admin", name)
-	l.must(config.WriteKey(l.in(name+".pem"), evidencetest.Ed25519("admin "+name)))
-	l.Admins = append(l.Admins, key)
-	l.enactPolicy(func(p *policy.Policy) { p.Admins.Keys[1] = key.VerifierKey })
-	l.Admins = append(l.Admins[:1], key)
 }

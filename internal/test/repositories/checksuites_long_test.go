@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -56,7 +55,7 @@ func (h *history) publishNextSuite() {
 	h.Run(h.t, 0, publish...)
 }
 
-func TestE2EAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
+func TestLongAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
 	t.Parallel()
 	h := newHistory(t, policy.IndexApt)
 	h.publishNextSuite()
@@ -128,11 +127,4 @@ func (c *checkFixture) enableNextSuite(name string) {
 func (c *checkFixture) wantNewcomer() {
 	c.t.Helper()
 	c.wantUnpacked(c.run(c.install+" "+c.newcomer.name), c.newcomer)
-}
-
-func (c *checkFixture) wantNoTheft(printed string) {
-	c.t.Helper()
-	if strings.Contains(printed, "stolen") {
-		c.t.Errorf("a false alarm:\n%s", printed)
-	}
 }

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -11,17 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
-	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
-
-// writeOldRPM writes a package that another program has signed into dir.
-func (v *mixedVendor) writeOldRPM(dir, name, version string) {
-	v.t.Helper()
-	p := rpmtest.Package{Name: name, Version: version}
-	v.Write(v.t, dir+"/"+p.FileName(), string(repotest.SignAsOther(v.t, rpmtest.Pack(p))))
-}
 
 func (v *mixedVendor) wantWarnings(printed string, want int) {
 	v.t.Helper()
@@ -30,7 +21,7 @@ func (v *mixedVendor) wantWarnings(printed string, want int) {
 	}
 }
 
-func TestE2ERemovingAFileNamesItsCounterpartInTheOtherIndex(t *testing.T) {
+func TestLongRemovingAFileNamesItsCounterpartInTheOtherIndex(t *testing.T) {
 	t.Parallel()
 	for _, publish := range []string{"reprosign publish www", "reprosign publish --remote www"} {
 		t.Run(publish, func(t *testing.T) {
@@ -53,7 +44,7 @@ func TestE2ERemovingAFileNamesItsCounterpartInTheOtherIndex(t *testing.T) {
 	}
 }
 
-func TestE2EARefusedFirstIndexLeavesNothingBehind(t *testing.T) {
+func TestLongARefusedFirstIndexLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	v := newVendorWith(t, "1.0")
 	v.writeOldRPM("unbuilt", "other", "1")
@@ -71,7 +62,7 @@ func TestE2EARefusedFirstIndexLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-func TestE2EBringingAlongOldRPMsCausesAtMostOneWarning(t *testing.T) {
+func TestLongBringingAlongOldRPMsCausesAtMostOneWarning(t *testing.T) {
 	t.Parallel()
 	v := newMixedVendor(t, attest.IndexReport)
 	v.release("1.0")

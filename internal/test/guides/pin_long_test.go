@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package guides_test
 
@@ -10,7 +10,7 @@ import (
 )
 
 // The installation begins with a policy that expired years ago, and its policy.json is replaced twice.
-func TestE2EAnExpiredInstallationIsRenewedAndStartsWithEveryPin(t *testing.T) {
+func TestLongAnExpiredInstallationIsRenewedAndStartsWithEveryPin(t *testing.T) {
 	t.Parallel()
 	one := harness.NewGuide(t, "one").Machines["one"]
 	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -32,7 +32,7 @@ func (v *mixedVendor) publishWithKeyring(program, epoch, version string) {
 	v.shell(failure.OK, "reprosign publish www "+version+"/*")
 }
 
-func TestE2EARollbackNamesTheVersionsOfRPMsWithTheirEpoch(t *testing.T) {
+func TestLongARollbackNamesTheVersionsOfRPMsWithTheirEpoch(t *testing.T) {
 	t.Parallel()
 	v := newMixedVendor(t, attest.IndexAll)
 	v.publishWithKeyring("hello", "", "1.0")
@@ -45,7 +45,7 @@ func TestE2EARollbackNamesTheVersionsOfRPMsWithTheirEpoch(t *testing.T) {
 	v.shell(failure.OK, v.hintedCommand(printed, "if 2:1.1-1 is bad too"), "takes hello from 2:1.1-1 to 1.0-1 in")
 }
 
-func TestE2EARollbackAdvisesNobodyToDowngradeOnlyTheKeyringPackage(t *testing.T) {
+func TestLongARollbackAdvisesNobodyToDowngradeOnlyTheKeyringPackage(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"hello", "hello-server"} { // Their names sort before and after the keyring's.
 		t.Run(program, func(t *testing.T) {

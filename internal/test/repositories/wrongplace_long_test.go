@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -8,12 +8,6 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/test/harness"
-)
-
-// The first hints about a wrong place begin with these words.
-const (
-	wrongDirectory = "the directory is probably not the one that has the repository"
-	wrongRemote    = "REMOTE in the job, or --remote, probably points to another place"
 )
 
 // wantWrongPlace checks that the first hint in out begins with cause, and that no hint names a flag that would
@@ -31,7 +25,7 @@ func wantWrongPlace(t *testing.T, out, cause string) {
 	}
 }
 
-func TestE2EADirectoryWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
+func TestLongADirectoryWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
 	withEachFormat(t, func(l *repoFixture, programs string) {
 		t := l.t
 		stranger := newRepoFixture(t, l.tool, programs) // another installation with the same names of suite and index
@@ -58,7 +52,7 @@ func TestE2EADirectoryWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
 	})
 }
 
-func TestE2EARemoteWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
+func TestLongARemoteWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")
 	v.releaseTool()
@@ -75,7 +69,7 @@ func TestE2EARemoteWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
 	v.wantServed("1.0 1.1")
 }
 
-func TestE2EARepositoryOfAnotherInstallationIsNeitherContinuedNorRolledBack(t *testing.T) {
+func TestLongARepositoryOfAnotherInstallationIsNeitherContinuedNorRolledBack(t *testing.T) {
 	t.Parallel()
 	stranger := newBranchVendor(t)
 	stranger.releaseTool()

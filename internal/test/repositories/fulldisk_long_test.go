@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -25,7 +25,7 @@ func (l *repoFixture) large(number int) *packageFile {
 	return f
 }
 
-func TestE2EPruningMakesRoomOnAFullDisk(t *testing.T) {
+func TestLongPruningMakesRoomOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	testkit.Require(t, testkit.Mount)
 	for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
@@ -59,7 +59,7 @@ func TestE2EPruningMakesRoomOnAFullDisk(t *testing.T) {
 	}
 }
 
-func TestE2EPruningSparesTheUnlistedFilesThatARunNeeds(t *testing.T) {
+func TestLongPruningSparesTheUnlistedFilesThatARunNeeds(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexPacman)
 	first, second := l.rebuilt("hello", 1), l.rebuilt("hello", 2)

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-func TestE2ETheAdviceOfPublishKeepsTheConfigurationFile(t *testing.T) {
+func TestLongTheAdviceOfPublishKeepsTheConfigurationFile(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt)
 	l.Write(t, "my settings.toml", `key = "`+l.in("publisher.pem")+`"`)
@@ -32,7 +32,7 @@ func TestE2ETheAdviceOfPublishKeepsTheConfigurationFile(t *testing.T) {
 	l.wantInstalled(newer)
 }
 
-func TestE2EPublishSaysWhatBecomesOfAPackageForAllArchitectures(t *testing.T) {
+func TestLongPublishSaysWhatBecomesOfAPackageForAllArchitectures(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport })
 	publishNew := func(version, architecture string) string {

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -20,7 +20,7 @@ const (
 // aptComplaint finds what apt says about a change that its user must confirm.
 var aptComplaint = regexp.MustCompile(`(?m)^E: Repository '.*InRelease' (changed its .*?)\.?$`)
 
-func TestE2EPublishWarnsOfExactlyTheFieldsAtWhichAptStops(t *testing.T) {
+func TestLongPublishWarnsOfExactlyTheFieldsAtWhichAptStops(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt)
 	hello := l.rebuilt("hello", 1)
@@ -54,7 +54,7 @@ func TestE2EPublishWarnsOfExactlyTheFieldsAtWhichAptStops(t *testing.T) {
 	}
 }
 
-func TestE2EAtATerminalPublishAsksBeforeItStopsClients(t *testing.T) {
+func TestLongAtATerminalPublishAsksBeforeItStopsClients(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt)
 	hello := l.rebuilt("hello", 1)

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -27,7 +27,7 @@ func helloRecommending(version, name, rest string) rpmtest.Package {
 	return p
 }
 
-func TestE2EPublishNamesWhatDnfWouldMakeOfAnRPM(t *testing.T) {
+func TestLongPublishNamesWhatDnfWouldMakeOfAnRPM(t *testing.T) {
 	t.Parallel()
 	v := newMixedVendor(t, attest.IndexAll)
 	v.releaseRPMs("1.0", helloRecommending("1.0", "absent", "| lib"))
@@ -51,7 +51,7 @@ func (v *mixedVendor) listUnchecked(file string) {
 	v.shell(failure.OK, "reprosign index sign www/repodata/repomd.xml")
 }
 
-func TestE2EAListedRPMWithAMisspelledDependencyStaysAndCanReturn(t *testing.T) {
+func TestLongAListedRPMWithAMisspelledDependencyStaysAndCanReturn(t *testing.T) {
 	t.Parallel()
 	v := newMixedVendor(t, attest.IndexReport)
 	old := helloRecommending("1.0", "absent", "| lib")
@@ -63,7 +63,7 @@ func TestE2EAListedRPMWithAMisspelledDependencyStaysAndCanReturn(t *testing.T) {
 	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "www now offers hello 1.0-1")
 }
 
-func TestE2EARollbackDeletesTheBadRPMWithTheSignatureOfEachKey(t *testing.T) {
+func TestLongARollbackDeletesTheBadRPMWithTheSignatureOfEachKey(t *testing.T) {
 	t.Parallel()
 	device := &harness.Device{Private: evidencetest.Ed25519("next key for packages")}
 	next := testkit.Must(openpgp.Certify(openpgp.NewCertificate{UserID: "next", Created: keysCreated}, device.Private))

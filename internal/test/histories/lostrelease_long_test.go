@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package histories_test
 
@@ -14,7 +14,7 @@ import (
 )
 
 // A release that is submitted again gets another signature for the same path in the repository.
-func TestE2ETheJobOfALostReleaseKeepsTheServedRPM(t *testing.T) {
+func TestLongTheJobOfALostReleaseKeepsTheServedRPM(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		kind  hostKind
