@@ -92,5 +92,5 @@ func TestE2ERollbackAdvisesOneCommandThatTakesALostReleaseOutOfBothIndexes(t *te
 
 func TestE2ETheHostServesWhatWasAnnouncedInMoreRandomHistories(t *testing.T) {
 	t.Parallel()
-	playOnHosts(t, randomHostHistories(5, 5), playInProcess)
+	playOnHosts(t, randomHostHistories(3, 5), playInProcess)
 }

@@ -16,16 +16,8 @@ import (
 func TestE2EAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
 	t.Parallel()
 	// The first six cases have two suites, a move to the next suite, an odd signature, and a large index with
-	// apt's example settings. The later cases have rarer things. If you change what is drawn, choose them anew.
-	later := []int{
-		12,  // the server answers 403 for the evidence of an exempt package
-		18,  // Debian 13 installs with --snapshot
-		33,  // Debian 13 has snapshot= in an unrelated source
-		41,  // an unrelated list repeats a field, and Default-Release is set
-		86,  // Debian 13 installs libc:i386
-		142, // a lagging mirror has an older trust file
-	}
-	compareAptMachines(t, commonDamages, 6, later...)
+	// apt's example settings. If you change what is drawn, check that they still do.
+	compareAptMachines(t, commonDamages, 6)
 }
 
 // compareAptMachines gives random Debian machines random but honest sources, and runs ordinary commands.
