@@ -85,7 +85,7 @@ func (v *verifier) checkVerdict() (string, error) {
 	}
 	// Votes are blind if the files were not yet public, so that no rebuilder could copy
 	// their digests.
-	blind := "the votes were blind, as far as this evidence shows"
+	blind := "the votes were blind: as far as this evidence shows, the rebuilders voted before the artifacts were public"
 	switch {
 	case !d.Blind:
 		blind = "the votes were not blind: the artifacts were public before the rebuilders voted"

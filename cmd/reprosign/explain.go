@@ -251,7 +251,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		a.printDifferences(x.Differences)
 	}
 	if !release.Final && release.State == "building" && !reason.NamesDeadline(release.Reason) {
-		a.Printf("  until %v; then the release expires", release.Deadline)
+		a.Printf("  the deadline of this attempt is %v", release.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)
 	if x.Page != "" {

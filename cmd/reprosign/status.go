@@ -139,7 +139,7 @@ func (a *app) printRelease(d *query.Release) {
 	}
 	a.printGit(d.Git)
 	a.printLimits(d)
-	a.Printf("  policy    %d, %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
+	a.Printf("  policy    %d, which requires %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
 	a.Printf("  reason    %s", d.Reason)
 	a.printOutcome(d)
 	if unopened {
