@@ -201,6 +201,9 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 			f.Level = health.Note
 			f.Text = "process " + p.name + " is not examined: its configuration has no address for health checks"
 		default:
+			if p.notStarted {
+				p.startAdvice = "start it with `" + run + " " + words.Shell(p.process) + "`"
+			}
 			services = append(services, p.service)
 			continue
 		}

@@ -39,6 +39,7 @@ type part struct {
 	kind        string
 	file        string // path of its settings file
 	unit        string // its systemd unit; empty without systemd
+	process     string // its name in the list of processes, if the installation has that list
 	settingsErr error  // the error from reading the settings file
 
 	// These fields come from the settings file. Fields that do not apply to the kind are
@@ -133,6 +134,7 @@ func readInstallation(dir string) (installation, error) {
 			in.parts = append(in.parts, in.readPart(name, kind, instance))
 		case i >= 0:
 			p := in.readPart(name, kind, instance)
+			p.process = listed[i].Name
 			p.notStarted = !in.System() && !listed[i].MayRun(dir)
 			in.parts = append(in.parts, p)
 		}

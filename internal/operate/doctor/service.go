@@ -71,7 +71,7 @@ func (a answer) findings() []health.Finding {
 	switch {
 	case a.notStarted:
 		f.Text = "process " + a.name + " does not run"
-		f.Advice = "start it with `reprosign run`"
+		f.Advice = a.startAdvice
 	case errors.Is(a.err, observe.ErrNoState):
 		f.Level = health.Problem
 		f.Text = "process " + a.name + " cannot be examined"

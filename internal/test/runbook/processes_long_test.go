@@ -21,6 +21,19 @@ func TestLongAStoppedServerIsStarted(t *testing.T) {
 	s.wantOffered(t, "hello", "1.0")
 }
 
+func TestLongASignerThatWasLeftOutIsStarted(t *testing.T) {
+	t.Parallel()
+	s := newTestInstallation(t, options{})
+	s.server.Interrupt(t)
+	s.server.Start(t, "reprosign run "+serverDir+" softhsm coordinator dashboard rebuilder")
+
+	found := s.server.await(t, "reprosign doctor", 1, "these processes run: coordinator, dashboard, rebuilder", "process signer does not run")
+	s.server.Start(t, found.command(t, "reprosign run"))
+	s.server.await(t, "reprosign doctor", 0)
+
+	s.release(t, "hello", "1.0")
+}
+
 func TestLongAStoppedRebuilderIsFoundAndStarted(t *testing.T) {
 	t.Parallel()
 	s := newTestInstallation(t, options{secondOperator: true})
