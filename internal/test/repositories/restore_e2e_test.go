@@ -179,6 +179,9 @@ func (s *misleadingStore) Piece(ctx context.Context, p bus.PieceOf) ([]byte, err
 	return data, err
 }
 
+// DropFiles deletes nothing, so that the store can still serve an earlier index.
+func (*misleadingStore) DropFiles(context.Context) error { return nil }
+
 func (p *publisherFixture) restoreError(t *testing.T, dir string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)

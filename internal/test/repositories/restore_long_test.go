@@ -4,7 +4,6 @@ package repositories_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -151,9 +150,6 @@ func TestLongARestoreNamesWhatTheServerLacksAndLeavesOutWhatIsWithdrawn(t *testi
 		l.wantOffered(kept, gone)
 	})
 }
-
-// DropFiles keeps the files of earlier indexes.
-func (*misleadingStore) DropFiles(context.Context) error { return nil }
 
 func TestLongARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *testing.T) {
 	t.Parallel()
