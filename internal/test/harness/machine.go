@@ -28,7 +28,7 @@ type Machine struct {
 	// belong to Running.
 	Logs   []string
 	Env    []string
-	Mounts string // additional commands that prepare each shell, one per line
+	Mounts string // additional commands that prepare each shell, one per line; they may define functions
 	// HasArchiveKeys keeps the keys of Debian's archives visible on a machine in a
 	// namespace. Set it if the machine reaches the archives through a proxy.
 	HasArchiveKeys bool

@@ -30,7 +30,9 @@ type terminal struct {
 // openTerminal starts a shell on m, in the directory in which m's previous terminal ended.
 func openTerminal(t *testing.T, m *Machine) *terminal {
 	t.Helper()
-	script := "exec sh -e"
+	// The shell that ran m.Mounts reads the scripts itself, so that they can use the functions
+	// and variables that m.Mounts defines.
+	script := ". /dev/stdin"
 	if m.workDir != "" {
 		script = "cd " + words.ShellQuote(m.workDir) + "\n" + script
 	}
