@@ -27,6 +27,8 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	one, two, three := g.Machines["one"], g.Machines["two"], g.Machines["three"]
 	const dir = "'/srv/re prosign'"
 	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir "+dir)
+	// The server's own trust file advances with the policy, but a publisher's copy does not.
+	one.Run(t, "cp "+dir+"/policy.json publisher-trust.json")
 	moved := one.Run(t, "reprosign address 192.0.2.1 --dir "+dir+" && cp "+dir+"/invitation.json ~")
 	one.Start(t, printedCommand(t, moved, "run"))
 	one.Ready(t)
@@ -70,6 +72,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	two.Run(t, strings.Replace(printedCommand(t, said, "countersign policy-4.json --key"), "KEY", dir+"/private/admin/gamma.pem", 1))
 	one.Run(t, printedCommand(t, one.Run(t, printedCommand(t, said, `policy edit policy-4.json$`)), "list"))
 	submit := "reprosign --config " + dir + "/config.toml submit " + dir + "/sample/reprosign-sample_1.0.dsc --suite stable --url-base http://192.0.2.1:8000 --wait --timeout 3m"
+	submit += " --trust publisher-trust.json"
 	said = one.Run(t, submit)
 	harness.Expect(t, said, "signed, verified", "policy 1 of the trust file has this mark, policy 4 of the evidence does not")
 	if strings.Contains(said, "missing:") {

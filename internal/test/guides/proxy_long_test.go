@@ -74,7 +74,8 @@ reprosign address log.example.org --websocket :443 --dir one`)
 	one.Run(t, withProxy+"reprosign --config one/config.toml policy edit --nats-url tls://log.example.org:4222 --add gamma/request.txt --key one/private/admin/example.pem")
 
 	gamma.Start(t, "reprosign run gamma")
-	gamma.Ready(t)
+	// The bus admits the rebuilder a moment after it has the new policy.
+	awaitOutput(t, gamma, "reprosign doctor gamma", "the coordinator answers")
 	said := gamma.Run(t, "reprosign doctor gamma -o json || true; grep -rl "+proxytest.Password+" gamma | xargs stat -c '<%a %n>'")
 	harness.Expect(t, said, "coordinator answers", "<600 gamma/private/rebuilder/proxy.env>")
 	if strings.Count(said, " gamma/") != 1 || strings.Contains(said+g.LogTails(), proxytest.Password) {

@@ -102,7 +102,7 @@ reprosign log verify http://192.0.2.1:8080`)
 		"git -C hello cat-file tag v1.0 | " + withdraw + "-":   "stopped: " + tag,
 		"reprosign status hello=v1.0":                          tag,
 		"! " + withdraw + "apt/dists/stable/InRelease":         "an index cannot be withdrawn",
-		"! " + withdraw + "trust/trust.json":                   "names nothing",
+		"! " + withdraw + "trust/trust.json":                   "knows no such release, index or approval",
 	} {
 		harness.Expect(t, one.Run(t, script), want)
 	}
