@@ -218,7 +218,7 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	p.client.Trust = foreign.client.Trust
 
 	store.last.Store(&earlier)
-	harness.Expect(t, fmt.Sprint(p.restoreError(t, p.dir)), "nothing was restored")
+	harness.Expect(t, fmt.Sprint(p.restoreError(t, p.dir)), "but the coordinator's last signed index at", "nothing was restored")
 }
 
 func (p *publisherFixture) target() publisher.IndexTarget {
