@@ -227,6 +227,12 @@ func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 	p.Retry = shortPause
 	p.start(t)
 	testkit.Eventually(t, "the agent's first files", func() bool { return h.policyRequestCount() > 0 })
+	// If the disk fills up while the agent writes its spare file, the agent deletes the
+	// partial file, and so makes room again.
+	testkit.Eventually(t, "the spare file", func() bool {
+		_, err := os.Stat(filepath.Join(disk, "spool", "spare"))
+		return err == nil
+	})
 	ballast := filepath.Join(disk, "ballast")
 	if err := os.WriteFile(ballast, make([]byte, 2<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 		t.Fatal(err)
