@@ -199,7 +199,7 @@ func (m *move) moveBus() error {
 	if c.get("nats.listen") == "" {
 		c.set("nats.listen", net.JoinHostPort(m.formerHosts[0], strconv.Itoa(DefaultPorts.Bus)))
 	}
-	key, err := os.ReadFile(m.busKey())
+	keyPEM, err := os.ReadFile(m.busKey())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading the TLS key of the bus: %w", err)
 	}
@@ -207,7 +207,7 @@ func (m *move) moveBus() error {
 	// The operator has provided the certificate if the setting names another file, or if
 	// reprosign did not generate the file's content.
 	configured := c.inputPath("nats.certificate")
-	operatorProvided := configured != "" && (configured != defaultCertificate || key != nil && generatedBusCertificate(key) == nil)
+	operatorProvided := configured != "" && (configured != defaultCertificate || keyPEM != nil && generatedBusCertificate(keyPEM) == nil)
 	host := listenHost(m.Address)
 	if operatorProvided {
 		host = m.Address // the coordinator connects to its listen address, and this certificate does not cover loopback
@@ -225,7 +225,7 @@ func (m *move) moveBus() error {
 		scheme = "nats://"
 		c.set("nats.certificate", "")
 	default:
-		if err := m.ensureBusKey(key); err != nil {
+		if err := m.ensureBusKey(keyPEM); err != nil {
 			return err
 		}
 		c.set("nats.certificate", defaultCertificate)
@@ -314,13 +314,13 @@ func (m *move) usesBus(f *settingsFile) bool {
 // moveListener changes the setting called name, which has the form HOST:PORT, to the host
 // to, and returns the port. If the setting does not name the installation's address, it
 // changes nothing and returns "".
-func (m *move) moveListener(f *settingsFile, name, to string) string {
-	from, port, err := net.SplitHostPort(f.get(name))
-	if err != nil || !m.isFormerHost(f, name, from) {
+func (m *move) moveListener(f *settingsFile, name, newHost string) string {
+	oldHost, port, err := net.SplitHostPort(f.get(name))
+	if err != nil || !m.isFormerHost(f, name, oldHost) {
 		return ""
 	}
-	listen := net.JoinHostPort(to, port)
-	if !mayOverlap(from, to) {
+	listen := net.JoinHostPort(newHost, port)
+	if !mayOverlap(oldHost, newHost) {
 		m.listeners = append(m.listeners, listen)
 	}
 	f.set(name, listen)

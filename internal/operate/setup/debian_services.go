@@ -95,14 +95,14 @@ func (s DebianServices) Apply(p *policy.Policy) error {
 // addTo sets the services, in place, in each of archives that has one of Debian's keys, and
 // returns how many there are. keyrings is the directory with Debian's keyrings.
 func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int, err error) {
-	known, err := debianKeys(keyrings)
+	knownKeys, err := debianKeys(keyrings)
 	if err != nil {
 		return 0, err
 	}
 	s = s.resolved()
 	for i := range archives {
 		a := &archives[i]
-		keyIndex := slices.IndexFunc(known, func(k debianKey) bool { return slices.Contains(a.Keys, k.fingerprint) })
+		keyIndex := slices.IndexFunc(knownKeys, func(k debianKey) bool { return slices.Contains(a.Keys, k.fingerprint) })
 		if keyIndex < 0 || a.Format != policy.IndexApt {
 			continue
 		}
@@ -121,7 +121,7 @@ func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int
 			a.SnapshotKeys = nil
 			a.BuiltIn = nil
 		default:
-			addSnapshots(a, s.Snapshots, known[keyIndex].directory, known)
+			addSnapshots(a, s.Snapshots, knownKeys[keyIndex].directory, knownKeys)
 		}
 	}
 	return n, nil
@@ -129,9 +129,9 @@ func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int
 
 // addSnapshots sets the snapshot service of a. directory is the archive's directory in that
 // service, such as debian-security.
-func addSnapshots(a *policy.Archive, service, directory string, known []debianKey) {
+func addSnapshots(a *policy.Archive, service, directory string, knownKeys []debianKey) {
 	a.Snapshots = service + "/" + directory
-	for _, k := range known {
+	for _, k := range knownKeys {
 		if k.directory == directory && k.automatic && !slices.Contains(a.Keys, k.fingerprint) && !slices.Contains(a.SnapshotKeys, k.fingerprint) {
 			a.SnapshotKeys = append(a.SnapshotKeys, k.fingerprint)
 		}

@@ -179,8 +179,8 @@ const serviceAgent = "/var/lib/reprosign-gpg-agent/S.gpg-agent"
 // agentOfService returns the gpg-agent socket for a signer that systemd runs: given, or
 // [serviceAgent] if given is empty. It rejects the usual sockets of a user's own agent,
 // because the signer runs as another user, and its unit hides these paths.
-func agentOfService(given string) (string, error) {
-	socket, err := filepath.Abs(cmp.Or(given, serviceAgent))
+func agentOfService(givenSocket string) (string, error) {
+	socket, err := filepath.Abs(cmp.Or(givenSocket, serviceAgent))
 	if hiddenFromService(socket) {
 		return "", failure.Advise(failure.Usagef("the signer's service could not reach the gpg-agent at %s", socket),
 			"use reprosign-gpg-agent.service as docs/operate/other-devices.md describes, or install for your own user with --dir")

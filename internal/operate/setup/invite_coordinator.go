@@ -23,7 +23,7 @@ type coordinatorSecrets struct {
 }
 
 // inviteCoordinator adds the secrets of the coordinator at p to the invitation to.
-func inviteCoordinator(_ context.Context, i Installer, p Place, to *Invitation) error {
+func inviteCoordinator(_ context.Context, i Installer, p Place, invitation *Invitation) error {
 	s, err := config.Load(config.Source{File: p.Public("coordinator.toml")}, settings.Coordinator{})
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func inviteCoordinator(_ context.Context, i Installer, p Place, to *Invitation) 
 		i.Warn("the invitation has neither [anchor] nor [[webhook]]; unless you set them up there too, they wait while this coordinator is down")
 	}
 	text, err := settings.Encode(s)
-	to.Coordinator = &coordinatorSecrets{Database: access, LogKey: string(key), Settings: string(text)}
+	invitation.Coordinator = &coordinatorSecrets{Database: access, LogKey: string(key), Settings: string(text)}
 	return err
 }
 

@@ -180,7 +180,7 @@ func (g joiner) join(ctx context.Context, planned rolePlan) (j Joined, err error
 	j.Outcome.Plan = g.plan(planned)
 	// If the bus has a new address or certificate, prepare the changed files. update writes
 	// them below.
-	busFiles, err := g.followBus(planned.settings)
+	busFiles, err := g.busChangeFiles(planned.settings)
 	if err != nil {
 		return j, err
 	}

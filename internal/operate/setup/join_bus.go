@@ -58,16 +58,16 @@ func planBus(ctx context.Context, j joiner) (rolePlan, error) {
 		return rolePlan{}, err
 	}
 	plan := h.follower()
-	var server []fileContent
+	var serverFiles []fileContent
 	var err error
 	if j.options.Bus.Certificate != "" || j.RunsNATS() {
-		server, err = h.addServer(ctx, &plan)
+		serverFiles, err = h.addServer(ctx, &plan)
 	} else if !h.alreadyJoined {
 		err = h.checkExistingServer(ctx)
 	}
 	plan.update = func(context.Context) ([]fileContent, error) {
-		files, err := h.followInvitation()
-		return append(files, server...), err
+		files, err := h.updatedFollowerFiles()
+		return append(files, serverFiles...), err
 	}
 	return plan, err
 }
@@ -143,7 +143,7 @@ func (h busHost) accounts(context.Context) ([]byte, error) {
 
 // followInvitation returns the settings and the CA file of reprosign bus, updated from the
 // invitation. Unlike the parties, that process connects only to its own server.
-func (h busHost) followInvitation() ([]fileContent, error) {
+func (h busHost) updatedFollowerFiles() ([]fileContent, error) {
 	f, err := readSettings(h.Public(busSettings))
 	if err != nil {
 		return nil, err

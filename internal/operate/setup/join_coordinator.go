@@ -139,18 +139,18 @@ func (c furtherCoordinator) update(ctx context.Context) ([]fileContent, error) {
 		return nil, err
 	}
 	c.followAddress(coordinator, dashboard)
-	var access, log []fileContent
+	var databaseFiles, logFiles []fileContent
 	if c.invitation.Coordinator != nil {
 		coordinator.setDSN(c.dsn(c.secrets.Database.Address, coordinatorName))
 		dashboard.setDSN(c.dsn(c.secrets.Database.Address, dashboardName))
-		if access, err = contentsOf(ctx, c.secrets.Database.files(c.Place)); err != nil {
+		if databaseFiles, err = contentsOf(ctx, c.secrets.Database.files(c.Place)); err != nil {
 			return nil, err
 		}
-		if log, err = c.followLog(coordinator); err != nil {
+		if logFiles, err = c.followLog(coordinator); err != nil {
 			return nil, err
 		}
 	}
-	contents := slices.Concat(access, []fileContent{coordinator.content(), dashboard.content()}, log)
+	contents := slices.Concat(databaseFiles, []fileContent{coordinator.content(), dashboard.content()}, logFiles)
 	if coordinator.err != nil {
 		return contents, coordinator.err
 	}

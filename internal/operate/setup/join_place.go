@@ -83,7 +83,7 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 // the settings of each role that still uses the former bus. The former bus is the one in
 // the file roleSettings or, if that has none yet, in the last of the other settings files.
 // The pinned policy stays, because newer policies arrive over the bus.
-func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
+func (g joiner) busChangeFiles(roleSettings string) ([]fileContent, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
 	if err != nil || len(clients) == 0 || g.invitation.Bus == "" {

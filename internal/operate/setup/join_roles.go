@@ -25,7 +25,7 @@ type role struct {
 	// secrets adds to an invitation the secrets that another machine with this role cannot
 	// generate itself. It runs on a machine that has the role, and is nil for roles that
 	// need no secret.
-	secrets func(ctx context.Context, i Installer, p Place, to *Invitation) error
+	secrets func(ctx context.Context, i Installer, p Place, invitation *Invitation) error
 	// isParty is true if the policy lists the holders of this role, who therefore send a
 	// request to the admins.
 	isParty     bool

@@ -52,7 +52,7 @@ func joinSigner(t *testing.T, in Installation, p Place, x *signerSecrets) ([]str
 	if err != nil {
 		return nil, err
 	}
-	moved := testkit.Must(g.followBus(m.settings))
+	moved := testkit.Must(g.busChangeFiles(m.settings))
 	_, err = g.plan(m).Make(t.Context())
 	testkit.Check(t, err)
 	return g.update(t.Context(), m, moved)

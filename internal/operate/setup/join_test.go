@@ -28,7 +28,7 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 		op.Bus = g.invitation.Bus
 		_, err = g.plan(op.buildPlan()).Make(t.Context())
 		testkit.Check(t, err)
-		files, err := g.followBus(op.rebuilderFile())
+		files, err := g.busChangeFiles(op.rebuilderFile())
 		testkit.Check(t, err)
 		return rewrite(files...)
 	}

@@ -64,11 +64,11 @@ func (p Place) hasOnlyWitness() bool {
 // its pinned policy and log keys.
 func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
 	j := Joined{Place: place, Role: witnessName, Settings: place.Public(witnessSettings)}
-	offered, bus, err := readOfferedPolicies(o)
+	offered, busURL, err := readOfferedPolicies(o)
 	if err != nil {
 		return j, err
 	}
-	w, err := planWitness(ctx, place, o, &offered.Newest().Policy, bus)
+	w, err := planWitness(ctx, place, o, &offered.Newest().Policy, busURL)
 	if err != nil {
 		return j, err
 	}
@@ -114,7 +114,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 // readOfferedPolicies reads the policies in o.Invitation, which is an invitation, a signed
 // policy or a trust file. bus is the URL of the bus, and is empty unless the file is an
 // invitation.
-func readOfferedPolicies(o JoinOptions) (offered *policy.Chain, bus string, err error) {
+func readOfferedPolicies(o JoinOptions) (offered *policy.Chain, busURL string, err error) {
 	invitation, _, err := o.readInvitation()
 	if err == nil {
 		offered, err = policy.Pin(invitation.Policy)
@@ -128,7 +128,7 @@ func readOfferedPolicies(o JoinOptions) (offered *policy.Chain, bus string, err 
 }
 
 // planWitness checks the options, and fills in their defaults.
-func planWitness(ctx context.Context, place Place, o JoinOptions, offered *policy.Policy, bus string) (w witnessInstall, err error) {
+func planWitness(ctx context.Context, place Place, o JoinOptions, offered *policy.Policy, busURL string) (w witnessInstall, err error) {
 	if err := checkWitnessPlace(place); err != nil {
 		return w, err
 	}
@@ -155,7 +155,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, offered *polic
 		}
 	}
 	if !osfile.NameExists(place.Public(witnessSettings)) {
-		return w, w.chooseAddresses(ctx, bus)
+		return w, w.chooseAddresses(ctx, busURL)
 	}
 	f, err := readSettings(place.Public(witnessSettings))
 	if err != nil {
@@ -208,12 +208,12 @@ func (w *witnessInstall) deriveURL(ctx context.Context, o JoinOptions) error {
 
 // chooseAddresses checks or chooses where a new witness listens. The default is loopback if
 // w.url names a proxy, and otherwise the address from which this machine reaches bus.
-func (w *witnessInstall) chooseAddresses(ctx context.Context, bus string) error {
+func (w *witnessInstall) chooseAddresses(ctx context.Context, busURL string) error {
 	given := w.listen != ""
 	if !given {
 		host := loopback
 		if w.url == "" {
-			host = addressTowards(ctx, bus)
+			host = addressTowards(ctx, busURL)
 			if host == "" {
 				return failure.Usagef("the witness's address is not known; pass --address HOST, or --url with the address of a proxy")
 			}

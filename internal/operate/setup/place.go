@@ -114,8 +114,8 @@ func SettingsOfKey(key string) string {
 
 // KeyOfSettings is the reverse of [SettingsOfKey]: it returns the file of the admin key
 // that belongs to a settings file. It returns "" unless there is exactly one such key.
-func KeyOfSettings(settings string) string {
-	dir := Place{Dir: filepath.Dir(settings)}.Private("admin", "")
+func KeyOfSettings(settingsPath string) string {
+	dir := Place{Dir: filepath.Dir(settingsPath)}.Private("admin", "")
 	if keys, _ := fs.Glob(os.DirFS(dir), "*.pem"); len(keys) == 1 {
 		return filepath.Join(dir, keys[0])
 	}
@@ -125,9 +125,9 @@ func KeyOfSettings(settings string) string {
 // DirOfSettings returns the directory of the settings file settings, in the form of
 // [InitOptions].Dir. It returns "" if init did not create that directory, or if it is
 // [SystemSettings].
-func DirOfSettings(settings string) string {
-	dir := filepath.Dir(settings)
-	if settings == "" || dir == SystemSettings || !osfile.NameExists(filepath.Join(dir, AnswersFile)) {
+func DirOfSettings(settingsPath string) string {
+	dir := filepath.Dir(settingsPath)
+	if settingsPath == "" || dir == SystemSettings || !osfile.NameExists(filepath.Join(dir, AnswersFile)) {
 		return ""
 	}
 	return dir

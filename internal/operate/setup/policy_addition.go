@@ -67,11 +67,11 @@ type Added struct {
 // the suite like, or of the first suite if like is empty. AddSuite can be called again
 // after an interruption.
 func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) (Added, error) {
-	it, err := suiteItem(a, name, like)
+	item, err := suiteItem(a, name, like)
 	if err != nil {
 		return Added{}, err
 	}
-	return i.add(ctx, a, it)
+	return i.add(ctx, a, item)
 }
 
 func suiteItem(a Addition, name, like string) (policyItem, error) {
@@ -81,7 +81,7 @@ func suiteItem(a Addition, name, like string) (policyItem, error) {
 	if err != nil {
 		return policyItem{}, failure.Usagef("--like: %w", err)
 	}
-	it := policyItem{
+	item := policyItem{
 		what: "suite " + name, suite: name, key: func(owner string) SigningKey { return suiteKey(name, owner) },
 		apply: func(next *policy.Policy, key additionKey) error {
 			rules, err := next.Suite(like) // from the copy, whose lists may be modified
@@ -94,9 +94,9 @@ func suiteItem(a Addition, name, like string) (policyItem, error) {
 		signsRPMs: model.RPMHeaders,
 	}
 	if s, err := current.Suite(name); err == nil {
-		it.present = fileKeys(s)
+		item.present = fileKeys(s)
 	}
-	return it, a.checkPublishers()
+	return item, a.checkPublishers()
 }
 
 // AddIndex proposes a policy in which suite has the additional index x. suite may be empty
@@ -107,7 +107,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 	if err != nil {
 		return Added{}, err
 	}
-	it := policyItem{
+	item := policyItem{
 		what: fmt.Sprintf("index %s of suite %s", x.Name, s.Name), suite: s.Name,
 		key: func(owner string) SigningKey { return indexKey(s.Name, x.Name, owner) },
 		apply: func(next *policy.Policy, key additionKey) error {
@@ -128,10 +128,10 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		x.Relations = x.Format != policy.IndexRPM
 		// KeepExempted needs policy format 5, which older programs cannot read. Set it only
 		// if the policy has that format, or is being upgraded anyway.
-		x.KeepExempted = current.Format() >= keepExemptedFormat || it.needsUpgrade
+		x.KeepExempted = current.Format() >= keepExemptedFormat || item.needsUpgrade
 	} else {
 		if !matchesFlags(*existing, x) {
-			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with settings that differ from the flags", current.Serial, it.what),
+			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with settings that differ from the flags", current.Serial, item.what),
 				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
 		}
 		c, err := s.IndexCertificate(x.Name)
@@ -139,12 +139,12 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 			return Added{}, failure.Advise(err, "the first signer creates it when it joins")
 		}
 		x = *existing
-		it.present = []string{c.Fingerprint}
+		item.present = []string{c.Fingerprint}
 	}
-	if it.signsRPMs {
+	if item.signsRPMs {
 		i.warnOfFileKeys(a, s)
 	}
-	added, err := i.add(ctx, a, it)
+	added, err := i.add(ctx, a, item)
 	if err != nil || added.Certificate.File == "" {
 		return added, err
 	}
@@ -250,9 +250,9 @@ func (i Installer) add(ctx context.Context, a Addition, item policyItem) (Added,
 		return Added{Result: result}, err
 	}
 	if a.Certificate == "" {
-		c, err = i.keyFor(ctx, a, item, imported)
+		c, err = i.addItemKey(ctx, a, item, imported)
 	} else {
-		c, err = i.heldKeyFor(ctx, a, item, c)
+		c, err = i.addKeyByCertificate(ctx, a, item, c)
 	}
 	if err != nil {
 		return Added{}, err
@@ -276,11 +276,11 @@ const dryRunKeyNote = "the signer would get the new key %s; a placeholder stands
 
 // previewKey returns the certificate that the item would get, without contacting the
 // device. The result is empty if the key must still be created.
-func (i Installer) previewKey(a Addition, it policyItem, given Certificate) Certificate {
+func (i Installer) previewKey(a Addition, item policyItem, given Certificate) Certificate {
 	if a.hasKey() {
 		return given
 	}
-	id := it.key("").ID
+	id := item.key("").ID
 	if s, err := ReadSigner(a.Signer); err == nil {
 		if c, err := readCertificate(s.entryOf(id).File); err == nil { // an earlier call has created it
 			return c
@@ -307,24 +307,24 @@ func (i Installer) existingKey(a Addition) (Certificate, *signingkey.Existing, e
 // addExisting implements [Installer.add] for an item that the policy in force already has.
 // If a names a key, c is its certificate, and the item must already use it. The only
 // possible change is to add publishers.
-func addExisting(ctx context.Context, a Addition, it policyItem, c Certificate) (Added, error) {
+func addExisting(ctx context.Context, a Addition, item policyItem, c Certificate) (Added, error) {
 	current := a.Proposal.Current
-	if a.hasKey() && !slices.Contains(it.present, c.Fingerprint()) {
-		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, it.what, c.Fingerprint())
-		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", it.suite, it.present[0], c.Fingerprint())
+	if a.hasKey() && !slices.Contains(item.present, c.Fingerprint()) {
+		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, item.what, c.Fingerprint())
+		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", item.suite, item.present[0], c.Fingerprint())
 		if policyedit.Uses(&current.Policy, c.Fingerprint()) > 0 {
 			return Added{}, failure.Advise(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
 		}
 		return Added{}, failure.Advise(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
 	}
 	if s, err := ReadSigner(a.Signer); err == nil && c.File == "" {
-		c, _ = s.find(it.present[0])
+		c, _ = s.find(item.present[0])
 	}
-	if a.PublishersAreNamed && it.access.lacksAny(a.Publishers) {
-		result, err := a.Proposal.Apply(ctx, func(next *policy.Policy) error { return it.access.allow(next, a.Publishers) })
+	if a.PublishersAreNamed && item.access.lacksAny(a.Publishers) {
+		result, err := a.Proposal.Apply(ctx, func(next *policy.Policy) error { return item.access.allow(next, a.Publishers) })
 		return Added{Result: result, Certificate: c}, err
 	}
-	return Added{Result: a.Proposal.InForce(it.what), Certificate: c}, nil
+	return Added{Result: a.Proposal.InForce(item.what), Certificate: c}, nil
 }
 
 // RemoteSignerError is returned if the key of an [Addition] must first be created on the
@@ -343,12 +343,12 @@ func (e *RemoteSignerError) Error() string {
 // keyFor creates the item's key or, if imported is not nil, imports that key, in the signer
 // on this machine, and returns its certificate. If the signer is elsewhere, it returns a
 // [RemoteSignerError].
-func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, imported *signingkey.Existing) (Certificate, error) {
+func (i Installer) addItemKey(ctx context.Context, a Addition, item policyItem, imported *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // the file exists only after init
-	k := it.key(answers.UserID)
+	k := item.key(answers.UserID)
 	k.UserID = cmp.Or(a.UserID, k.UserID)
 	k.Type = a.Type
-	if it.signsRPMs && imported == nil { // Older versions of rpm lack Ed25519.
+	if item.signsRPMs && imported == nil { // Older versions of rpm lack Ed25519.
 		k.Type = cmp.Or(k.Type, RSA4096)
 		k.forRPM = true
 	}
@@ -371,7 +371,7 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, import
 	if k.Type != "" {
 		command = append(command, "--key-type", string(k.Type))
 	}
-	return Certificate{}, remoteSigner(s, command, it.what, k.ID+".asc")
+	return Certificate{}, remoteSigner(s, command, item.what, k.ID+".asc")
 }
 
 // signer returns the signer's settings, or nil if there are none, and whether it is on this machine.
@@ -399,18 +399,18 @@ func remoteSigner(s *Signer, command []string, what, file string) error {
 // heldKeyFor handles a key that is given by its certificate c. If the signer is on this
 // machine and its device is not a NetHSM, so that keys are created with other tools, it
 // adds that key to the signer. Any other signer must already have the certificate.
-func (i Installer) heldKeyFor(ctx context.Context, a Addition, it policyItem, c Certificate) (Certificate, error) {
+func (i Installer) addKeyByCertificate(ctx context.Context, a Addition, item policyItem, c Certificate) (Certificate, error) {
 	s, err := ReadSigner(a.Signer)
 	addToSigner := err == nil && s.Kind() != NetHSM
 	if addToSigner && !a.SignerIsHere {
 		addToSigner, err = s.isOnThisMachine()
 	}
 	if addToSigner {
-		return i.addKey(ctx, s, it.key(""), signingkey.ExistingOnDevice(c.Certificate))
+		return i.addKey(ctx, s, item.key(""), signingkey.ExistingOnDevice(c.Certificate))
 	}
 	// Only a warning: an admin who brings a certificate need not have access to the signer's files.
 	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {
-		i.Warn("%v; the signer cannot sign for %s unless its configuration has %s in a table [[certificate]]", err, it.what, c.File)
+		i.Warn("%v; the signer cannot sign for %s unless its configuration has %s in a table [[certificate]]", err, item.what, c.File)
 	}
 	return c, nil
 }

@@ -50,13 +50,13 @@ func (a *publisherAccess) lacksAny(publishers []string) bool {
 
 // noteLeftOut prints a note for each publisher that may not request the new suite or index,
 // so that the admin learns of it before a CI job is refused.
-func (i Installer) noteLeftOut(a Addition, it policyItem) {
-	if it.access == nil {
+func (i Installer) noteLeftOut(a Addition, item policyItem) {
+	if item.access == nil {
 		return
 	}
 	for _, p := range a.Proposal.Current.Publishers {
 		if name := p.Key.Name(); !slices.Contains(a.Publishers, name) {
-			i.Note("publisher %s may not request %s; to allow that afterwards, run: %s --publisher %[1]s", name, it.what, it.access.command)
+			i.Note("publisher %s may not request %s; to allow that afterwards, run: %s --publisher %[1]s", name, item.what, item.access.command)
 		}
 	}
 }

@@ -107,16 +107,16 @@ func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k Se
 // resolveX509 completes k and the certificate given, which may be zero, from the signer's
 // files. It changes nothing. The File of the returned certificate is the file that the
 // signer will read. Its Certificate is nil if a certificate must still be created.
-func (i Installer) resolveX509(s *Signer, k SecureBootKey, given signingkey.X509) (SecureBootKey, signingkey.X509, error) {
+func (i Installer) resolveX509(s *Signer, k SecureBootKey, givenCert signingkey.X509) (SecureBootKey, signingkey.X509, error) {
 	if err := i.Driver.CheckID(k.ID); err != nil {
-		return k, given, failure.New(failure.Usage, err)
+		return k, givenCert, failure.New(failure.Usage, err)
 	}
 	if err := s.Uses().CheckSecureBoot(k.ID, nil); err != nil {
-		return k, given, failure.New(failure.Usage, err)
+		return k, givenCert, failure.New(failure.Usage, err)
 	}
-	if given.Certificate != nil {
-		k.ID, given.File = s.placeX509(k.ID, given)
-		return k, given, s.Uses().CheckSecureBoot(k.ID, given.PublicKey())
+	if givenCert.Certificate != nil {
+		k.ID, givenCert.File = s.placeX509(k.ID, givenCert)
+		return k, givenCert, s.Uses().CheckSecureBoot(k.ID, givenCert.PublicKey())
 	}
 	file := s.Place().x509Of(k.ID)
 	if n := slices.IndexFunc(s.SecureBoot, func(t settings.KeyFile) bool { return t.Key == k.ID || t.File == file }); n >= 0 {
@@ -128,7 +128,7 @@ func (i Installer) resolveX509(s *Signer, k SecureBootKey, given signingkey.X509
 	}
 	k.Subject = k.subject(s.file)
 	if err := signingkey.CheckSubject(k.Subject); err != nil {
-		return k, given, failure.New(failure.Usage, err)
+		return k, givenCert, failure.New(failure.Usage, err)
 	}
 	return k, signingkey.X509{File: file}, nil
 }

@@ -208,8 +208,8 @@ func (s *Signer) entryOf(id string) settings.Certificate {
 // imported is the fingerprint of the key that certify would import, or empty. If the signer
 // has this key under another id, that id is used, because the HSM's signature count is
 // correct only if it has a single copy of the key.
-func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
-	if c, ok := s.find(imported); ok {
+func (s *Signer) addKey(ctx context.Context, id, importedFingerprint string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
+	if c, ok := s.find(importedFingerprint); ok {
 		return c, nil
 	}
 	if err := s.Uses().CheckOpenPGP(id, nil); err != nil {
@@ -230,8 +230,8 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if err != nil {
 		return c, err
 	}
-	if imported != "" && c.Fingerprint() != imported {
-		return c, fmt.Errorf("%s is the certificate of key %s, not of %s; choose another name", entry.File, c.Fingerprint(), imported)
+	if importedFingerprint != "" && c.Fingerprint() != importedFingerprint {
+		return c, fmt.Errorf("%s is the certificate of key %s, not of %s; choose another name", entry.File, c.Fingerprint(), importedFingerprint)
 	}
 	if slices.Contains(s.Certificates, entry) {
 		return c, nil

@@ -40,19 +40,19 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 	if err != nil {
 		return Certificate{}, err
 	}
-	old, err := i.readKey(k.Import)
+	existing, err := i.readKey(k.Import)
 	if err != nil {
 		return Certificate{}, err
 	}
-	defer old.Forget()
+	defer existing.Forget()
 	key := SigningKey{ID: id, UserID: k.UserID, Type: k.Type, Approved: k.Approved}
 	key.forRPM = k.Type.impliesRPM() && !k.Approved
-	return i.addKey(ctx, s, key, old)
+	return i.addKey(ctx, s, key, existing)
 }
 
 // addKey implements [Installer.AddKey] for the signer s. It imports the existing key old,
 // or creates a new key if old is nil.
-func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *signingkey.Existing) (Certificate, error) {
+func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, existing *signingkey.Existing) (Certificate, error) {
 	if err := i.Driver.CheckID(k.ID); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
 	}
@@ -71,12 +71,12 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 		}
 	}
 	importedFingerprint := ""
-	k.Imported = old != nil
+	k.Imported = existing != nil
 	if k.Imported {
-		importedFingerprint = old.Certificate().Fingerprint()
+		importedFingerprint = existing.Certificate().Fingerprint()
 		// Check that this is not a Secure Boot key before the import makes a test signature
 		// with it.
-		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil {
+		if err := s.Uses().CheckOpenPGP(k.ID, existing.Certificate().SigningKey()); err != nil {
 			return Certificate{}, err
 		}
 	} else if strings.TrimSpace(k.UserID) == "" {
@@ -93,10 +93,10 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 			return nil, err
 		}
 		defer hsm.Close()
-		return i.provideKey(ctx, revocableHSM{hsm, s.Place(), i.Hint}, k, old)
+		return i.provideKey(ctx, revocableHSM{hsm, s.Place(), i.Hint}, k, existing)
 	})
 	if err == nil && k.Imported {
-		err = old.KeepSubkeys(c.File, i.Hint)
+		err = existing.KeepSubkeys(c.File, i.Hint)
 	}
 	if err != nil {
 		return c, failure.Advise(err, "nothing is lost: fix the cause and run the command again, and it continues")

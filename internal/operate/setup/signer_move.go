@@ -36,11 +36,11 @@ func (p Place) removingFile() string { return p.Public("signer-removal-unfinishe
 
 // inviteSuccessor is like [inviteSigner] for a move. It includes all secrets, and records
 // their digest for [PlanSignerRemoval].
-func inviteSuccessor(_ context.Context, _ Installer, p Place, to *Invitation) (err error) {
-	if to.Signer, err = p.readSignerSecrets(true); err != nil {
+func inviteSuccessor(_ context.Context, _ Installer, p Place, invitation *Invitation) (err error) {
+	if invitation.Signer, err = p.readSignerSecrets(true); err != nil {
 		return err
 	}
-	digest, err := to.Signer.digest()
+	digest, err := invitation.Signer.digest()
 	if err != nil {
 		return err
 	}
@@ -78,8 +78,8 @@ type SignerRemoval struct {
 // the signer's current secrets were put into an invitation for a move. If a removal has
 // already begun, it skips these checks. If there is no signer, it returns no paths. It
 // changes nothing.
-func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval, err error) {
-	if r.Place, err = Locate(filepath.Dir(settings)); err != nil {
+func PlanSignerRemoval(settingsPath string, newestPolicy *policy.Version) (r SignerRemoval, err error) {
+	if r.Place, err = Locate(filepath.Dir(settingsPath)); err != nil {
 		return r, err
 	}
 	if !osfile.NameExists(r.removingFile()) {
@@ -87,7 +87,7 @@ func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval
 		if err != nil {
 			return r, osfile.IgnoreMissing(err)
 		}
-		if err := r.checkReplaced(s, newest); err != nil {
+		if err := r.checkReplaced(s, newestPolicy); err != nil {
 			return r, err
 		}
 	}
@@ -105,7 +105,7 @@ func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval
 // checkReplaced returns an error if it is not safe to delete the signer s: its secrets
 // differ from those in the last invitation for a move, newest still lists it or lists no
 // signer, or its passphrase is in a file that the removal would miss.
-func (r SignerRemoval) checkReplaced(s *Signer, newest *policy.Version) error {
+func (r SignerRemoval) checkReplaced(s *Signer, newestPolicy *policy.Version) error {
 	x, err := r.readSignerSecrets(true)
 	if err != nil {
 		return err
@@ -118,8 +118,8 @@ func (r SignerRemoval) checkReplaced(s *Signer, newest *policy.Version) error {
 		return failure.Advise(failure.Usagef("signer %s has keys or passphrases that have not been handed over to a new signer", s.Name),
 			"nothing was changed; run reprosign invite signer --move --to KEY, and let a new signer join with that")
 	}
-	if _, err := newest.SignerKey(s.Name); err == nil || len(newest.Signers) == 0 {
-		return failure.Advise(failure.Usagef("policy %d has not replaced signer %s", newest.Serial, s.Name),
+	if _, err := newestPolicy.SignerKey(s.Name); err == nil || len(newestPolicy.Signers) == 0 {
+		return failure.Advise(failure.Usagef("policy %d has not replaced signer %s", newestPolicy.Serial, s.Name),
 			"nothing was changed; first run reprosign policy edit --add signer-request.txt --remove-signer %s", s.Name)
 	}
 	if file := s.OperatorPassphrase(); file != "" && file != r.HSMOperator() {

@@ -76,20 +76,20 @@ func (p Place) signerDirectories(software bool) []Directory {
 type certifier struct {
 	installer Installer
 	in        Installation
-	old       *signingkey.Existing // the key to import, or nil
+	existing  *signingkey.Existing // the key to import, or nil
 	hsm       HSM                  // nil until it is prepared
 }
 
 // newCertifier reads the key to import. Call close after use.
 func (i Installer) newCertifier(in Installation, key KeyImport) (*certifier, error) {
-	old, err := i.readKey(key)
-	return &certifier{installer: i, in: in, old: old}, err
+	existing, err := i.readKey(key)
+	return &certifier{installer: i, in: in, existing: existing}, err
 }
 
 // certify creates or imports the key k, and returns its certificate. It implements
 // [Installation].Certify.
 func (c *certifier) certify(ctx context.Context, k SigningKey) (certificate []byte, err error) {
-	if k.Imported && c.old == nil {
+	if k.Imported && c.existing == nil {
 		return nil, failure.Usagef("this installation was started with --import-key; pass the flag again, or --certificate if the device has the key")
 	}
 	if c.hsm == nil {
@@ -98,18 +98,18 @@ func (c *certifier) certify(ctx context.Context, k SigningKey) (certificate []by
 		}
 	}
 	if k.Imported {
-		if err := c.old.KeepSubkeys(c.in.certificateOf(k.ID), c.installer.Hint); err != nil {
+		if err := c.existing.KeepSubkeys(c.in.certificateOf(k.ID), c.installer.Hint); err != nil {
 			return nil, err
 		}
 	}
-	return c.installer.provideKey(ctx, c.hsm, k, c.old)
+	return c.installer.provideKey(ctx, c.hsm, k, c.existing)
 }
 
 func (c *certifier) close() {
 	if c.hsm != nil {
 		c.hsm.Close()
 	}
-	c.old.Forget()
+	c.existing.Forget()
 }
 
 // checkNoDevice returns an error if a installs no signer, but o has flags for a signing
