@@ -96,7 +96,12 @@ func (m *move) write() (Moved, error) {
 }
 
 // move is an address change in progress. Its methods first collect the new content of all
-// affected files in files, without touching the disk. [move.write] then writes them.
+// affected files in the field files, without touching the disk. [move.write] then writes
+// them.
+//
+// The embedded Moved is both the input and the result: m.Address is the new address, and
+// planning fills in the URLs. m.Bus is the new URL of the bus for other machines. It
+// differs from m.Answers.Bus, which is set only for separate servers.
 type move struct {
 	Moved
 
@@ -104,9 +109,9 @@ type move struct {
 	coordinator *settingsFile
 	// formerHosts lists the hosts that count as the installation's address in a setting,
 	// where "" stands for all interfaces. The first is the address that init has stored.
-	// The list also has the host in the coordinator's settings, to recognize the address of
-	// an interrupted move. The coordinator's settings are therefore written before the
-	// other settings.
+	// The list also has the new address, and the host on which the coordinator's bus
+	// listens. That host reveals the address of an interrupted move, so the coordinator's
+	// settings are written before the other settings.
 	formerHosts     []string
 	listeners       []string // new listen addresses, whose ports must be free
 	formerWebSocket string
@@ -196,6 +201,7 @@ func (m *move) moveBus() error {
 		m.warn("the bus has a server of its own, %s, and keeps its address", c.get("nats.url"))
 		return m.addFile(c)
 	}
+	// Fill in a missing listen address with the former host, so that moveListener moves it.
 	if c.get("nats.listen") == "" {
 		c.set("nats.listen", net.JoinHostPort(m.formerHosts[0], strconv.Itoa(DefaultPorts.Bus)))
 	}
@@ -216,6 +222,7 @@ func (m *move) moveBus() error {
 	if port == "" {
 		return fmt.Errorf("%s: nats.listen is %q, expected HOST:PORT", c.path, c.get("nats.listen"))
 	}
+	// Choose the certificate: the operator's own, none on loopback, or a generated one.
 	scheme := "tls://"
 	switch {
 	case operatorProvided:
@@ -311,15 +318,17 @@ func (m *move) usesBus(f *settingsFile) bool {
 	return u.Hostname() == loopback && slices.Contains(m.formerHosts, "") || m.isFormerHost(f, "nats.url", u.Hostname())
 }
 
-// moveListener changes the setting called name, which has the form HOST:PORT, to the host
-// to, and returns the port. If the setting does not name the installation's address, it
-// changes nothing and returns "".
+// moveListener sets the host of a setting of the form HOST:PORT to newHost, and returns the
+// port. name is the name of the setting. If its host is not one of m.formerHosts, or its
+// value has another form, moveListener changes nothing and returns "".
 func (m *move) moveListener(f *settingsFile, name, newHost string) string {
 	oldHost, port, err := net.SplitHostPort(f.get(name))
 	if err != nil || !m.isFormerHost(f, name, oldHost) {
 		return ""
 	}
 	listen := net.JoinHostPort(newHost, port)
+	// If the hosts overlap, the running process may hold the port itself, so checkPorts
+	// cannot require it to be free.
 	if !mayOverlap(oldHost, newHost) {
 		m.listeners = append(m.listeners, listen)
 	}
@@ -348,7 +357,7 @@ func (m *move) moveURL(f *settingsFile, name string) {
 }
 
 // isFormerHost reports whether host is one of m.formerHosts. If not, it warns that the
-// setting name in f stays unchanged.
+// setting called name stays unchanged in f.
 func (m *move) isFormerHost(f *settingsFile, name, host string) bool {
 	if slices.Contains(m.formerHosts, host) {
 		return true
@@ -375,10 +384,12 @@ func (m *move) renewInvitations() error {
 		return err
 	}
 	newest := pinned.Newest()
+	// An invitation that is missing or cannot be read is simply replaced.
 	if _, invited, err := readInvitation(m.InvitationFile()); err == nil && invited.Serial > newest.Serial {
 		newest = invited
 	}
 	invitation := Invitation{Bus: m.Bus, CA: string(m.certificate), Policy: newest.Envelope} // the certificate is not written yet
+	// Either the bus has no TLS, or the operator provides the file m.ca.
 	if m.certificate == nil {
 		if invitation, err = NewInvitation(newest.Envelope, m.Bus, m.ca); err != nil {
 			return err
@@ -408,6 +419,8 @@ func (m *move) updateAnswers() error {
 	return m.addFile(f)
 }
 
+// checkPorts returns an error if one of the new listen addresses is in use. It ignores
+// other reasons for which listening fails.
 func (m *move) checkPorts(ctx context.Context) error {
 	for _, address := range m.listeners {
 		if err := tryListen(ctx, address); errors.Is(err, syscall.EADDRINUSE) {

@@ -33,12 +33,15 @@ func (m *move) moveWebSocket() error {
 	const name = "nats.websocket"
 	m.formerWebSocket = m.coordinator.get(name)
 	switch {
+	// The user has turned WebSocket off, or has chosen nothing for a bus that cannot have
+	// it.
 	case m.WebSocket == answerNone, m.WebSocket == "" && (m.Local() || !m.ownBus()):
 		m.WebSocket = ""
 	case !m.ownBus():
 		return failure.Usagef("--websocket is for the coordinator's own bus, and this installation has a separate one")
 	case m.Local():
 		return failure.Usagef("--websocket requires TLS, which the bus does not have at the loopback address %s", m.Address)
+	// The user has chosen nothing, so keep the former listener, if there is one.
 	case m.WebSocket == "":
 		m.WebSocket = m.formerWebSocket
 		if host, port, _ := net.SplitHostPort(m.WebSocket); host == m.formerHosts[0] {

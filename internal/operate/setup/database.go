@@ -65,7 +65,7 @@ func (d databaseAccess) check(ctx context.Context) error {
 	return d.Address.CheckLogins(ctx, []byte(d.CA), d.Passwords)
 }
 
-// create creates the roles and the empty database.
+// create creates the roles and the empty database, and then checks that the logins work.
 func (d databaseAccess) create(ctx context.Context, admin pgserver.Admin) error {
 	if err := admin.Create(ctx, d.Passwords); err != nil {
 		return err
@@ -102,6 +102,7 @@ func (p Place) databaseDirectories() []Directory {
 // restore cannot log in and continue the log with the old key.
 func (p Place) UseDatabase(ctx context.Context, admin pgserver.Admin) error {
 	access := databaseAccess{admin.Address, string(admin.CA), pgserver.NewPasswords()}
+	// Roles that are left from an earlier installation get the new passwords.
 	if err := admin.TakeOver(ctx, access.Passwords); err != nil {
 		return err
 	}

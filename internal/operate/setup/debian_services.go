@@ -128,7 +128,9 @@ func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int
 }
 
 // addSnapshots sets the snapshot service of a. directory is the archive's directory in that
-// service, such as debian-security.
+// service, such as debian-security. It also adds the other automatic keys for that
+// directory from knownKeys to a.SnapshotKeys, and fills in a.BuiltIn for a release such as
+// trixie.
 func addSnapshots(a *policy.Archive, service, directory string, knownKeys []debianKey) {
 	a.Snapshots = service + "/" + directory
 	for _, k := range knownKeys {

@@ -176,8 +176,8 @@ func checkServiceReaches(location string) error {
 // serviceAgent is the socket of reprosign-gpg-agent.service.
 const serviceAgent = "/var/lib/reprosign-gpg-agent/S.gpg-agent"
 
-// agentOfService returns the gpg-agent socket for a signer that systemd runs: given, or
-// [serviceAgent] if given is empty. It rejects the usual sockets of a user's own agent,
+// agentOfService returns the gpg-agent socket for a signer that systemd runs: givenSocket,
+// or [serviceAgent] if that is empty. It rejects the usual sockets of a user's own agent,
 // because the signer runs as another user, and its unit hides these paths.
 func agentOfService(givenSocket string) (string, error) {
 	socket, err := filepath.Abs(cmp.Or(givenSocket, serviceAgent))

@@ -117,6 +117,7 @@ func (in *Installation) chooseSealing(hasHolders bool) error {
 // install creates the missing files of in. It prepares the HSM only if a certificate is
 // missing. A dry run only checks the separate servers.
 func (i Installer) install(ctx context.Context, in Installation, o InitOptions) error {
+	// A dry run ends here. If it found no problem, Advise returns nil.
 	if err := i.planServers(ctx, &in, o); err != nil || o.DryRun {
 		return failure.Advise(err, "nothing was changed")
 	}
@@ -134,6 +135,8 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 	}
 	defer c.close()
 	in.Certify = c.certify
+	// A plan works with a copy of in. Build it only now, when in has Certify and the access
+	// data from planServers.
 	plan := in.Plan()
 	// Create the database late, so that an abandoned installation does not occupy the
 	// server.
@@ -153,6 +156,7 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 // yet. It saves such corrections unless dryRun is set. Other contradicting flags are an
 // error.
 func (i Installer) resume(ctx context.Context, place Place, stored, given Answers, dryRun bool) (a Answers, err error) {
+	// Nothing can be corrected without a signer, or once the policy or a key exists.
 	if !stored.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: stored}).hasKey() {
 		return stored, stored.checkFlags(given)
 	}
@@ -167,7 +171,8 @@ func (i Installer) resume(ctx context.Context, place Place, stored, given Answer
 }
 
 // applyCorrections returns stored, updated with the answers about the device and the key in
-// given.
+// given. It returns an error if given names another kind of device, or contradicts any
+// other stored answer.
 func (i Installer) applyCorrections(ctx context.Context, place Place, stored, given Answers) (a Answers, err error) {
 	a = stored
 	a.UserID = cmp.Or(given.UserID, a.UserID)
@@ -179,10 +184,13 @@ func (i Installer) applyCorrections(ctx context.Context, place Place, stored, gi
 	case otherKind:
 		return a, failure.Advise(failure.Usagef("--hsm names another kind of device than this installation was started with"),
 			"it has no signing key yet; to start again, delete %s or name another --dir", place.Public(""))
+	// The software HSM has no location to correct.
 	case a.HSM == SoftwareHSM:
 	case a.Kind() == NetHSM:
 		a.HSM = cmp.Or(given.HSM, a.HSM)
 		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, cmp.Or(given.HSMTrust, a.HSMTrust))
+	// The flag names a location for another device than a NetHSM. given gets the completed
+	// form too, so that checkFlags sees no contradiction.
 	case given.location() != "":
 		a.HSM, err = i.locate(ctx, place, given)
 		given.HSM = a.HSM

@@ -126,6 +126,7 @@ func (in Installation) Plan() Plan {
 	} else {
 		add(in.Public(ProcessesFile), "processes that reprosign run starts", public, func(context.Context) ([]byte, error) { return encodeProcesses(in.processes(parts)) })
 	}
+	// This file comes last, so it marks the installation as complete.
 	add(in.PublisherSettings(), "your configuration for the reprosign command", public, in.publisher().encode)
 	return Plan{Directories: in.directories(), Files: files, Services: in.services()}
 }
@@ -165,6 +166,7 @@ func (in Installation) databaseFiles() []File {
 	if in.OwnDatabase() {
 		return nil
 	}
+	// in.access is zero until planServers has run, so take the address from the answers.
 	return databaseAccess{in.Database, in.access.CA, in.access.Passwords}.files(in.Place)
 }
 

@@ -158,6 +158,8 @@ func (g *joiner) loadInvitation(r role) (err error) {
 		}
 	}
 	if r.isParty {
+		// Without --name, a new party gets the role's default name, and a party that has
+		// joined keeps the name in its request.
 		if !osfile.NameExists(g.requestOf(o.Role)) {
 			o.Name = cmp.Or(o.Name, r.defaultName)
 		}
@@ -178,8 +180,7 @@ func (g *joiner) loadInvitation(r role) (err error) {
 func (g joiner) join(ctx context.Context, planned rolePlan) (j Joined, err error) {
 	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: planned.settings, SharesKeys: g.invitation.Rebuilder != nil}
 	j.Outcome.Plan = g.plan(planned)
-	// If the bus has a new address or certificate, prepare the changed files. update writes
-	// them below.
+	// If the bus has a new address or certificate, g.update writes these files below.
 	busFiles, err := g.busChangeFiles(planned.settings)
 	if err != nil {
 		return j, err
@@ -229,6 +230,7 @@ func (g joiner) plan(planned rolePlan) Plan {
 		}})
 	}
 	files = append(files, planned.Files...)
+	// The request comes last, so it marks the installation of a party as complete.
 	if planned.request != nil {
 		files = append(files, g.requestFile(planned.request))
 	}

@@ -60,6 +60,8 @@ func planBus(ctx context.Context, j joiner) (rolePlan, error) {
 	plan := h.follower()
 	var serverFiles []fileContent
 	var err error
+	// join manages nats-server if it gets a certificate now, or got one in an earlier call.
+	// Otherwise the operator runs the server, which only the first call checks.
 	if j.options.Bus.Certificate != "" || j.RunsNATS() {
 		serverFiles, err = h.addServer(ctx, &plan)
 	} else if !h.alreadyJoined {
@@ -93,6 +95,7 @@ func (h *busHost) findAddresses(ctx context.Context) error {
 			h.others = append(h.others, u)
 		}
 	}
+	// Exactly one server must have matched.
 	if len(h.others) != len(all)-1 {
 		return failure.Advise(failure.Usagef("--name must name one server of the invitation: %s", h.invitation.Bus),
 			"nothing was changed; pass its host name, with the port if several servers share it")
@@ -106,8 +109,8 @@ func (h *busHost) findAddresses(ctx context.Context) error {
 	return err
 }
 
-// follower returns the plan for reprosign bus, the process that every bus host runs to keep
-// the server's accounts in line with the policy.
+// follower returns the plan for the process `reprosign bus`. Every bus host runs it to
+// follow the policy, and to keep the server's accounts in line with it.
 func (h busHost) follower() rolePlan {
 	p := part{
 		name: busName, program: "reprosign bus", file: h.Public(busSettings), example: busSettings,
@@ -141,8 +144,9 @@ func (h busHost) accounts(context.Context) ([]byte, error) {
 	return []byte(text), err
 }
 
-// followInvitation returns the settings and the CA file of reprosign bus, updated from the
-// invitation. Unlike the parties, that process connects only to its own server.
+// updatedFollowerFiles returns the settings and the CA file of the process `reprosign bus`,
+// updated from the invitation. Unlike the parties, that process connects only to its own
+// server.
 func (h busHost) updatedFollowerFiles() ([]fileContent, error) {
 	f, err := readSettings(h.Public(busSettings))
 	if err != nil {

@@ -63,6 +63,8 @@ func (h busHost) addServer(ctx context.Context, plan *rolePlan) ([]fileContent, 
 		return nil, err
 	}
 	file := h.Public(natsSettings)
+	// Insert at the front, because the last file of a plan marks it as complete, and the
+	// processes start in the order of their list.
 	plan.Files = slices.Insert(plan.Files, 0,
 		File{h.natsKey(), "TLS key and certificate of the server", private, func(context.Context) ([]byte, error) { return key, nil }},
 		File{file, "settings of " + natsProgram, public, func(context.Context) ([]byte, error) { return []byte(text), nil }})

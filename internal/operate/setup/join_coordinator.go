@@ -139,6 +139,7 @@ func (c furtherCoordinator) update(ctx context.Context) ([]fileContent, error) {
 		return nil, err
 	}
 	c.followAddress(coordinator, dashboard)
+	// Only an invitation with secrets can change the database or the key of the log.
 	var databaseFiles, logFiles []fileContent
 	if c.invitation.Coordinator != nil {
 		coordinator.setDSN(c.dsn(c.secrets.Database.Address, coordinatorName))

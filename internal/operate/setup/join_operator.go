@@ -52,6 +52,7 @@ func planRebuilder(ctx context.Context, g joiner) (plan rolePlan, err error) {
 	if err := o.chooseResources(ctx); err != nil {
 		return plan, err
 	}
+	// Warn if this call would generate new keys for a name that the policy already has.
 	if _, err := g.trusted.Rebuilder(o.Name); err == nil && o.shared == nil && !osfile.NameExists(o.Private(rebuilderName, "")) {
 		g.installer.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key; "+
 			"to add a machine to it, see docs/start/run-a-rebuilder.md, \"Further machines\"; otherwise join under another name", o.Name)
@@ -60,7 +61,10 @@ func planRebuilder(ctx context.Context, g joiner) (plan rolePlan, err error) {
 		g.installer.Note("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
 	}
 	plan = o.buildPlan()
-	if o.Admin { // A rebuilder that joined with an older version has no settings for its admin.
+	// A rebuilder that joined with an older version has no settings for its admin, and a
+	// complete plan creates no more files. So update creates that file itself if it is
+	// missing, and returns nothing to rewrite.
+	if o.Admin {
 		plan.update = func(ctx context.Context) ([]fileContent, error) {
 			return nil, g.installer.create(ctx, Plan{Files: []File{o.adminSettings()}}, "reprosign join")
 		}

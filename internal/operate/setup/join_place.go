@@ -55,6 +55,7 @@ func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	// pinned policy's admins. Neither suffices alone, because a rebuilder or an admin may
 	// use one key in several installations.
 	ownRequest, _, _ := readRequest(p.requestOf(rebuilderName)) // empty if there is none
+	// It is foreign if no rebuilder key is common, or if the pinned chain rejects invited.
 	return !overlap(append(rebuilderKeys(pinned.Newest()), ownRequest.Key.String()), rebuilderKeys(invited)) || pinned.Add(invited.Envelope) != nil, nil
 }
 
@@ -79,10 +80,13 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 	return keys
 }
 
-// followBus returns the files that switch this machine to the invitation's bus. It changes
-// the settings of each role that still uses the former bus. The former bus is the one in
-// the file roleSettings or, if that has none yet, in the last of the other settings files.
-// The pinned policy stays, because newer policies arrive over the bus.
+// busChangeFiles returns the new content of the files that switch this machine to the
+// invitation's bus, in the order in which to write them. It writes nothing, and returns no
+// files if the bus's address and certificate are unchanged.
+//
+// The result has the settings of each role that still uses the former bus. The former bus
+// is the one in the file roleSettings or, if that has none yet, in the last of the other
+// settings files. The pinned policy stays, because newer policies arrive over the bus.
 func (g joiner) busChangeFiles(roleSettings string) ([]fileContent, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
@@ -96,6 +100,7 @@ func (g joiner) busChangeFiles(roleSettings string) ([]fileContent, error) {
 		clients[i], clients[last] = clients[last], clients[i]
 	}
 	formerURL := clients[last].get("nats.url")
+	// A certificate that cannot be read counts as none.
 	if ca, _ := os.ReadFile(clients[last].inputPath("nats.ca")); formerURL == g.invitation.Bus && string(ca) == g.invitation.CA {
 		return nil, nil
 	}

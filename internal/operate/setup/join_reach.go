@@ -37,6 +37,8 @@ func (g *joiner) chooseBusURL(ctx context.Context) error {
 // chooseExternalBusURL implements chooseBusURL for the roles that may connect through a
 // proxy or over WebSocket.
 func (g *joiner) chooseExternalBusURL(ctx context.Context) error {
+	// Adopt may put the proxy variables that an earlier join has stored into this process's
+	// environment. That must happen before the first connection.
 	if err := proxy.Adopt(g.ProxyFile(g.options.Role)); err != nil {
 		return err
 	}
@@ -57,6 +59,7 @@ func (g *joiner) chooseExternalBusURL(ctx context.Context) error {
 	}
 	g.installer.Warn("the bus does not answer now: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	switch webSocketURL := bus.OverHTTPS(invited); {
+	// The bus has no WebSocket address to fall back on.
 	case webSocketURL == "":
 	case g.hasBus(webSocketURL): // an earlier call has chosen WebSocket
 		g.invitation.Bus = webSocketURL
@@ -84,7 +87,7 @@ func permanentReachError(err error) error {
 
 // hasBus reports whether a settings file in p has url as the address of the bus.
 func (p Place) hasBus(url string) bool {
-	files, _ := p.readExisting(append(p.busClients(), publisherSettings)) // followBus reports the error
+	files, _ := p.readExisting(append(p.busClients(), publisherSettings)) // busChangeFiles reports the error
 	return slices.ContainsFunc(files, func(f *settingsFile) bool { return f.get("nats.url") == url })
 }
 

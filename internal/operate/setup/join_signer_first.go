@@ -59,6 +59,8 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 		s.ShortRPMSignaturesFrom = shortRPMSignaturesAlways
 	}
 	plan := g.baseSignerPlan(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
+	// The plan writes the settings after all certificates, so keys can be missing only
+	// while the settings do not exist.
 	if !g.options.DryRun && !osfile.NameExists(s.file) {
 		c, err := i.newCertifier(in, o.Import)
 		if err != nil {

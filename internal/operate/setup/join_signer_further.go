@@ -30,6 +30,8 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 	if err != nil {
 		return rolePlan{}, err
 	}
+	// An installed signer that administers the HSM keeps its files. It may only resume a
+	// move.
 	if osfile.NameExists(s.file) && s.hasAdminSecrets() {
 		if files, err = invited.remainingMoveFiles(s, files); err != nil {
 			return rolePlan{}, err
@@ -54,6 +56,8 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 		}
 	}
 	plan.Files = slices.Concat(plan.Files, files, []File{{s.file, "settings of reprosign-signer", public, s.encode}})
+	// The plan creates only missing files. For a signer that has joined before, update
+	// supplies the new content of the invited files, and of the settings if they differ.
 	plan.update = func(ctx context.Context) ([]fileContent, error) {
 		stored, err := ReadSigner(s.file)
 		if err != nil {
@@ -81,6 +85,9 @@ func (x *signerSecrets) remainingMoveFiles(s *Signer, files []File) ([]File, err
 	if err != nil {
 		return nil, err
 	}
+	// The invitation must be for a move, and have the keys, the device and each nonvolatile
+	// item of s. The software HSM is exempt from the comparison of devices, because its URL
+	// is chosen on each machine.
 	same := x.Move && slices.Equal(own.Keys, x.Keys) && (own.HSM == x.HSM || x.has(softHSMItem))
 	for name, data := range own.withoutVolatile().Items {
 		same = same && bytes.Equal(data, x.Items[name])
@@ -155,10 +162,11 @@ func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 		return failure.Advise(failure.Usagef("the invitation has another kind of device than signer %s", s.Name), "let a new signer join with it")
 	}
 	if kind := device.Kind(); kind != NetHSM {
-		// A socket or a module may be in another place on each machine.
+		// A socket or a module may be in another place on each machine. So prefer the flag
+		// --hsm, then the signer's own settings, and only then the invitation.
 		if o.Answers.Kind() == kind {
 			device.HSM = o.Answers.HSM
-			o.Answers.HSM = ""
+			o.Answers.HSM = "" // so that checkUnused accepts this flag
 		} else if s.Kind() == kind {
 			device.HSM = s.hsmAnswer()
 		} else if kind == settings.KeyProgramKind {
@@ -173,10 +181,13 @@ func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 		Installation{Place: g.Place, Answers: device}.setTable(&s.Signer)
 		return failure.Advise(err, "if the device is in another place on this machine, name that with --hsm")
 	}
+
+	// The device is a NetHSM, or the software HSM that simulates one.
 	if err := o.checkUnused(); err != nil {
 		return err
 	}
-	if invited.has(softHSMItem) && s.simulatesHSM() && s.NetHSM.URL != "" { // it keeps its port
+	// The software HSM has already moved to this machine, and keeps its port.
+	if invited.has(softHSMItem) && s.simulatesHSM() && s.NetHSM.URL != "" {
 		return nil
 	}
 	s.NetHSM = settings.NetHSM{URL: invited.HSM, Trust: invited.Trust, User: invited.User, Tag: invited.Tag, Boot: invited.Boot, Passphrase: secret, Workers: s.NetHSM.Workers}

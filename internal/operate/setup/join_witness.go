@@ -33,7 +33,11 @@ const (
 )
 
 // witnessInstall plans the installation of a witness, a party that cosigns the log's
-// checkpoints. Its pinned policy is the policy that it has stored and trusts.
+// checkpoints. It deals with three policies:
+//   - The pinned policy is the one that the witness has stored in an earlier call.
+//   - The offered policies are those in the file that the user has passed to join.
+//   - The field trusted is the policy to store now. [witnessInstall.verifyOffered]
+//     determines it from the other two.
 type witnessInstall struct {
 	Place
 
@@ -112,8 +116,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 }
 
 // readOfferedPolicies reads the policies in o.Invitation, which is an invitation, a signed
-// policy or a trust file. bus is the URL of the bus, and is empty unless the file is an
-// invitation.
+// policy or a trust file. busURL is empty unless the file is an invitation.
 func readOfferedPolicies(o JoinOptions) (offered *policy.Chain, busURL string, err error) {
 	invitation, _, err := o.readInvitation()
 	if err == nil {
@@ -154,6 +157,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, offered *polic
 			return w, err
 		}
 	}
+	// A new witness chooses its addresses. An installed one keeps those in its settings.
 	if !osfile.NameExists(place.Public(witnessSettings)) {
 		return w, w.chooseAddresses(ctx, busURL)
 	}
@@ -206,8 +210,9 @@ func (w *witnessInstall) deriveURL(ctx context.Context, o JoinOptions) error {
 	return nil
 }
 
-// chooseAddresses checks or chooses where a new witness listens. The default is loopback if
-// w.url names a proxy, and otherwise the address from which this machine reaches bus.
+// chooseAddresses checks or chooses where a new witness listens, and chooses its metrics
+// address. The default is loopback if w.url names a proxy, and otherwise the address from
+// which this machine reaches busURL.
 func (w *witnessInstall) chooseAddresses(ctx context.Context, busURL string) error {
 	given := w.listen != ""
 	if !given {
@@ -325,9 +330,13 @@ func (w witnessInstall) verifyOffered(offered *policy.Chain) (pinned, newest *po
 		return nil, nil, err
 	}
 	pinned = own.Newest()
+	// If nothing newer is offered, only a common key shows that the offer is of the same
+	// installation.
 	if offered.Newest().Serial <= pinned.Serial && !overlap(installationKeys(pinned), installationKeys(offered.Newest())) {
 		return nil, nil, w.errAnotherInstallation()
 	}
+	// Begin at the pinned serial, so that Add also rejects a different policy with that
+	// serial.
 	for _, v := range offered.Since(pinned.Serial - 1) {
 		if err := own.Add(v.Envelope); err != nil {
 			return nil, nil, failure.Advise(fmt.Errorf("policy %d does not follow from your policy %d: %w", v.Serial, pinned.Serial, err),

@@ -32,6 +32,7 @@ func PlanDeparture(installation string) (Departure, error) {
 	var names []string
 	// The zero Place stands for the system's directories.
 	for _, p := range append(Instances(), Place{}) {
+		// The system's directories count only if a rebuilder has joined there.
 		if p.Instance == "" && !osfile.NameExists(p.requestOf(rebuilderName)) {
 			continue
 		}
@@ -47,9 +48,9 @@ func PlanDeparture(installation string) (Departure, error) {
 	return Departure{}, failure.Advise(err, "name %s", words.Or(names))
 }
 
-// InstallationName returns the local name of the installation at p: p.Instance, which is
-// set for each but the machine's first installation, or else a name derived from the log's
-// origin. It returns "" if p has neither an instance name nor a readable policy.
+// InstallationName returns the local name of the installation at p. For an additional
+// installation, that is p.Instance. For the machine's first installation, the name is
+// derived from the log's origin, and is "" if the policy cannot be read.
 func (p Place) InstallationName() string {
 	pinned, err := config.LoadPolicy(p.Public(policyFile))
 	if err != nil || p.Instance != "" {
@@ -70,6 +71,7 @@ func (p Place) departure() (Departure, error) {
 	if err != nil {
 		return d, err
 	}
+	// sharedFiles are deleted too, unless the loop finds another role and clears the list.
 	sharedFiles := []string{p.Public("bus.pem"), p.Public(policyFile)}
 	for _, f := range files {
 		// Find the rebuilder's settings files, including those of a command that connects

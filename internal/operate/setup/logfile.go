@@ -29,6 +29,7 @@ func (l LogFile) Write(data []byte) (int, error) {
 			return 0, err
 		}
 	}
+	// TryLock opens the file for appending, and creates it if it is missing.
 	f, err := durable.TryLock(path, private)
 	if err != nil {
 		return 0, err

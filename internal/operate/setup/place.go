@@ -122,7 +122,7 @@ func KeyOfSettings(settingsPath string) string {
 	return ""
 }
 
-// DirOfSettings returns the directory of the settings file settings, in the form of
+// DirOfSettings returns the directory of the file settingsPath, in the form of
 // [InitOptions].Dir. It returns "" if init did not create that directory, or if it is
 // [SystemSettings].
 func DirOfSettings(settingsPath string) string {

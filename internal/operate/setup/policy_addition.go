@@ -63,9 +63,9 @@ type Added struct {
 	Repository Repository
 }
 
-// AddSuite proposes a policy with the additional suite name. That suite gets the rules of
-// the suite like, or of the first suite if like is empty. AddSuite can be called again
-// after an interruption.
+// AddSuite proposes a policy with an additional suite called name. The new suite copies its
+// rules from the suite that the argument like names, or from the first suite if like is
+// empty. AddSuite can be called again after an interruption.
 func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) (Added, error) {
 	item, err := suiteItem(a, name, like)
 	if err != nil {
@@ -117,6 +117,8 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		signsRPMs:    x.Format == policy.IndexRPM,
 		needsUpgrade: x.Format == policy.IndexRPM && current.Format() < rpmIndexFormat,
 	}
+	// An error means that the index is new, so x gets its defaults. Otherwise the policy
+	// already has the index, and the flags must not contradict it.
 	if existing, err := s.Index(x.Name); err != nil {
 		if err := a.checkPublishers(); err != nil {
 			return Added{}, err
@@ -223,6 +225,8 @@ func (i Installer) add(ctx context.Context, a Addition, item policyItem) (Added,
 	if item.present != nil {
 		return addExisting(ctx, a, item, c)
 	}
+	// change returns the change that adds the item with the key of c. c is empty while the
+	// key has yet to be created.
 	change := func(c Certificate) policyedit.Change {
 		// Until the key exists, a fingerprint of zeros stands for it.
 		key := additionKey{policyedit.Signing{Fingerprint: strings.Repeat("0", 40), Shared: a.Shared}, c.Certificate}
@@ -249,6 +253,7 @@ func (i Installer) add(ctx context.Context, a Addition, item policyItem) (Added,
 		result, err := a.Proposal.Apply(ctx, change(i.previewKey(a, item, c)))
 		return Added{Result: result}, err
 	}
+	// The signer gets the key before a policy names it.
 	if a.Certificate == "" {
 		c, err = i.addItemKey(ctx, a, item, imported)
 	} else {
@@ -317,6 +322,7 @@ func addExisting(ctx context.Context, a Addition, item policyItem, c Certificate
 		}
 		return Added{}, failure.Advise(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
 	}
+	// Look for the certificate's file at the signer. If that fails, c has no File.
 	if s, err := ReadSigner(a.Signer); err == nil && c.File == "" {
 		c, _ = s.find(item.present[0])
 	}
@@ -340,9 +346,9 @@ func (e *RemoteSignerError) Error() string {
 	return fmt.Sprintf("the signer is not on this machine, so there is no key for %s yet", e.what)
 }
 
-// keyFor creates the item's key or, if imported is not nil, imports that key, in the signer
-// on this machine, and returns its certificate. If the signer is elsewhere, it returns a
-// [RemoteSignerError].
+// addItemKey gives the item's key to the signer on this machine, and returns its
+// certificate. It imports the key in the argument imported, or creates a key if that is
+// nil. If the signer is elsewhere, it returns a [RemoteSignerError].
 func (i Installer) addItemKey(ctx context.Context, a Addition, item policyItem, imported *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // the file exists only after init
 	k := item.key(answers.UserID)
@@ -374,7 +380,9 @@ func (i Installer) addItemKey(ctx context.Context, a Addition, item policyItem, 
 	return Certificate{}, remoteSigner(s, command, item.what, k.ID+".asc")
 }
 
-// signer returns the signer's settings, or nil if there are none, and whether it is on this machine.
+// signer returns the signer's settings, and whether the signer is on this machine. Missing
+// settings mean that it is elsewhere, and s is then nil. If a.SignerIsHere is set, missing
+// settings are an error instead, and any signer with settings counts as here.
 func (a Addition) signer() (s *Signer, here bool, err error) {
 	s, err = ReadSigner(a.Signer)
 	if err == nil {
@@ -396,9 +404,10 @@ func remoteSigner(s *Signer, command []string, what, file string) error {
 	return failure.Advise(&RemoteSignerError{command, what}, "copy %s from there, and run this command again with --certificate %[1]s", file)
 }
 
-// heldKeyFor handles a key that is given by its certificate c. If the signer is on this
-// machine and its device is not a NetHSM, so that keys are created with other tools, it
-// adds that key to the signer. Any other signer must already have the certificate.
+// addKeyByCertificate handles a key that is given by its certificate c, and returns the
+// certificate to use. If the signer is on this machine and its device is not a NetHSM, the
+// key may have been created with the device's own tools, so it is added to the signer's
+// settings. Any other signer must already have the certificate, and is not changed.
 func (i Installer) addKeyByCertificate(ctx context.Context, a Addition, item policyItem, c Certificate) (Certificate, error) {
 	s, err := ReadSigner(a.Signer)
 	addToSigner := err == nil && s.Kind() != NetHSM

@@ -76,6 +76,7 @@ func (x Approvals) check(s *policy.Suite) error {
 	// Kinds may be omitted only if the sole change is to add tag keys.
 	case x.Kinds == nil && (x.TagKeyFor == nil || x.Approvers != nil || x.Threshold != 0):
 		return failure.Usagef("say what may be approved: pass --files, --tags or both")
+	// The remaining cases check only --tag-key-for.
 	case x.TagKeyFor == nil:
 	case slices.Contains(x.TagKeyFor, ""):
 		return failure.Usagef("--tag-key-for is empty; * stands for all sources")

@@ -40,6 +40,8 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		}
 		return i.add(ctx, a, item)
 	}
+	// If neither the flags nor the policy have apt archives to build with, add those of
+	// this machine's distribution.
 	var local []policy.Archive
 	if git.Archives == nil && len(aptArchives(&current.Policy, like)) == 0 {
 		if local, err = i.localArchives(git.Suite); err != nil {
@@ -50,6 +52,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 	item.noClients = true
 	// An RSA key suggests that an index for rpm will be added later.
 	item.signsRPMs = item.signsRPMs || rpmOnly || a.Type.impliesRPM()
+	// Extend the change: first add an ordinary suite, and then convert it to one for Git.
 	addSuite := item.apply
 	item.apply = func(next *policy.Policy, key additionKey) error {
 		if err := addSuite(next, key); err != nil {

@@ -121,6 +121,7 @@ func ReadProcesses(dir string) ([]Process, error) {
 		return nil, fmt.Errorf("reading %s: %w", file, err)
 	}
 	for _, p := range d.Processes {
+		// The appended "-" makes the prefix match the program reprosign itself too.
 		if p.Name == "" || p.Program != natsProgram && !strings.HasPrefix(p.Program+"-", "reprosign-") || strings.Contains(p.Program, "/") {
 			return nil, fmt.Errorf("reading %s: process %q runs %q; only the programs of reprosign can be run", file, p.Name, p.Program)
 		}

@@ -64,6 +64,7 @@ func RebuilderSecret(file string) (string, error) {
 // directories and limits, which the job sets for its runner.
 func portableSettings(s settings.Rebuilder) settings.Rebuilder {
 	portable := settings.Rebuilder{Name: s.Name, Explain: s.Explain, Backends: s.Backends}
+	// Golang was copied as a part of Backends. These two of its fields are local paths.
 	portable.Golang.Go = ""
 	portable.Golang.Cache = ""
 	return portable

@@ -143,8 +143,8 @@ func (e Existing) adoptInitFiles(ctx context.Context, from Place, hasUnits bool)
 	return nil
 }
 
-// dropIns is like [Installation.units], but also handles a database that was moved to a
-// separate server, which the saved answers to reprosign init do not record.
+// dropIns is like [Installation.units], but also handles a separate database that only the
+// settings name, while the saved answers to reprosign init still describe a private one.
 func (e Existing) dropIns() []File {
 	files := e.units()
 	if e.PrivateDatabase() {
@@ -157,10 +157,12 @@ func (e Existing) dropIns() []File {
 }
 
 // adoptSettings renames and converts the settings file of one process. oldPart describes
-// that process as reprosign init writes it at the backup's original place, and newPart at
-// this place. Values that init wrote become those for this place; in values that the
-// operator has changed, paths are relocated. The settings "state" and "spool" are always
-// reset.
+// that process as reprosign init writes it at from, the backup's original place. newPart
+// describes it at this place.
+//
+// A value that is still as init wrote it gets the value that init would write here. In a
+// value that the operator has changed, only the paths are relocated. The settings "state"
+// and "spool" are always reset.
 func (in Installation) adoptSettings(ctx context.Context, from Place, oldPart, newPart part) error {
 	if err := os.Rename(in.Public(filepath.Base(oldPart.file)), newPart.file); err != nil {
 		return osfile.IgnoreMissing(err)
@@ -178,6 +180,8 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, oldPart, n
 		for _, s := range slices.Backward(f.values) {
 			value := in.relocateSetting(from, s)
 			switch {
+			// This is the dashboard's login to a private database, in its form under
+			// systemd or in a directory.
 			case s.value == readerDSN, s.value == from.dashboardDSN():
 				in.adoptDatabase(f, s)
 				continue
@@ -225,8 +229,9 @@ func (in Installation) relocateSetting(from Place, s setting) string {
 	).Replace(s.value)
 }
 
-// relocatePath maps value, if it is a path in one of the directories of from, to the
-// corresponding path in this installation. Any other value is returned unchanged.
+// relocatePath maps value to the corresponding path in this installation, if value is a
+// path in one of the directories of the backup's original place, from. Any other value is
+// returned unchanged.
 func (in Installation) relocatePath(from Place, value string) string {
 	for _, dirs := range [][2]string{
 		{from.rebuilderState(""), in.rebuilderState("")},

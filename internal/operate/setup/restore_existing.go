@@ -111,6 +111,7 @@ func parseExisting(p Place, texts map[string][]byte) (e Existing, err error) {
 			return e, fmt.Errorf("%s: %w", f.path, err)
 		}
 	}
+	// A directory that the settings name replaces its default in e.Data.
 	for _, s := range p.stateSettings(&e.Data) {
 		*s.dir = cmp.Or(e.dataPath(s.process, e.get(s.process, s.name)), *s.dir)
 	}
@@ -120,6 +121,8 @@ func parseExisting(p Place, texts map[string][]byte) (e Existing, err error) {
 	}
 	f := e.files[coordinatorName+settingsSuffix]
 	e.Witnesses = witnessAddresses(f)
+	// The settings name neither a separate database nor a state directory for a private
+	// one.
 	if e.PrivateDatabase() && !e.FromInit() && f.get("state") == "" {
 		return e, failure.Advise(failure.Usagef("%s names no database", f.path), "set database.dsn there, not in the environment")
 	}

@@ -62,9 +62,11 @@ func endedLogs(policies []*policy.Version) (keys []attest.VerifierKey) {
 func (w witnessInstall) checkDescent(pinned *policy.Version, offered *policy.Chain) error {
 	oldest := offered.Oldest()
 	newest := offered.Newest()
+	// The offered chain contains pinned, or begins right after it.
 	if _, has := offered.ByDigest(pinned.Digest); has || oldest.Previous == pinned.Digest {
 		return nil
 	}
+	// The offered chain reaches back to the serial of pinned, but does not contain it.
 	if oldest.Serial <= pinned.Serial {
 		err := fmt.Errorf("policy %d does not follow from your policy %d: it is from the restore of an older backup", newest.Serial, pinned.Serial)
 		err = failure.Advise(err, "only if the admins confirm that those policies are lost: replace their keys in logs of %s by %v, and copy the file to %s",

@@ -77,7 +77,10 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 		}
 		return "", failure.Advise(err,
 			"on its machine, run reprosign secure-boot add-key %s with --certificate and --import-key; then run this command without --import-key", k.ID)
-	case !here && c.Certificate != nil && (err == nil || !a.SignerIsHere): // an admin need not have access to the signer's files
+	// The user has brought a certificate, and the signer is elsewhere or its files cannot be
+	// read. An admin need not have access to them, so err counts only if a.SignerIsHere is
+	// set.
+	case !here && c.Certificate != nil && (err == nil || !a.SignerIsHere):
 		i.Warn("the signer's keys cannot be checked from here; releases with an EFI program wait unless it has %s in a table [[secure_boot]]", c.File)
 		return c.Fingerprint(), nil
 	case err != nil:
@@ -92,6 +95,8 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 	if err := trySecureBoot(a.Proposal, s, suite, c); err != nil {
 		return "", err
 	}
+	// The user named no certificate, but resolveX509 found one for k.ID at the signer,
+	// which the suite does not have yet.
 	if c.Certificate != nil && k.Certificate == "" && !slices.Contains(suite.SecureBoot, c.Fingerprint()) {
 		i.Warn("key %s exists already and is used; for a new key, pass another id with --key-id", k.ID)
 	}

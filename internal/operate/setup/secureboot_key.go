@@ -104,9 +104,14 @@ func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k Se
 	return i.installX509(ctx, s, k, c)
 }
 
-// resolveX509 completes k and the certificate given, which may be zero, from the signer's
-// files. It changes nothing. The File of the returned certificate is the file that the
-// signer will read. Its Certificate is nil if a certificate must still be created.
+// resolveX509 completes k from the signer's files, and returns it with the certificate to
+// use. It changes nothing. The certificate is the first of these:
+//   - givenCert, unless it is zero
+//   - the certificate that the signer's settings have for k.ID
+//   - the certificate that an interrupted call has written
+//
+// If there is none, the result's Certificate is nil, and one must still be created. In any
+// case, its File is the file that the signer will read.
 func (i Installer) resolveX509(s *Signer, k SecureBootKey, givenCert signingkey.X509) (SecureBootKey, signingkey.X509, error) {
 	if err := i.Driver.CheckID(k.ID); err != nil {
 		return k, givenCert, failure.New(failure.Usage, err)

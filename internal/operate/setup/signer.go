@@ -205,9 +205,10 @@ func (s *Signer) entryOf(id string) settings.Certificate {
 // creates or imports the key in the HSM, then addKey writes the certificate, and then it
 // adds the certificate to the settings. Steps that are already done are skipped.
 //
-// imported is the fingerprint of the key that certify would import, or empty. If the signer
-// has this key under another id, that id is used, because the HSM's signature count is
-// correct only if it has a single copy of the key.
+// importedFingerprint identifies the key that certify would import, and is empty for a new
+// key. If the signer already has that key, even under another id, addKey only returns its
+// certificate. The HSM's signature count is correct only if it has a single copy of the
+// key.
 func (s *Signer) addKey(ctx context.Context, id, importedFingerprint string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
 	if c, ok := s.find(importedFingerprint); ok {
 		return c, nil
@@ -216,6 +217,8 @@ func (s *Signer) addKey(ctx context.Context, id, importedFingerprint string, cer
 		return Certificate{}, err
 	}
 	entry := s.entryOf(id)
+	// The settings already list this key, on a device with its own ids. If the
+	// certificate's file is lost, its replacement must be for the same key.
 	if s.keyID != nil && slices.Contains(s.Certificates, entry) {
 		certify = s.restrictToKey(id, entry, certify)
 	}
@@ -223,6 +226,7 @@ func (s *Signer) addKey(ctx context.Context, id, importedFingerprint string, cer
 		Directories: []Directory{{filepath.Dir(entry.File), publicDir}},
 		Files:       []File{{entry.File, "OpenPGP certificate", public, certify}},
 	}
+	// Make calls certify only if the certificate's file is missing.
 	if _, err := plan.Make(ctx); err != nil {
 		return Certificate{}, err
 	}

@@ -50,8 +50,8 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 	return i.addKey(ctx, s, key, existing)
 }
 
-// addKey implements [Installer.AddKey] for the signer s. It imports the existing key old,
-// or creates a new key if old is nil.
+// addKey implements [Installer.AddKey] for the signer s. If existing is nil, it creates a
+// new key, and otherwise it imports that key.
 func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, existing *signingkey.Existing) (Certificate, error) {
 	if err := i.Driver.CheckID(k.ID); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)

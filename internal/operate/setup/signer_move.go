@@ -73,11 +73,11 @@ type SignerRemoval struct {
 	Paths []string // the files and directories to delete; none if there is no signer
 }
 
-// PlanSignerRemoval returns the files to delete for the signer whose directory contains the
-// file settings. It returns an error unless the policy newest has replaced that signer, and
-// the signer's current secrets were put into an invitation for a move. If a removal has
-// already begun, it skips these checks. If there is no signer, it returns no paths. It
-// changes nothing.
+// PlanSignerRemoval returns the files to delete for the signer whose directory contains
+// settingsPath. It returns an error unless newestPolicy has replaced that signer, and the
+// signer's current secrets were put into an invitation for a move. If a removal has already
+// begun, it skips these checks. If there is no signer, it returns no paths. It changes
+// nothing.
 func PlanSignerRemoval(settingsPath string, newestPolicy *policy.Version) (r SignerRemoval, err error) {
 	if r.Place, err = Locate(filepath.Dir(settingsPath)); err != nil {
 		return r, err
@@ -102,9 +102,10 @@ func PlanSignerRemoval(settingsPath string, newestPolicy *policy.Version) (r Sig
 	return r, nil
 }
 
-// checkReplaced returns an error if it is not safe to delete the signer s: its secrets
-// differ from those in the last invitation for a move, newest still lists it or lists no
-// signer, or its passphrase is in a file that the removal would miss.
+// checkReplaced returns an error if it is not safe to delete the signer s, because:
+//   - its secrets differ from those in the last invitation for a move,
+//   - newestPolicy still lists it, or lists no signer, or
+//   - its passphrase is in a file that the removal would miss.
 func (r SignerRemoval) checkReplaced(s *Signer, newestPolicy *policy.Version) error {
 	x, err := r.readSignerSecrets(true)
 	if err != nil {
@@ -114,6 +115,7 @@ func (r SignerRemoval) checkReplaced(s *Signer, newestPolicy *policy.Version) er
 	if err != nil {
 		return err
 	}
+	// A file that cannot be read counts as no invitation.
 	if handedOver, _ := os.ReadFile(r.handedOverFile()); !bytes.Equal(handedOver, digest) {
 		return failure.Advise(failure.Usagef("signer %s has keys or passphrases that have not been handed over to a new signer", s.Name),
 			"nothing was changed; run reprosign invite signer --move --to KEY, and let a new signer join with that")
@@ -136,6 +138,8 @@ func (i Installer) RemoveSigner(ctx context.Context, r SignerRemoval) error {
 	if err != nil {
 		return err
 	}
+	// Write the marker before deleting anything, and delete it last. While it exists,
+	// PlanSignerRemoval skips its checks, which need the files that are being deleted.
 	if _, err := rewrite(append(files, fileContent{Path: r.removingFile(), Mode: public})...); err != nil {
 		return err
 	}

@@ -42,7 +42,8 @@ func (in Installation) deviceFiles() []File {
 	keys := in.Keys()
 	if in.Kind() == GPGAgent && slices.ContainsFunc(keys, func(k SigningKey) bool { return k.Imported }) {
 		// Handle the imported key first. Using it checks the PIN, before the PIN becomes a
-		// new key's passphrase.
+		// new key's passphrase. If there is a new key too, it is the key for the files,
+		// which Keys lists first.
 		slices.Reverse(keys)
 	}
 	for _, k := range keys {
