@@ -96,8 +96,8 @@ func (pf *packageFloors) findEpochs() map[attest.Key]uint64 {
 			epochs[file] |= 1 << bit
 		}
 	}
-	for _, offered := range []offers{pf.signed, pf.now} {
-		for _, files := range offered {
+	for _, ofIndex := range []offers{pf.signedOffers, pf.newOffers} {
+		for _, files := range ofIndex {
 			for _, p := range files {
 				epochs[p.key()] = p.confirmedEpoch()
 			}

@@ -18,16 +18,16 @@ import (
 // if that file may be a downgrade for machines which were offered another architecture
 // before, and no rollback permits it. signed and now are the package's files in the last
 // signed index and in the new index.
-func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listedFile]rank) {
+func (f floors) rankFallbacks(name string, signedOffers, newOffers offers, ranks map[*listedFile]rank) {
 	// A withdrawn file must be able to leave, even if only files for another architecture
 	// remain, so files that an admin has withdrawn do not count toward the floor here. f is
 	// a copy, so this setting affects no other check.
 	f.dropsLastOffer = true
-	pf := f.forPackage(name, signed, now)
-	for _, at := range now.places() {
-		chosen := f.newestOf(now[at])
-		for _, former := range pf.findFormerArchitectures(at) {
-			if why := pf.describeFallback(place{at.list, former}, chosen); why != "" {
+	pf := f.forPackage(name, signedOffers, newOffers)
+	for _, at := range newOffers.places() {
+		chosen := f.newestOf(newOffers[at])
+		for _, formerArchitecture := range pf.findFormerArchitectures(at) {
+			if why := pf.describeFallback(place{at.list, formerArchitecture}, chosen); why != "" {
 				r := ranks[chosen]
 				r.fallback = why
 				ranks[chosen] = r
@@ -44,12 +44,12 @@ func (pf *packageFloors) findFormerArchitectures(at place) []string {
 	family := pf.format.ArchitectureFamily(at.architecture)
 	// The family is ordered by preference, so each of its suffixes is the list of
 	// architectures that one kind of machine accepts.
-	for machine := range family {
-		accepted := family[machine:]
-		if pf.now.firstOf(at.list, accepted) != at.architecture {
+	for first := range family {
+		accepted := family[first:]
+		if pf.newOffers.firstOf(at.list, accepted) != at.architecture {
 			continue
 		}
-		if listed := pf.signed.firstOf(at.list, accepted); listed != "" {
+		if listed := pf.signedOffers.firstOf(at.list, accepted); listed != "" {
 			formers = append(formers, listed)
 			continue
 		}
@@ -82,7 +82,7 @@ func (o offers) firstOf(list string, architectures []string) string {
 func (pf *packageFloors) describeFallback(former place, chosen *listedFile) string {
 	floor := pf.floorOfFormer(former)
 	// The machines install a file for all architectures instead if its version is higher.
-	installed := pf.newer(chosen, pf.newestOf(pf.now[place{former.list, archAll}]))
+	installed := pf.newer(chosen, pf.newestOf(pf.newOffers[place{former.list, archAll}]))
 	higher, isBelow := pf.findHigher(floor, installed)
 	mayBeBelow := isBelow || floor.isUnknownFor(installed)
 	if !mayBeBelow || pf.mayFallBackTo(chosen, former.architecture) {
@@ -98,14 +98,14 @@ func (pf *packageFloors) describeFallback(former place, chosen *listedFile) stri
 
 // mayFallBackTo reports whether the admins permit the fallback to p: an active rollback
 // names p, and accounts for the higher versions of the architecture former.
-func (pf *packageFloors) mayFallBackTo(p *listedFile, former string) bool {
-	for _, m := range pf.permissions[pf.name] {
-		if !m.isActiveAt(pf.q.At) || !m.matches(p) {
+func (pf *packageFloors) mayFallBackTo(p *listedFile, formerArchitecture string) bool {
+	for _, perm := range pf.permissions[pf.name] {
+		if !perm.isActiveAt(pf.q.At) || !perm.matches(p) {
 			continue
 		}
 		// m is a copy. Check it as if its entry were for the former architecture.
-		m.entry.Architecture = former
-		if pf.accountsForHigherOffers(m) && pf.accountsForHigherPast(m) {
+		perm.entry.Architecture = formerArchitecture
+		if pf.accountsForHigherOffers(perm) && pf.accountsForHigherPast(perm) {
 			return true
 		}
 	}

@@ -70,7 +70,7 @@ func (e *evaluation) newFloors() *floors {
 		}
 	}
 	for name, permissions := range e.permissions {
-		if slices.ContainsFunc(permissions, func(m permission) bool { return m.Stolen }) {
+		if slices.ContainsFunc(permissions, func(perm permission) bool { return perm.Stolen }) {
 			f.inDoubt[name] = true
 		}
 	}
@@ -95,8 +95,8 @@ type packageFloors struct {
 
 	name string
 	// signed and now are the package's files in the last signed index and in the new index.
-	signed, now offers
-	last        map[place]*listedFile // newest file of each place in signed, including withdrawn files
+	signedOffers, newOffers offers
+	last                    map[place]*listedFile // newest file of each place in signed, including withdrawn files
 	// offered holds the newest file of each place in signed, without the files that a
 	// withdrawal has dropped. anywhere holds the newest of these files for each
 	// architecture. vacated is like anywhere, but only for the places in which the new
@@ -112,14 +112,14 @@ type packageFloors struct {
 
 // forPackage prepares the floors of the named package. signed and now are its files in the
 // last signed index and in the new index.
-func (f *floors) forPackage(name string, signed, now offers) *packageFloors {
-	pf := &packageFloors{floors: f, name: name, signed: signed, now: now, last: map[place]*listedFile{}, offered: map[place]*listedFile{}, past: map[string]past{}}
-	for _, at := range signed.places() {
-		pf.last[at] = f.newestOf(signed[at])
+func (f *floors) forPackage(name string, signedOffers, newOffers offers) *packageFloors {
+	pf := &packageFloors{floors: f, name: name, signedOffers: signedOffers, newOffers: newOffers, last: map[place]*listedFile{}, offered: map[place]*listedFile{}, past: map[string]past{}}
+	for _, at := range signedOffers.places() {
+		pf.last[at] = f.newestOf(signedOffers[at])
 		// An admin's withdrawal can drop a version, so that the next lower file sets the
 		// floor.
-		files := f.withoutDropped(signed[at])
-		pf.hasDropped = pf.hasDropped || len(files) < len(signed[at])
+		files := f.withoutDropped(signedOffers[at])
+		pf.hasDropped = pf.hasDropped || len(files) < len(signedOffers[at])
 		newest := f.newestOf(files)
 		if newest == nil {
 			continue
@@ -127,7 +127,7 @@ func (f *floors) forPackage(name string, signed, now offers) *packageFloors {
 		pf.hasUnconfirmed = pf.hasUnconfirmed || f.isUnconfirmed(newest)
 		pf.offered[at] = newest
 		pf.anywhere.add(f.evaluation, newest)
-		if now[at] == nil {
+		if newOffers[at] == nil {
 			pf.vacated.add(f.evaluation, newest)
 		}
 	}
@@ -167,18 +167,18 @@ func (pf *packageFloors) floorAt(at place, p *listedFile) floor {
 	}
 	offered = pf.newer(offered, others.newestFor(pf.evaluation, at.architecture))
 
-	f := floor{inDoubt: pf.inDoubt[pf.name], last: pf.newer(offered, pf.last[at])}
+	result := floor{inDoubt: pf.inDoubt[pf.name], last: pf.newer(offered, pf.last[at])}
 	if offered != nil {
-		f.offered = level{version: offered.identity.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
+		result.offered = level{version: offered.identity.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
 	}
 	// Where the last signed index does not stand for the whole history, add the versions
 	// that have left the index.
 	if pf.needsPast(at, offered, p) {
 		past := pf.pastOf(at.architecture)
-		f.left = past.highest
-		f.unknown = past.unknown
+		result.left = past.highest
+		result.unknown = past.unknown
 	}
-	return f
+	return result
 }
 
 // needsPast reports whether p must also be compared with the versions that have left the
@@ -221,7 +221,7 @@ func (pf *packageFloors) mayBeNewlyChosen(at place, p *listedFile) bool {
 		if !shareClients(other.architecture, at.architecture) {
 			continue
 		}
-		if isHigher(last) && !slices.ContainsFunc(pf.now[other], isHigher) {
+		if isHigher(last) && !slices.ContainsFunc(pf.newOffers[other], isHigher) {
 			return true
 		}
 	}

@@ -98,8 +98,8 @@ func (p possibleStops) Stopped(suite, name string) error {
 
 // checkSurelyNotStopped returns an error if the decision about r might be stopped under the
 // policy newest. signed tells whether the log has signatures over the file.
-func checkSurelyNotStopped(newest *policy.Version, r translog.Release, signed bool) error {
-	for _, s := range newest.Stolen {
+func checkSurelyNotStopped(newestPolicy *policy.Version, r translog.Release, signed bool) error {
+	for _, s := range newestPolicy.Stolen {
 		// A key that r's own policy already declared stolen, since whichever log entry,
 		// cannot have counted in the decision.
 		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)
@@ -109,7 +109,7 @@ func checkSurelyNotStopped(newest *policy.Version, r translog.Release, signed bo
 	}
 	// Until a release is signed, the withdrawal of its Git tag or a newer rule about signed
 	// tags can stop it too.
-	if !signed && (r.Tag != "" || hasOtherTagRules(newest, r)) {
+	if !signed && (r.Tag != "" || hasOtherTagRules(newestPolicy, r)) {
 		return fmt.Errorf("its decision at log entry %d is not signed, and may be stopped", r.Decision.Index)
 	}
 	return nil
@@ -117,12 +117,12 @@ func checkSurelyNotStopped(newest *policy.Version, r translog.Release, signed bo
 
 // hasOtherTagRules reports whether the rules about signed Git tags in r's suite differ
 // between r's own policy and newest. It also returns true if either policy lacks the suite.
-func hasOtherTagRules(newest *policy.Version, r translog.Release) bool {
+func hasOtherTagRules(newestPolicy *policy.Version, r translog.Release) bool {
 	then, err := r.Policy.Suite(r.Suite)
 	if err != nil {
 		return true
 	}
-	now, err := newest.Suite(r.Suite)
+	now, err := newestPolicy.Suite(r.Suite)
 	if err != nil {
 		return true
 	}

@@ -65,7 +65,7 @@ func (pf *packageFloors) readPast(architecture string) past {
 
 	// Skip the candidates that an admin's withdrawal drops, lower the others as far as the
 	// admins have permitted, and keep the highest.
-	var p past
+	var result past
 	for _, file := range sortedKeys(versions) {
 		isLast := slices.Contains(last, file)
 		if pf.withdrawnByAdmins[file] && (dropsLast || !isLast) {
@@ -79,22 +79,22 @@ func (pf *packageFloors) readPast(architecture string) past {
 			version = pf.lowerByPermissions(version, file, architecture)
 		}
 		if version == "" {
-			p.unknown = append(p.unknown, file)
+			result.unknown = append(result.unknown, file)
 			continue
 		}
-		if p.highest.version == "" || pf.format.CompareVersions(version, p.highest.version) > 0 {
-			p.highest = level{version: version, withdrawn: version == versions[file] && pf.withdrawnByAnybody[file]}
+		if result.highest.version == "" || pf.format.CompareVersions(version, result.highest.version) > 0 {
+			result.highest = level{version: version, withdrawn: version == versions[file] && pf.withdrawnByAnybody[file]}
 		}
 	}
 	// A [partialHistory] cannot tell which decided files an exempt file has replaced, so
 	// add a placeholder for an unknown version.
 	if pf.isPartial && pf.hasUnconfirmed {
-		p.unknown = append(p.unknown, attest.Key{})
+		result.unknown = append(result.unknown, attest.Key{})
 	}
 	if !pf.isPartial && pf.publisherChoosesFiles() {
-		p.unknown = nil
+		result.unknown = nil
 	}
-	return p
+	return result
 }
 
 // findVersionsThatLeft returns the versions of the files in decided that have ever left the
@@ -123,7 +123,7 @@ func (pf *packageFloors) findPerhapsDisplaced(architecture string) map[attest.Ke
 		return nil
 	}
 	displaced := map[attest.Key]bool{}
-	for at, files := range pf.signed {
+	for at, files := range pf.signedOffers {
 		for _, p := range files {
 			if shareClients(at.architecture, architecture) && pf.log.DecidedVersion(p.key()) != "" {
 				displaced[p.key()] = true
@@ -161,9 +161,9 @@ func (pf *packageFloors) findLoweringExemptions(decided []translog.Package) []lo
 // lowerByExemptions returns the lowest of version, which left the index at the time left,
 // and the versions of the exemptions that end after that time. An empty version is unknown,
 // and counts as higher than any other version.
-func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exemptions []loweringExemption) string {
+func (pf *packageFloors) lowerByExemptions(version string, leftAt attest.Time, exemptions []loweringExemption) string {
 	for _, exemption := range exemptions {
-		if left >= exemption.until {
+		if leftAt >= exemption.until {
 			continue
 		}
 		if version == "" || pf.format.CompareVersions(exemption.version, version) < 0 {
@@ -183,8 +183,8 @@ func (pf *packageFloors) publisherChoosesFiles() bool {
 		return true
 	}
 	x, known := pf.log.NameExemption(pf.q.Suite, pf.name)
-	lasts := pf.q.At < x.Until
-	return known && (lasts || !x.RestsOnTheft())
+	isActive := pf.q.At < x.Until
+	return known && (isActive || !x.RestsOnTheft())
 }
 
 // sortedKeys returns the keys of versions in sorted order, so that refusals are

@@ -37,8 +37,8 @@ func (e *evaluation) readPermissions() map[string][]permission {
 }
 
 // matches reports whether p is listed exactly as the rollback's entry describes it.
-func (m permission) matches(p *listedFile) bool {
-	return m.entry == attest.RollbackEntry{
+func (perm permission) matches(p *listedFile) bool {
+	return perm.entry == attest.RollbackEntry{
 		SHA256:       p.sha256,
 		Name:         p.identity.name(),
 		Version:      p.identity.version(),
@@ -49,31 +49,31 @@ func (m permission) matches(p *listedFile) bool {
 
 // isActiveAt reports whether the rollback has not ended at the given time, and does not
 // rest on stolen keys.
-func (m permission) isActiveAt(at attest.Time) bool { return !m.Stolen && at < m.Until }
+func (perm permission) isActiveAt(at attest.Time) bool { return !perm.Stolen && at < perm.Until }
 
 // replaces reports whether the rollback names file among the higher versions that it
 // replaces.
-func (m permission) replaces(file attest.Key) bool {
-	return slices.ContainsFunc(m.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
+func (perm permission) replaces(file attest.Key) bool {
+	return slices.ContainsFunc(perm.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
 }
 
 // passes reports whether the rollback lets the index go back past file, which left the
 // index at the time left. It does if the file had already left when the rollback was
 // written, or if the rollback lists it under Replaces and it left before the rollback
 // ended.
-func (m permission) passes(file attest.Key, left attest.Time) bool {
-	return left <= m.At || left < m.Until && m.replaces(file)
+func (perm permission) passes(file attest.Key, leftAt attest.Time) bool {
+	return leftAt <= perm.At || leftAt < perm.Until && perm.replaces(file)
 }
 
 // mayGoBackTo reports whether an active rollback lets the new index list p below the floor.
 // The rollback must name p's entry and account for all higher versions, so that it cannot
 // be reused to undo a later release.
 func (pf *packageFloors) mayGoBackTo(p *listedFile) bool {
-	for _, m := range pf.permissions[pf.name] {
-		if !m.isActiveAt(pf.q.At) || !m.matches(p) {
+	for _, perm := range pf.permissions[pf.name] {
+		if !perm.isActiveAt(pf.q.At) || !perm.matches(p) {
 			continue
 		}
-		if pf.listsHigherEntriesOf(m) && pf.accountsForHigherOffers(m) && pf.accountsForHigherPast(m) {
+		if pf.listsHigherEntriesOf(perm) && pf.accountsForHigherOffers(perm) && pf.accountsForHigherPast(perm) {
 			return true
 		}
 	}
@@ -82,21 +82,21 @@ func (pf *packageFloors) mayGoBackTo(p *listedFile) bool {
 
 // isAbove reports whether version is higher than that of m's entry, and architecture
 // competes with the entry's on the same machines according to [shareClients].
-func (pf *packageFloors) isAbove(m permission, version, architecture string) bool {
-	return shareClients(architecture, m.entry.Architecture) && pf.format.CompareVersions(version, m.entry.Version) > 0
+func (pf *packageFloors) isAbove(perm permission, version, architecture string) bool {
+	return shareClients(architecture, perm.entry.Architecture) && pf.format.CompareVersions(version, perm.entry.Version) > 0
 }
 
 // listsHigherEntriesOf reports whether each component of the new index (such as apt's main
 // or contrib) that lists m's entry also lists the entries of the same rollback and package
 // that are above it according to [packageFloors.isAbove]. Otherwise an entry for all
 // architectures could take some machines further back than the admins intended.
-func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
+func (pf *packageFloors) listsHigherEntriesOf(perm permission) bool {
 	for _, higher := range pf.permissions[pf.name] {
-		if higher.Rollback != m.Rollback || !pf.isAbove(m, higher.entry.Version, higher.entry.Architecture) {
+		if higher.Rollback != perm.Rollback || !pf.isAbove(perm, higher.entry.Version, higher.entry.Architecture) {
 			continue
 		}
-		higherDirs := pf.now.directoriesOf(higher.matches)
-		for _, dir := range pf.now.directoriesOf(m.matches) {
+		higherDirs := pf.newOffers.directoriesOf(higher.matches)
+		for _, dir := range pf.newOffers.directoriesOf(perm.matches) {
 			if !isInSameComponent(dir, higher.entry.Architecture, higherDirs) {
 				return false
 			}
@@ -125,15 +125,15 @@ func isInSameComponent(dir, architecture string, fileDirs []string) bool {
 //     the new index has it unchanged in the same place.
 //
 // A release that came after the rollback meets neither condition.
-func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
-	for place, files := range pf.signed {
+func (pf *packageFloors) accountsForHigherOffers(perm permission) bool {
+	for place, files := range pf.signedOffers {
 		for _, p := range files {
-			if !pf.isAbove(m, p.identity.version(), place.architecture) || slices.Contains(m.Replaces, p.sha256) {
+			if !pf.isAbove(perm, p.identity.version(), place.architecture) || slices.Contains(perm.Replaces, p.sha256) {
 				continue
 			}
-			isEntry := slices.ContainsFunc(m.Entries, func(e attest.RollbackEntry) bool { return e.SHA256 == p.sha256 })
-			isKnown := isEntry || slices.Contains(m.Beside, p.sha256)
-			stays := slices.ContainsFunc(pf.now[place], func(q *listedFile) bool { return isUnchanged(q, p) })
+			isEntry := slices.ContainsFunc(perm.Entries, func(e attest.RollbackEntry) bool { return e.SHA256 == p.sha256 })
+			isKnown := isEntry || slices.Contains(perm.Beside, p.sha256)
+			stays := slices.ContainsFunc(pf.newOffers[place], func(q *listedFile) bool { return isUnchanged(q, p) })
 			if !isKnown || !stays {
 				return false
 			}
@@ -145,15 +145,15 @@ func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 // accountsForHigherPast reports whether m lets the index go back past each file that has
 // left the index and may be higher than m's entry; see [permission.passes]. Without this
 // check, a publisher could first remove a later release, and then go back.
-func (pf *packageFloors) accountsForHigherPast(m permission) bool {
-	architecture := m.entry.Architecture
+func (pf *packageFloors) accountsForHigherPast(perm permission) bool {
+	architecture := perm.entry.Architecture
 	for file, version := range pf.findVersionsThatLeft(architecture, pf.decidedFilesFor(architecture)) {
-		mayBeHigher := pf.isAbove(m, version, architecture)
+		mayBeHigher := pf.isAbove(perm, version, architecture)
 		// An unknown version may be higher, unless the file is the entry itself.
 		if version == "" {
-			mayBeHigher = file != attest.KeyOf(m.entry.SHA256)
+			mayBeHigher = file != attest.KeyOf(perm.entry.SHA256)
 		}
-		if mayBeHigher && !m.passes(file, pf.log.LeftAt(pf.q.Previous, file)) {
+		if mayBeHigher && !perm.passes(file, pf.log.LeftAt(pf.q.Previous, file)) {
 			return false
 		}
 	}
@@ -171,14 +171,14 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 	// Find the version to which each rollback takes these clients: the highest of its
 	// entries. The lowest of these targets then applies.
 	targets := map[*translog.Rollback]string{}
-	left := pf.log.LeftAt(pf.q.Previous, file)
-	for _, m := range pf.permissions[pf.name] {
-		servesClients := !pf.format.ManyArchitectures || m.entry.Architecture == architecture || m.entry.Architecture == archAll
-		if m.Stolen || !servesClients || !m.passes(file, left) {
+	leftAt := pf.log.LeftAt(pf.q.Previous, file)
+	for _, perm := range pf.permissions[pf.name] {
+		servesClients := !pf.format.ManyArchitectures || perm.entry.Architecture == architecture || perm.entry.Architecture == archAll
+		if perm.Stolen || !servesClients || !perm.passes(file, leftAt) {
 			continue
 		}
-		if target, known := targets[m.Rollback]; !known || pf.format.CompareVersions(m.entry.Version, target) > 0 {
-			targets[m.Rollback] = m.entry.Version
+		if target, known := targets[perm.Rollback]; !known || pf.format.CompareVersions(perm.entry.Version, target) > 0 {
+			targets[perm.Rollback] = perm.entry.Version
 		}
 	}
 	for _, target := range targets {
@@ -198,11 +198,11 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 // [evaluation.isForbiddenReturn] does not accept p merely because it is already listed.
 func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
 	effective := x
-	for _, m := range e.permissions[p.identity.name()] {
-		if m.entry.SHA256 != p.sha256 {
+	for _, perm := range e.permissions[p.identity.name()] {
+		if perm.entry.SHA256 != p.sha256 {
 			continue
 		}
-		if !m.Stolen {
+		if !perm.Stolen {
 			return exemption{}
 		}
 		effective = exemptionByThief

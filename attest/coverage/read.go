@@ -35,13 +35,13 @@ func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open fu
 // may skip opening a list that has the same digests as another list, so use it only if open
 // finds files by their digests.
 func (l *Listing) ReadNext(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
-	known := l.byText()
-	return read(ctx, rules.Format, known, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
+	cache := l.byText()
+	return read(ctx, rules.Format, cache, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
 		index, err := indexfile.Parse(f, content)
 		if err != nil {
 			return err
 		}
-		return index.ReadAgain(open, rules.MayMiss, known.lookup, each)
+		return index.ReadAgain(open, rules.MayMiss, cache.lookup, each)
 	})
 }
 
@@ -75,17 +75,17 @@ func ReadPacmanContext(ctx context.Context, database io.Reader) (*Listing, error
 // read builds a listing from the entries that parse passes to its callback. It reuses the
 // files in the cache known, and adds new files to it. known may be nil if parse does not
 // set the entries' Text.
-func read(ctx context.Context, format policy.IndexFormat, known byText, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
+func read(ctx context.Context, format policy.IndexFormat, cache byText, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
 	f, err := indexformat.Lookup(format)
 	if err != nil {
 		return nil, err
 	}
-	l := &Listing{format: f, files: make(map[attest.Digest]uint32, len(known)), architectures: map[string]struct{}{}}
+	l := &Listing{format: f, files: make(map[attest.Digest]uint32, len(cache)), architectures: map[string]struct{}{}}
 	err = parse(f, func(e repoindex.Entry) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if p := known[e.Text]; p != nil {
+		if p := cache[e.Text]; p != nil {
 			return l.add(e.List, p)
 		}
 		count := l.Len()
@@ -93,7 +93,7 @@ func read(ctx context.Context, format policy.IndexFormat, known byText, parse fu
 			return err
 		}
 		if l.Len() > count { // Cache a newly listed file, because further lists may have the same entry.
-			known.add(l.packages[count])
+			cache.add(l.packages[count])
 		}
 		return nil
 	})
@@ -106,26 +106,26 @@ type byText map[repoindex.TextID]*listedFile
 
 // byText returns a new cache with the files of l.
 func (l *Listing) byText() byText {
-	known := make(byText, len(l.packages))
+	cache := make(byText, len(l.packages))
 	for _, p := range l.packages {
-		known.add(p)
+		cache.add(p)
 	}
-	return known
+	return cache
 }
 
 // add caches p if the text of its entry is known. It skips an irregular entry (one that no
 // decision can vouch for, as with capitals in its name), because the listing may spell its
 // names differently than the text does.
-func (known byText) add(p *listedFile) {
+func (cache byText) add(p *listedFile) {
 	if p.text != (repoindex.TextID{}) && p.irregular == "" {
-		known[p.text] = p
+		cache[p.text] = p
 	}
 }
 
 // lookup returns the cached entry for text. Only its names, versions, architecture, path
 // and SHA-256 are set.
-func (known byText) lookup(text repoindex.TextID) (repoindex.Entry, bool) {
-	p := known[text]
+func (cache byText) lookup(text repoindex.TextID) (repoindex.Entry, bool) {
+	p := cache[text]
 	if p == nil {
 		return repoindex.Entry{}, false
 	}

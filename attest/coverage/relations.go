@@ -17,9 +17,9 @@ const OtherRelations = "its relations in the index differ from those in the pack
 // whether a rollback permits p. A file that a decision covers loses that coverage if its
 // relations fail the comparison. Call it only for an index whose policy compares relations.
 func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverStatus) coverStatus {
-	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
+	relationsChanged := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
 	if !s.isCovered() {
-		if s.kept && changed {
+		if s.kept && relationsChanged {
 			s.kept = false
 			s.why += ", and its relations differ from those in the last signed index"
 		}
@@ -32,8 +32,8 @@ func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverSta
 	case !voted.IsZero():
 		return coverStatus{why: OtherRelations, advice: "write its entry from the package, without overrides"}
 	case !excused:
-		return coverStatus{why: "its release has no vote on its relations, which the policy required", advice: howToVote(p), kept: s.kept && !changed}
-	case changed:
+		return coverStatus{why: "its release has no vote on its relations, which the policy required", advice: howToVote(p), kept: s.kept && !relationsChanged}
+	case relationsChanged:
 		return coverStatus{why: "its relations were not voted on, and differ from those in the last signed index", advice: "restore its entry, or " + howToVote(p)}
 	case earlier == nil && !r.isPermitted && (e.wasRemoved(p) || e.wasReplaced(p)):
 		// The file returns without a rollback. Accepting it would let a publisher change

@@ -79,19 +79,19 @@ func (e *evaluation) refusalOfExemptDowngrade(p, earlier *listedFile, r rank) st
 // for p's file, if p's entry has a different name. Otherwise it returns "". It ignores the
 // log's name for a package built from a Git tag.
 func (e *evaluation) findOtherName(p, earlier *listedFile) string {
-	name := p.identity.name()
+	knownName := p.identity.name()
 	decided, known := e.log.DecidedPackage(p.key())
 	// For a package built from a Git tag, the log has no architecture, and may only have
 	// guessed the name.
 	if known && decided.Architecture != "" {
-		name = decided.Name
+		knownName = decided.Name
 	} else if earlier != nil {
-		name = earlier.identity.name()
+		knownName = earlier.identity.name()
 	}
-	if name == p.identity.name() {
+	if knownName == p.identity.name() {
 		return ""
 	}
-	return name
+	return knownName
 }
 
 // findExposed returns a file without an active exemption that clients would choose if the

@@ -48,12 +48,12 @@ func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
 	}
 	floors := e.newFloors()
 	names := e.findNamesToCheck(now, floors.inDoubt)
-	signed := e.q.MayStay.offersOf(names)
+	signedOffers := e.q.MayStay.offersOf(names)
 	ranks := map[*listedFile]rank{}
-	for name, offered := range now.offersOf(names) {
-		e.rankPackage(offered, floors.forPackage(name, signed[name], offered), ranks)
+	for name, newOffers := range now.offersOf(names) {
+		e.rankPackage(newOffers, floors.forPackage(name, signedOffers[name], newOffers), ranks)
 		if e.q.RefuseFallbacks && e.format.ArchitectureFamily != nil {
-			floors.rankFallbacks(name, signed[name], offered, ranks)
+			floors.rankFallbacks(name, signedOffers[name], newOffers, ranks)
 		}
 	}
 	return ranks
@@ -78,16 +78,16 @@ func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map
 
 // rankPackage compares each file in offered, the offers of one package in the new index,
 // with the floor of each place that lists it. It stores the results in ranks.
-func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks map[*listedFile]rank) {
+func (e *evaluation) rankPackage(newOffers offers, floors *packageFloors, ranks map[*listedFile]rank) {
 	var chosen []*listedFile
-	for _, at := range offered.places() {
-		newest := e.newestOf(offered[at])
-		for _, p := range offered[at] {
+	for _, at := range newOffers.places() {
+		newest := e.newestOf(newOffers[at])
+		for _, p := range newOffers[at] {
 			floor := floors.floorAt(at, p)
 			r := ranks[p]
 			r.isPermitted = floors.mayGoBackTo(p)
-			if f, isBelow := e.findHigher(floor, p); isBelow {
-				r.lowerThan = f.version
+			if higher, isBelow := e.findHigher(floor, p); isBelow {
+				r.lowerThan = higher.version
 			}
 			r.noUpgrade = r.noUpgrade || !e.isUpgrade(floor, p)
 			// Only the newest file of a place must reach the floor, because clients do not

@@ -44,7 +44,7 @@ func BuildApproved(p ApprovedParts) (*ApprovedBundle, error) {
 }
 
 func buildApproved(p ApprovedParts) (*ApprovedBundle, error) {
-	rules, err := readPolicies(p.Policies)
+	keys, err := readPolicies(p.Policies)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func buildApproved(p ApprovedParts) (*ApprovedBundle, error) {
 		return nil, err
 	}
 	b := &ApprovedBundle{Certificate: p.Certificate.Binary(), MediaType: ApprovedMediaType, Policies: p.Policies, Signature: p.Signature}
-	if b.Decision, err = rules.newSigstore(p.Decision, d.Policy, d.Signer); err != nil {
+	if b.Decision, err = keys.newSigstore(p.Decision, d.Policy, d.Signer); err != nil {
 		return nil, fmt.Errorf("decision: %w", err)
 	}
 	return b, nil

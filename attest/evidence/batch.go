@@ -59,16 +59,16 @@ func (b *Batch) parseCertificate(raw []byte) (*openpgp.Certificate, error) {
 // already. [policyPath.extendChain] would then neither refuse them nor add any, so it can
 // be skipped.
 func hasInOrder(chain *policy.Chain, policies []*attest.Envelope) bool {
-	var before uint64
+	var previousSerial uint64
 	for _, e := range policies {
 		if e == nil || e.PayloadType != attest.PolicyType || e.Check() != nil {
 			return false
 		}
 		v, found := chain.ByDigest(e.Digest())
-		if !found || v.Serial <= before {
+		if !found || v.Serial <= previousSerial {
 			return false
 		}
-		before = v.Serial
+		previousSerial = v.Serial
 	}
 	return true
 }

@@ -95,7 +95,7 @@ type keyFinder struct {
 }
 
 func readPolicies(envelopes []*attest.Envelope) (*keyFinder, error) {
-	r := &keyFinder{byDigest: map[attest.Digest]*policy.Policy{}}
+	finder := &keyFinder{byDigest: map[attest.Digest]*policy.Policy{}}
 	for _, e := range envelopes {
 		if e == nil {
 			return nil, malformed("policy missing")
@@ -104,12 +104,12 @@ func readPolicies(envelopes []*attest.Envelope) (*keyFinder, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.byDigest[e.Digest()], r.last = &p, &p
+		finder.byDigest[e.Digest()], finder.last = &p, &p
 	}
-	if r.last == nil {
+	if finder.last == nil {
 		return nil, malformed("no policy")
 	}
-	return r, nil
+	return finder, nil
 }
 
 // releaseSigstore returns the Sigstore bundle of l, which must be a decision about a

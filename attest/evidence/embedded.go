@@ -70,13 +70,13 @@ func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifac
 	_, hasFile := r.set.Find(file)
 	// named is the value that was decided for this file, and other is the position of any
 	// decided value with the same bytes.
-	switch other := slices.IndexFunc(r.set, same); {
+	switch sameAt := slices.IndexFunc(r.set, same); {
 	case same(named):
 		return named, nil
-	case other >= 0 && file == "":
-		return r.set[other], nil
-	case other >= 0:
-		decidedFile, _ := attest.SplitDerived(r.set[other].Name)
+	case sameAt >= 0 && file == "":
+		return r.set[sameAt], nil
+	case sameAt >= 0:
+		decidedFile, _ := attest.SplitDerived(r.set[sameAt].Name)
 		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", outputname.Short(decidedFile), outputname.Short(file))
 	case hasValue:
 		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", outputname.Short(file), d)

@@ -36,14 +36,14 @@ func (e logEntry) describe(decided attest.Time) string {
 // clock gave the decision, and seen, at which the witnesses saw the decision. Without
 // witnesses it checks only the first. The second check is needed because a thief of a
 // signer's old key can backdate a decision, but cannot backdate the cosignatures.
-func (p *policyPath) checkInForce(decided, seen attest.Time) (string, error) {
-	if err := p.own.InForce(decided); err != nil {
+func (p *policyPath) checkInForce(decidedAt, seenAt attest.Time) (string, error) {
+	if err := p.own.InForce(decidedAt); err != nil {
 		return "", err
 	}
 	if p.witnesses.IsZero() {
 		return fmt.Sprintf("policy %d was in force at the time of the decision, according to the signer's clock; no witness confirms that time", p.own.Serial), nil
 	}
-	if err := p.own.InForce(seen); err != nil {
+	if err := p.own.InForce(seenAt); err != nil {
 		return "", fmt.Errorf("when the witnesses saw the decision: %w", err)
 	}
 	return fmt.Sprintf("policy %d was in force at the time of the decision, and when the witnesses saw the decision", p.own.Serial), nil

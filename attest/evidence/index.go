@@ -101,7 +101,7 @@ func BuildIndex(p IndexParts) (*IndexBundle, error) {
 }
 
 func buildIndex(p IndexParts) (*IndexBundle, error) {
-	rules, err := readPolicies(p.Policies)
+	keys, err := readPolicies(p.Policies)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func buildIndex(p IndexParts) (*IndexBundle, error) {
 	if p.SecondCertificate != nil {
 		b.Second = &IndexSigner{p.SecondCertificate.Binary(), slices.SortedFunc(slices.Values(p.SecondSignatures), compareIndexSignatures)}
 	}
-	if b.Decision, err = rules.newSigstore(p.Decision, d.Policy, d.Signer); err != nil {
+	if b.Decision, err = keys.newSigstore(p.Decision, d.Policy, d.Signer); err != nil {
 		return nil, fmt.Errorf("decision: %w", err)
 	}
 	return b, b.check()

@@ -156,11 +156,11 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 	if err != nil {
 		return nil, fmt.Errorf("reading %q: %w", name, err)
 	}
-	content, inside, err := r.format.Unwrap(content)
+	content, embeddedSignature, err := r.format.Unwrap(content)
 	if err != nil {
 		return nil, notVerified("file", err)
 	}
-	if inside != nil && !bytes.Equal(inside, r.cleartext) {
+	if embeddedSignature != nil && !bytes.Equal(embeddedSignature, r.cleartext) {
 		return nil, notVerified("file", fmt.Errorf("the signature in %q differs from the signature in the evidence", name))
 	}
 	decided := r.Decision.File

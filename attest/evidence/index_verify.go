@@ -164,24 +164,24 @@ func (v *indexVerifier) checkCertificates() (string, error) {
 	if v.bundle.Second != nil && !r.format.SeveralSigners {
 		return "", malformed("an index for %s is signed by one certificate", v.rules.Format)
 	}
-	named := v.suite.IndexCertificates(v.rules.Name)
+	permitted := v.suite.IndexCertificates(v.rules.Name)
 	var found []string
-	previous := -1
+	previousPosition := -1
 	for _, s := range v.bundle.signers() {
 		c, err := binaryCertificate(s.Certificate)
 		if err != nil {
 			return "", err
 		}
-		i := slices.IndexFunc(named, func(n policy.Certificate) bool { return n.Fingerprint == c.Fingerprint() })
+		i := slices.IndexFunc(permitted, func(n policy.Certificate) bool { return n.Fingerprint == c.Fingerprint() })
 		if i < 0 {
-			return "", fmt.Errorf("index %s of suite %s is signed by certificate %s, not by %s", v.rules.Name, v.suite.Name, joinFingerprints(named), c.Fingerprint())
+			return "", fmt.Errorf("index %s of suite %s is signed by certificate %s, not by %s", v.rules.Name, v.suite.Name, joinFingerprints(permitted), c.Fingerprint())
 		}
-		if i <= previous {
+		if i <= previousPosition {
 			return "", malformed("certificate %s is out of order or listed twice", c.Fingerprint())
 		}
-		previous, found = i, append(found, c.Fingerprint())
+		previousPosition, found = i, append(found, c.Fingerprint())
 		r.signers = append(r.signers, indexSigner{c, s.Signatures})
-		r.recordSharing(named[i])
+		r.recordSharing(permitted[i])
 	}
 	return strings.Join(found, " and ") + ", which the policy names for this index", nil
 }

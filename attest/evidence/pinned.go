@@ -25,7 +25,7 @@ type decidedCase interface {
 	// times that witnesses attest. It must count the key of a rebuilder or approver only if
 	// counts returns true for it, and rules has the same key under the same name. It must
 	// ignore the validity period of rules.
-	checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error
+	checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, keyCounts func(attest.VerifierKey) bool) error
 }
 
 // loggedDecision holds a decision, the number of its log entry, and the parties whose
@@ -65,17 +65,17 @@ func (p *policyPath) checkAgainstPinned(c decidedCase) ([]Step, error) {
 // otherwise [policyPath.stolenAt] ignores the number.
 func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 	logged := c.loggedDecision()
-	var found []policy.Stolen
-	counts := func(key attest.VerifierKey) bool {
+	var stolenKeys []policy.Stolen
+	keyCounts := func(key attest.VerifierKey) bool {
 		s, stolen := p.stolenAt(key, logged.entry)
 		if stolen {
-			found = append(found, s)
+			stolenKeys = append(stolenKeys, s)
 		}
 		return !stolen
 	}
 	refuse := func(why string) (string, error) {
 		return "", fmt.Errorf("%w: it is entry %d, and policy %d declares the key of %s stolen since entry %d; %s",
-			ErrStolen, logged.entry, p.pinned.Serial, found[0].Key.Name(), found[0].Since, why)
+			ErrStolen, logged.entry, p.pinned.Serial, stolenKeys[0].Key.Name(), stolenKeys[0].Since, why)
 	}
 	// The keys of the authors and of the log are indispensable.
 	for _, a := range logged.authors {
@@ -83,19 +83,19 @@ func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if !counts(key) {
+		if !keyCounts(key) {
 			return refuse("that is its " + a.role)
 		}
 	}
-	if !counts(p.own.Log.Key) {
+	if !keyCounts(p.own.Log.Key) {
 		return refuse("that is its log")
 	}
 	// Stolen keys of witnesses, rebuilders and approvers are tolerated if the remaining
 	// keys are enough.
 	witnesses := p.witnesses
-	witnesses.Keys = slices.DeleteFunc(slices.Clone(witnesses.Keys), func(w policy.Witness) bool { return !counts(w.Key) })
-	if err := c.checkUnder(&p.own.Policy, witnesses, counts); err != nil {
-		if len(found) == 0 {
+	witnesses.Keys = slices.DeleteFunc(slices.Clone(witnesses.Keys), func(w policy.Witness) bool { return !keyCounts(w.Key) })
+	if err := c.checkUnder(&p.own.Policy, witnesses, keyCounts); err != nil {
+		if len(stolenKeys) == 0 {
 			return "", err
 		}
 		return refuse("without it, " + err.Error())
@@ -116,8 +116,8 @@ func (p *policyPath) stolenAt(key attest.VerifierKey, entry int64) (policy.Stole
 // with keys that the pinned policy has retired. The decision must either satisfy the pinned
 // policy too, or have a [Proof].
 func (p *policyPath) checkEndedPolicy(c decidedCase) (string, error) {
-	if why := p.checkSatisfiesPinned(c); why != nil {
-		return p.checkProof(c.loggedDecision(), why)
+	if pinnedErr := p.checkSatisfiesPinned(c); pinnedErr != nil {
+		return p.checkProof(c.loggedDecision(), pinnedErr)
 	}
 	return fmt.Sprintf("the decision under policy %d satisfies the keys and rules of the pinned policy %d too", p.own.Serial, p.pinned.Serial), nil
 }

@@ -20,22 +20,22 @@ func (v *approvedVerifier) loggedDecision() loggedDecision {
 // approver is ignored if counts returns false for their key, as it does for a stolen key.
 // If there are witnesses, they must have seen the decision while its own policy and its
 // approval were valid.
-func (v *approvedVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
+func (v *approvedVerifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, keyCounts func(attest.VerifierKey) bool) error {
 	a := v.report.Approval
-	eligible, err := rules.Eligible(a.Suite, a.Kind)
+	eligible, err := givenPolicy.Eligible(a.Suite, a.Kind)
 	if err != nil {
 		return err
 	}
 	counted := 0
 	for _, key := range v.approvers {
-		if counts(key) && slices.ContainsFunc(eligible.Keys, func(k attest.VerifierKey) bool { return sameKey(k, key) }) {
+		if keyCounts(key) && slices.ContainsFunc(eligible.Keys, func(k attest.VerifierKey) bool { return sameKey(k, key) }) {
 			counted++
 		}
 	}
 	if counted < eligible.Threshold {
 		return fmt.Errorf("too few approvers are left: %d of the %d needed", counted, eligible.Threshold)
 	}
-	suite, err := rules.Suite(a.Suite)
+	suite, err := givenPolicy.Suite(a.Suite)
 	if err != nil {
 		return err
 	}

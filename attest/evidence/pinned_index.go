@@ -24,9 +24,9 @@ func (v *indexVerifier) loggedDecision() loggedDecision {
 // decision while v.own was in force.
 //
 // It checks no rebuilder keys, because the evidence of an index has no votes.
-func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
+func (v *indexVerifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
 	r := v.report
-	suite, index, err := rules.AdmitIndex(r.Request.Publisher, r.Request.Suite, r.Request.Index)
+	suite, index, err := givenPolicy.AdmitIndex(r.Request.Publisher, r.Request.Suite, r.Request.Index)
 	if err != nil {
 		return err
 	}
@@ -36,9 +36,9 @@ func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnes
 	if err := r.format.CheckDates(indexformat.DatesOf(r.Decision), index, r.Decision.Decided); err != nil {
 		return err
 	}
-	named := suite.IndexCertificates(index.Name)
+	permitted := suite.IndexCertificates(index.Name)
 	for _, fingerprint := range r.Fingerprints() {
-		if !slices.ContainsFunc(named, func(c policy.Certificate) bool { return c.Fingerprint == fingerprint }) {
+		if !slices.ContainsFunc(permitted, func(c policy.Certificate) bool { return c.Fingerprint == fingerprint }) {
 			return fmt.Errorf("certificate %s no longer signs index %s", fingerprint, index.Name)
 		}
 	}

@@ -23,8 +23,8 @@ func (v *verifier) loggedDecision() loggedDecision {
 // permit the artifacts, the keys that sign Git tags and the certificates. The votes must
 // still agree on the decided files if only the keys for which counts returns true are
 // counted. That excludes stolen keys, for example.
-func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
-	suite, err := rules.Suite(v.suite.Name)
+func (v *verifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, keyCounts func(attest.VerifierKey) bool) error {
+	suite, err := givenPolicy.Suite(v.suite.Name)
 	if err != nil {
 		return err
 	}
@@ -44,11 +44,11 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 	// Evaluate the votes again under rules, without the votes whose keys have changed or do
 	// not count.
 	c := v.policyCase
-	c.Policy = v.backdated(rules, *suite)
+	c.Policy = v.backdated(givenPolicy, *suite)
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
-		key, err := v.own.RebuilderKey(vote.Rebuilder)
-		keyInRules, rulesErr := rules.RebuilderKey(vote.Rebuilder)
-		return err != nil || rulesErr != nil || !sameKey(key, keyInRules) || !counts(key)
+		ownKey, err := v.own.RebuilderKey(vote.Rebuilder)
+		givenKey, givenErr := givenPolicy.RebuilderKey(vote.Rebuilder)
+		return err != nil || givenErr != nil || !sameKey(ownKey, givenKey) || !keyCounts(ownKey)
 	})
 	if err := checkAgreed(policy.Evaluate(c, v.decided.Decided), v.decided.Set); err != nil {
 		return err
@@ -74,11 +74,11 @@ func (v *verifier) operators() []string {
 	}
 	c := v.policyCase
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
-		key, err := v.own.RebuilderKey(vote.Rebuilder)
+		ownKey, err := v.own.RebuilderKey(vote.Rebuilder)
 		if err != nil {
 			return true
 		}
-		_, stolen := v.stolenAt(key, v.decided.index)
+		_, stolen := v.stolenAt(ownKey, v.decided.index)
 		return stolen
 	})
 	stillAgree := policy.Evaluate(c, v.decided.Decided).Agree
@@ -103,15 +103,15 @@ func checkAgreed(v policy.Verdict, set attest.Digest) error {
 // suite as its only suite, but with the digest, serial, time limits and retries of the
 // release's own policy. Its settle time, the wait for further votes, is zero, because the
 // release has already waited for the rebuilders that were invited then.
-func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
-	p := &policy.Version{Policy: *rules, Digest: v.own.Digest}
+func (v *verifier) backdated(givenPolicy *policy.Policy, suite policy.Suite) *policy.Version {
+	p := &policy.Version{Policy: *givenPolicy, Digest: v.own.Digest}
 	p.Serial = v.own.Serial
 	p.Issued = v.own.Issued
 	p.Expires = v.own.Expires
 	suite.Deadline = v.suite.Deadline
 	suite.Retries = v.suite.Retries
 	suite.Settle = 0
-	p.Suites, p.Rebuilders = []policy.Suite{suite}, slices.Clone(rules.Rebuilders)
+	p.Suites, p.Rebuilders = []policy.Suite{suite}, slices.Clone(givenPolicy.Rebuilders)
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]
 		if own, err := v.own.Rebuilder(r.Key.Name()); err == nil {

@@ -103,17 +103,17 @@ func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} 
 // checkProof uses the evidence's [Proof] to verify that the decision was logged before its
 // policy ended, and returns a description of what it verified. why is the reason that the
 // decision does not satisfy the pinned policy, and is reported if there is no proof.
-func (p *policyPath) checkProof(logged loggedDecision, why error) (string, error) {
+func (p *policyPath) checkProof(logged loggedDecision, pinnedErr error) (string, error) {
 	if p.proof == nil {
-		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
+		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, pinnedErr)
 	}
 	for _, in := range p.proof.Inclusions {
-		decision, end, err := in.parse()
+		decisionProof, endProof, err := in.parse()
 		if err != nil {
 			return "", err
 		}
-		if cosignatures, trusted := p.isTrustedCheckpoint(end.Checkpoint); trusted {
-			detail, err := p.checkLoggedBeforeEnd(logged, decision, end)
+		if cosignatures, trusted := p.isTrustedCheckpoint(endProof.Checkpoint); trusted {
+			detail, err := p.checkLoggedBeforeEnd(logged, decisionProof, endProof)
 			return detail + describeCosigners(cosignatures), err
 		}
 	}
@@ -133,15 +133,15 @@ func (p *policyPath) isTrustedCheckpoint(checkpoint []byte) ([]translog.Cosignat
 
 // checkLoggedBeforeEnd verifies the inclusion proofs decision and end, and checks that the
 // decision's entry precedes the entry that ended its policy.
-func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decision, end translog.Proof) (string, error) {
+func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decisionProof, endProof translog.Proof) (string, error) {
 	leaf, err := logged.decision.Leaf()
 	if err != nil {
 		return "", err
 	}
-	if decision.Index != logged.entry {
-		return "", fmt.Errorf("the proof is about entry %d, the decision is entry %d", decision.Index, logged.entry)
+	if decisionProof.Index != logged.entry {
+		return "", fmt.Errorf("the proof is about entry %d, the decision is entry %d", decisionProof.Index, logged.entry)
 	}
-	checkpoint, err := decision.Verify(leaf, p.pinned.Log.Key)
+	checkpoint, err := decisionProof.Verify(leaf, p.pinned.Log.Key)
 	if err != nil {
 		return "", fmt.Errorf("decision: %w", err)
 	}
@@ -152,14 +152,14 @@ func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decision, end t
 	if leaf, err = p.recordLeaf(next); err != nil {
 		return "", err
 	}
-	if _, err := end.Verify(leaf, p.pinned.Log.Key); err != nil {
+	if _, err := endProof.Verify(leaf, p.pinned.Log.Key); err != nil {
 		return "", fmt.Errorf("record of policy %d: %w", next.Serial, err)
 	}
-	if decision.Index >= end.Index {
-		return "", fmt.Errorf("%w: the decision is entry %d, and policy %d replaced policy %d at entry %d", ErrEnded, decision.Index, next.Serial, p.own.Serial, end.Index)
+	if decisionProof.Index >= endProof.Index {
+		return "", fmt.Errorf("%w: the decision is entry %d, and policy %d replaced policy %d at entry %d", ErrEnded, decisionProof.Index, next.Serial, p.own.Serial, endProof.Index)
 	}
 	return fmt.Sprintf("the decision is entry %d, before policy %d replaced policy %d at entry %d of %s, in a tree of %d",
-		decision.Index, next.Serial, p.own.Serial, end.Index, checkpoint.Origin, checkpoint.Size), nil
+		decisionProof.Index, next.Serial, p.own.Serial, endProof.Index, checkpoint.Origin, checkpoint.Size), nil
 }
 
 // recordLeaf returns the log leaf of the proof's record, which must record the policy next.

@@ -220,16 +220,16 @@ func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
 // confirmed if any of the files is a package.
 func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	artifacts = artifacts.Files()
-	anonymous := slices.IndexFunc(artifacts, func(a attest.Artifact) bool { return !describesItself(a) })
+	firstNonPackage := slices.IndexFunc(artifacts, func(a attest.Artifact) bool { return !describesItself(a) })
 	switch {
-	case anonymous < 0, backend == "debian", backend == "golang":
+	case firstNonPackage < 0, backend == "debian", backend == "golang":
 		return ""
 	case backend != attest.GitBackend:
-		return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", artifacts[anonymous].Name)
+		return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", artifacts[firstNonPackage].Name)
 	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}
-	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", outputname.Short(artifacts[anonymous].Name))
+	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", outputname.Short(artifacts[firstNonPackage].Name))
 }
 
 // describesItself reports whether a is a kind of package that contains its own name and

@@ -274,7 +274,7 @@ var ed25519Prefix = []byte{0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70,
 // TrustedRoot returns a Sigstore trusted root, the file that makes cosign trust logKey from
 // the time since. Distribute it separately from the bundles, because a file that came with
 // the evidence cannot vouch for the evidence.
-func TrustedRoot(logKey attest.VerifierKey, since attest.Time) ([]byte, error) {
+func TrustedRoot(logKey attest.VerifierKey, validFrom attest.Time) ([]byte, error) {
 	id, err := translog.LogID(logKey)
 	if err != nil {
 		return nil, fmt.Errorf("making trusted root: %w", err)
@@ -287,6 +287,6 @@ func TrustedRoot(logKey attest.VerifierKey, since attest.Time) ([]byte, error) {
 		BaseURL:       "https://" + logKey.Name(),
 		HashAlgorithm: hashAlgorithm,
 		LogID:         sigstoreLogID{id[:]},
-		PublicKey:     trustedRootKey{logKeyDetails, append(bytes.Clone(ed25519Prefix), public...), trustedRootTime{since}},
+		PublicKey:     trustedRootKey{logKeyDetails, append(bytes.Clone(ed25519Prefix), public...), trustedRootTime{validFrom}},
 	}}})
 }

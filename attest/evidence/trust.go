@@ -124,12 +124,12 @@ func (t Trust) Pinned() (*policy.Version, policy.Witnesses, error) {
 // [MaxHistory] policies. It takes the policies from t.History and from known. known may be
 // in any order and need not be trusted, because only predecessors of the pinned policy are
 // kept.
-func (t Trust) WithHistory(known []*attest.Envelope) (Trust, error) {
+func (t Trust) WithHistory(candidates []*attest.Envelope) (Trust, error) {
 	chain, err := t.pin()
 	if err != nil {
 		return Trust{}, err
 	}
-	extendBackward(chain, slices.Concat(t.History, known))
+	extendBackward(chain, slices.Concat(t.History, candidates))
 	versions := chain.Since(0)
 	t.History = nil
 	// The last version is the pinned policy. Keep up to MaxHistory versions before it.
@@ -159,12 +159,12 @@ func (t Trust) Chain() (*policy.Chain, error) {
 
 // extendBackward extends a chain backwards for as long as known contains the predecessor of the chain's
 // oldest policy. It ignores all other envelopes in known.
-func extendBackward(chain *policy.Chain, known []*attest.Envelope) {
+func extendBackward(chain *policy.Chain, candidates []*attest.Envelope) {
 	if chain.Oldest().Previous.IsZero() {
 		return
 	}
-	byDigest := make(map[attest.Digest][]*attest.Envelope, len(known))
-	for _, e := range known {
+	byDigest := make(map[attest.Digest][]*attest.Envelope, len(candidates))
+	for _, e := range candidates {
 		if e != nil {
 			d := e.Digest()
 			byDigest[d] = append(byDigest[d], e)
