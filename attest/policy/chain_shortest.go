@@ -22,23 +22,23 @@ import (
 func (c *Chain) To(target attest.Digest, required ...attest.Digest) []*attest.Envelope {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	last := slices.IndexFunc(c.versions, func(v *Version) bool { return v.Digest == target })
-	if last < 0 {
+	targetIndex := slices.IndexFunc(c.versions, func(v *Version) bool { return v.Digest == target })
+	if targetIndex < 0 {
 		return nil
 	}
-	predecessor := make([]int, last+1) // for each policy, the previous policy on the shortest path to it
-	first := 0                         // where the result starts: the newest policy so far that no path leads to
+	predecessor := make([]int, targetIndex+1) // for each policy, the previous policy on the shortest path to it
+	startIndex := 0                           // where the result starts: the newest policy so far that no path leads to
 	// runs holds the possible predecessors of the next policy. It starts at the newest
 	// policy that cannot be omitted.
 	runs := []adminRun{c.newAdminRun(0, 0)}
 	isRequired := func(v *Version) bool { return slices.Contains(required, v.Digest) }
-	oldestRequired := slices.IndexFunc(c.versions[:last+1], isRequired)
-	keepAllFromRequired := oldestRequired >= 0 && last-oldestRequired <= maxUnbroken
+	oldestRequired := slices.IndexFunc(c.versions[:targetIndex+1], isRequired)
+	keepAllFromRequired := oldestRequired >= 0 && targetIndex-oldestRequired <= maxUnbroken
 	// Compute the shortest path to each policy in turn.
-	for i := 1; i <= last; i++ {
+	for i := 1; i <= targetIndex; i++ {
 		from, found := c.bestPredecessor(runs, c.versions[i])
 		if !found {
-			first = i
+			startIndex = i
 		}
 		predecessor[i] = from.best
 		newRun := c.newAdminRun(i, from.steps+1)
@@ -56,8 +56,8 @@ func (c *Chain) To(target attest.Digest, required ...attest.Digest) []*attest.En
 		}
 	}
 	// Follow the shortest path backward from target.
-	chain := []*attest.Envelope{c.versions[last].Envelope}
-	for i := last; i > first; i = predecessor[i] {
+	chain := []*attest.Envelope{c.versions[targetIndex].Envelope}
+	for i := targetIndex; i > startIndex; i = predecessor[i] {
 		chain = append(chain, c.versions[predecessor[i]].Envelope)
 	}
 	slices.Reverse(chain)

@@ -47,10 +47,10 @@ type operator struct {
 	hasValidKey  bool // one of its rebuilders has a key that is still valid
 	unanswered   bool // a rebuilder with a valid key has not answered
 	retriesBuild bool // a rebuilder with a valid key announced a retry before the deadline
-	// ended is the most recoverable failure among its rebuilders, that is, the failure
+	// failure is the most recoverable failure among its rebuilders, that is, the failure
 	// after which another build is most likely to succeed.
-	ended ending
-	last  *Vote // the last report with that ending
+	failure    failureKind
+	lastReport *Vote // the last report of that kind of failure
 	// late summarizes its statements that arrived after voting closed.
 	late  lateResult
 	class class
@@ -85,12 +85,12 @@ type rebuilderTally struct {
 	operator int  // an index into tally.operators
 	lapsed   bool // its key has expired, or became valid too late for this release
 	voted    bool
-	// ended is the least recoverable failure among its reports.
-	ended   ending
-	last    *Vote // its last report with that ending
-	noRetry bool  // one of its reports rules out a retry before the deadline
-	late    lateResult
-	listed  int // how many of its statements the verdict lists
+	// failure is the least recoverable failure among its reports.
+	failure    failureKind
+	lastReport *Vote // its last report of that kind of failure
+	noRetry    bool  // one of its reports rules out a retry before the deadline
+	late       lateResult
+	listed     int // how many of its statements the verdict lists
 }
 
 // accepted is a statement accepted by rule 1.
@@ -161,16 +161,16 @@ func (t *tally) count() {
 // addRebuilder merges one rebuilder's reports into its operator. The most recoverable
 // failure takes precedence.
 func (o *operator) addRebuilder(rt *rebuilderTally) {
-	moreRecoverable := rt.ended > o.ended
-	sameButLater := rt.last != nil && rt.ended == o.ended && rt.last.after(o.last)
+	moreRecoverable := rt.failure > o.failure
+	sameButLater := rt.lastReport != nil && rt.failure == o.failure && rt.lastReport.after(o.lastReport)
 	if moreRecoverable || sameButLater {
-		o.ended = rt.ended
-		o.last = rt.last
+		o.failure = rt.failure
+		o.lastReport = rt.lastReport
 	}
 	if rt.lapsed || rt.voted {
 		return
 	}
-	if rt.ended == noFailure {
+	if rt.failure == noFailure {
 		o.unanswered = true
 	} else if !rt.noRetry {
 		o.retriesBuild = true
@@ -234,14 +234,14 @@ func (t *tally) addStatement(v *Vote) {
 // addReport records a rebuilder's failure report. The least recoverable failure takes
 // precedence, and among equal failures the latest report.
 func (t *tally) addReport(rt *rebuilderTally, v *Vote) {
-	ended := endingOf(v.Outcome)
-	if rt.last == nil || ended < rt.ended || ended == rt.ended && v.after(rt.last) {
-		rt.ended = ended
-		rt.last = v
+	failure := failureKindOf(v.Outcome)
+	if rt.lastReport == nil || failure < rt.failure || failure == rt.failure && v.after(rt.lastReport) {
+		rt.failure = failure
+		rt.lastReport = v
 	}
 	// A source that fails to build would fail again, so a retry cannot help. Again is the
 	// time of the retry that the report announces.
-	if ended == endedFailed || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline {
+	if failure == failureBuild || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline {
 		rt.noRetry = true
 	}
 }
@@ -269,7 +269,7 @@ func (t *tally) chooseCandidate() {
 	leaders := 0
 	for i := range t.operators {
 		o := &t.operators[i]
-		if !o.mayAgree() {
+		if !o.supportsItsSet() {
 			continue
 		}
 		if countSupporters(t.operators[:i], o.set) > 0 {
@@ -311,15 +311,15 @@ func (t *tally) fitsClaim(set attest.Digest) bool {
 	return len(c.Claim.Contradicted(list)) == 0 && len(t.suite.unclaimed(c.Claim, list)) == 0
 }
 
-// mayAgree reports whether the operator's vote can count towards the threshold.
-func (o *operator) mayAgree() bool { return o.hasValidVote && !o.equivocated }
+// supportsItsSet reports whether the operator's vote can count towards the threshold.
+func (o *operator) supportsItsSet() bool { return o.hasValidVote && !o.equivocated }
 
 // countSupporters returns how many of operators have a valid vote for set and have not
 // equivocated.
 func countSupporters(operators []operator, set attest.Digest) int {
 	n := 0
 	for i := range operators {
-		if operators[i].mayAgree() && operators[i].set == set {
+		if operators[i].supportsItsSet() && operators[i].set == set {
 			n++
 		}
 	}
@@ -338,9 +338,9 @@ func (t *tally) classify(o *operator) {
 		o.class = classAgree
 	case !o.hasValidKey:
 		o.class = classLapsed
-	case o.unanswered || o.ended == noFailure:
+	case o.unanswered || o.failure == noFailure:
 		o.class = classWaiting
-	case o.ended == endedErrored:
+	case o.failure == failureInfra:
 		o.class = classErrored
 	default:
 		o.class = classFailed
@@ -351,7 +351,7 @@ func (t *tally) classify(o *operator) {
 	case o.class == classDiffer, o.class == classEquivocated:
 		t.dissent++
 	// Another attempt may succeed with a new key, or after a timeout or a machine fault.
-	case o.class == classLapsed, o.class != classAgree && o.ended > endedFailed:
+	case o.class == classLapsed, o.class != classAgree && o.failure > failureBuild:
 		t.recoverable++
 		if t.willRetry(o) {
 			t.retrying++

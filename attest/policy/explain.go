@@ -66,9 +66,9 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 	code.Kind = kind
 	code.Unclaimed = kind == ReasonSuiteRefuses
 	parts := []string{head}
-	// add appends a clause about names, if there are any, with the singular or plural verb
+	// addClause appends a clause about names, if there are any, with the singular or plural verb
 	// phrase.
-	add := func(names []string, one, many string) {
+	addClause := func(names []string, one, many string) {
 		switch len(names) {
 		case 0:
 		case 1:
@@ -83,22 +83,22 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 		for _, how := range slices.Sorted(maps.Keys(dissenters)) {
 			// Only a group can differ "from one another", so the singular drops that
 			// phrase.
-			add(dissenters[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
+			addClause(dissenters[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
 		}
-		add(v.Equivocated, "voted for two sets", "voted for two sets")
+		addClause(v.Equivocated, "voted for two sets", "voted for two sets")
 		recanted := t.operatorNames(func(o *operator) bool { return o.voted && o.class != classEquivocated && o.late == lateEquivocates })
-		add(recanted, "voted for another set afterwards", "voted for other sets afterwards")
-		add(t.lateOperators(lateAgrees), "agrees, too late to count", "agree, too late to count")
+		addClause(recanted, "voted for another set afterwards", "voted for other sets afterwards")
+		addClause(t.lateOperators(lateAgrees), "agrees, too late to count", "agree, too late to count")
 		if t.unitedAgainstClaim() > 0 {
-			add(t.lateOperators(lateDiffers), "built the same files, too late to count", "built the same files, too late to count")
+			addClause(t.lateOperators(lateDiffers), "built the same files, too late to count", "built the same files, too late to count")
 		} else {
-			add(t.lateOperators(lateDiffers), "differs, too late to count", "differ, too late to count")
+			addClause(t.lateOperators(lateDiffers), "differs, too late to count", "differ, too late to count")
 		}
-		add(t.lateOperators(lateEquivocates), "voted for two sets, too late to count", "voted for two sets, too late to count")
-		add(t.lateOperators(lateFailure), "reported a failure, too late to count", "reported failures, too late to count")
+		addClause(t.lateOperators(lateEquivocates), "voted for two sets, too late to count", "voted for two sets, too late to count")
+		addClause(t.lateOperators(lateFailure), "reported a failure, too late to count", "reported failures, too late to count")
 	}
 	parts = append(parts, failures...)
-	add(v.Lapsed, "has no valid key", "have no valid keys")
+	addClause(v.Lapsed, "has no valid key", "have no valid keys")
 	if end := t.describeWait(v); end != "" {
 		parts = append(parts, end)
 	}
@@ -199,7 +199,7 @@ func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 // claimHeadline returns the headline for votes that do not fit the claim. builders is the
 // number of operators that built the same set.
 func (t *tally) claimHeadline(v *Verdict, builders int) (string, ReasonKind) {
-	contradicts := func(o operator) bool { return o.mayAgree() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
+	contradicts := func(o operator) bool { return o.supportsItsSet() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
 	if !slices.ContainsFunc(t.operators, contradicts) {
 		return fmt.Sprintf("suite %q signs only confirmed builds, so every built file must be claimed", t.suite.Name), ReasonSuiteRefuses
 	}
@@ -329,7 +329,7 @@ func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonC
 		if o.class != classFailed && o.class != classErrored || o.late > lateFailure {
 			continue
 		}
-		reason, code := t.describeFailure(o.last, detailed)
+		reason, code := t.describeFailure(o.lastReport, detailed)
 		if operatorsByReason[reason] == nil {
 			codes[reason] = code
 		}
@@ -433,7 +433,7 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 // already reported a failure in time.
 func (t *tally) lateOperators(result lateResult) []string {
 	return t.operatorNames(func(o *operator) bool {
-		return o.late == result && !o.voted && (result != lateFailure || o.ended == noFailure)
+		return o.late == result && !o.voted && (result != lateFailure || o.failure == noFailure)
 	})
 }
 

@@ -6,32 +6,32 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ending classifies how a build failed. A higher value is more recoverable: building again
-// may succeed after any failure except endedFailed.
+// failureKind classifies how a build failed. A higher value is more recoverable: building again
+// may succeed after any failure except failureBuild.
 //
 // Among the failures that one rebuilder reports in time, the least recoverable counts,
 // because a build that got past a machine fault reveals more about the source. Among an
 // operator's rebuilders the most recoverable counts, because any one of them can still cast
 // the operator's vote.
-type ending int
+type failureKind int
 
 const (
-	noFailure ending = iota
+	noFailure failureKind = iota
 	// The source does not build.
-	endedFailed
-	endedTimedOut
+	failureBuild
+	failureTimeout
 	// The machine or a download failed.
-	endedErrored
+	failureInfra
 )
 
-func endingOf(o attest.Outcome) ending {
+func failureKindOf(o attest.Outcome) failureKind {
 	switch o {
 	case attest.InfraError, attest.FetchFailed:
-		return endedErrored
+		return failureInfra
 	case attest.TimedOut:
-		return endedTimedOut
+		return failureTimeout
 	case attest.BuildFailed:
-		return endedFailed
+		return failureBuild
 	case attest.Built:
 	}
 	return noFailure
@@ -101,15 +101,15 @@ func (t *tally) addLateStatement(v *Vote, reference attest.Digest) {
 	if t.reasonToIgnore(v, i) != "" {
 		return
 	}
-	s := &t.rebuilders[i]
-	o := &t.operators[s.operator]
+	rt := &t.rebuilders[i]
+	o := &t.operators[rt.operator]
 	if o.set.IsZero() {
 		o.set = v.Set // the count is over, so this cannot change the outcome
 	}
 	result := lateFailure
 	switch {
 	case v.Outcome != attest.Built:
-		s.ended = max(s.ended, endingOf(v.Outcome))
+		rt.failure = max(rt.failure, failureKindOf(v.Outcome))
 	case v.Set != o.set:
 		result = lateEquivocates
 	case v.Set == reference:
@@ -117,6 +117,6 @@ func (t *tally) addLateStatement(v *Vote, reference attest.Digest) {
 	default:
 		result = lateDiffers
 	}
-	s.late = max(s.late, result)
+	rt.late = max(rt.late, result)
 	o.late = max(o.late, result)
 }

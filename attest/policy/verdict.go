@@ -36,26 +36,26 @@ func (v *Verdict) lists() [numClasses]*[]string {
 	}
 }
 
-// view returns the publicly shown result of rebuilder s, taking late statements into
+// view returns the publicly shown result of rebuilder rt, taking late statements into
 // account.
-func (t *tally) view(s *rebuilderTally) View {
-	o := &t.operators[s.operator]
+func (t *tally) view(rt *rebuilderTally) View {
+	o := &t.operators[rt.operator]
 	switch {
 	case o.class == classEquivocated, o.late == lateEquivocates:
 		return ViewEquivocated
-	case s.voted && o.class == classDiffer:
+	case rt.voted && o.class == classDiffer:
 		return ViewDiffers
 	// The key has lapsed (it is not valid for this release), so only a differing vote is
 	// shown.
-	case s.lapsed:
+	case rt.lapsed:
 		return ViewPending
-	case !s.voted && s.late == lateDiffers:
+	case !rt.voted && rt.late == lateDiffers:
 		return ViewDiffers
-	case s.voted, s.late == lateAgrees:
+	case rt.voted, rt.late == lateAgrees:
 		return ViewAgrees
-	case s.ended == endedErrored:
+	case rt.failure == failureInfra:
 		return ViewInfraError
-	case s.ended != noFailure:
+	case rt.failure != noFailure:
 		return ViewBuildFailed
 	}
 	return ViewPending
@@ -84,14 +84,14 @@ func (t *tally) listAccepted() []attest.Digest {
 	})
 	out := make([]attest.Digest, 0, len(t.accepted))
 	for _, a := range slices.Compact(t.accepted) {
-		s := &t.rebuilders[a.rebuilder]
+		rt := &t.rebuilders[a.rebuilder]
 		switch {
-		case s.lapsed && a.set == t.candidate:
+		case rt.lapsed && a.set == t.candidate:
 			t.ignore(a.statement, reasonLapsed)
-		case s.listed == MaxListed:
+		case rt.listed == MaxListed:
 			t.ignore(a.statement, "its rebuilder has too many statements listed already")
 		default:
-			s.listed++
+			rt.listed++
 			out = append(out, a.statement)
 		}
 	}

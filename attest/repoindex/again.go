@@ -23,14 +23,14 @@ type Recall func(TextID) (Entry, bool)
 // does not parse a paragraph that recall finds. If a list's files have the same digests as
 // those of the preceding list, ReadAgain may pass that list's entries again without opening
 // the files. It still checks the limits, and the digests of the files that it opens.
-func (r *Release) ReadAgain(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, recall Recall, each func(Entry) error) error {
+func (r *Release) ReadAgain(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, recall Recall, visit func(Entry) error) error {
 	reader := &cachingReader{lists: r.Lists, open: open, recall: recall}
-	return r.readLists(mayMiss, each, reader.readList)
+	return r.readLists(mayMiss, visit, reader.readList)
 }
 
-// readPackages calls each for every entry of the uncompressed list r, using cached entries
+// readPackages calls visit for every entry of the uncompressed list r, using cached entries
 // where it can.
-func (recall Recall) readPackages(r io.Reader, each func(e Entry, line int) error) error {
+func (recall Recall) readPackages(r io.Reader, visit func(e Entry, line int) error) error {
 	s := newScanner(r, maxParagraph)
 	for {
 		e, line, err := recall.nextEntry(s)
@@ -40,7 +40,7 @@ func (recall Recall) readPackages(r io.Reader, each func(e Entry, line int) erro
 		if line == 0 {
 			return nil
 		}
-		if err := each(e, line); err != nil {
+		if err := visit(e, line); err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,7 @@ func listsOf(files []File, lines []int) ([]List, error) {
 	return lists, nil
 }
 
-// Read calls each for every entry of every list, and stops at the first error. Do not use
+// Read calls visit for every entry of every list, and stops at the first error. Do not use
 // the entries before Read returns nil, because a list's digest is verified only after its
 // last entry.
 //
@@ -99,36 +99,36 @@ func listsOf(files []File, lines []int) ([]List, error) {
 //
 // mayMiss reports whether the named file may be missing in spite of these rules. Clients
 // might then read a list that nobody has checked. A nil mayMiss allows no exceptions.
-func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(Entry) error) error {
-	return r.readLists(mayMiss, each, func(i int, mayMiss func(string) bool, seen *indexTally, each func(Entry) error) error {
+func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, visit func(Entry) error) error {
+	return r.readLists(mayMiss, visit, func(i int, mayMiss func(string) bool, tally *indexTally, visit func(Entry) error) error {
 		l := r.Lists[i]
-		return l.readAllForms(open, mayMiss, func(text io.Reader) error { return readPackages(l.Name, text, nil, checkedBy(seen.addEntry, each)) })
+		return l.readAllForms(open, mayMiss, func(text io.Reader) error { return readPackages(l.Name, text, nil, checkedBy(tally.addEntry, visit)) })
 	})
 }
 
-// listReader calls each for the entries of the list at position i of [Release.Lists]. It
-// first counts each entry in seen, which enforces the limits of the whole index.
-type listReader func(i int, mayMiss func(name string) bool, seen *indexTally, each func(Entry) error) error
+// listReader calls visit for the entries of the list at position i of [Release.Lists]. It
+// first counts each entry in tally, which enforces the limits of the whole index.
+type listReader func(i int, mayMiss func(name string) bool, tally *indexTally, visit func(Entry) error) error
 
-// checkedBy returns a function that passes an entry to each, unless check returns an error.
-func checkedBy(check, each func(Entry) error) func(Entry) error {
+// checkedBy returns a function that passes an entry to visit, unless check returns an error.
+func checkedBy(check, visit func(Entry) error) func(Entry) error {
 	return func(e Entry) error {
 		if err := check(e); err != nil {
 			return err
 		}
-		return each(e)
+		return visit(e)
 	}
 }
 
 // readLists calls read for each list in turn, with one tally for the whole index. It
 // implements [Release.Read] and [Release.ReadAgain].
-func (r *Release) readLists(mayMiss func(string) bool, each func(Entry) error, read listReader) error {
+func (r *Release) readLists(mayMiss func(string) bool, visit func(Entry) error, read listReader) error {
 	tally := newTally(r.Lists)
 	if mayMiss == nil {
 		mayMiss = func(string) bool { return false }
 	}
 	for i, l := range r.Lists {
-		if err := read(i, mayMiss, &tally, each); err != nil {
+		if err := read(i, mayMiss, &tally, visit); err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
 	}
@@ -154,26 +154,26 @@ func (r *Release) Needed(mayMiss func(name string) bool) []File {
 	return needed
 }
 
-// ReadList calls each for every entry of one list, and stops at the first error. r is the
+// ReadList calls visit for every entry of one list, and stops at the first error. r is the
 // file f, which may be compressed. Do not use the entries before ReadList returns nil.
 //
 // This is enough for a caller that looks for packages and compares their digests. A signer must
 // call [Release.Read], since clients may read another form of the list.
-func ReadList(f File, r io.Reader, each func(Entry) error) error {
-	return SearchList(f, r, nil, each)
+func ReadList(f File, r io.Reader, visit func(Entry) error) error {
+	return SearchList(f, r, nil, visit)
 }
 
-// SearchList is like [ReadList], but calls each only for packages whose lower-case name
+// SearchList is like [ReadList], but calls visit only for packages whose lower-case name
 // wanted accepts. It is faster, because it checks only the syntax of the other entries. A
 // nil wanted selects all packages.
-func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(Entry) error) error {
+func SearchList(f File, r io.Reader, wanted func(name string) bool, visit func(Entry) error) error {
 	source := newCheckedReader(r, f)
 	plain, err := Unpack(f.Name, source)
 	if err != nil {
 		return err
 	}
 	defer plain.Close()
-	if err := readPackages(f.Name, plain, wanted, each); err != nil {
+	if err := readPackages(f.Name, plain, wanted, visit); err != nil {
 		return fmt.Errorf("list %s: %w", f.Name, err)
 	}
 	if err := readToEnd(source); err != nil {

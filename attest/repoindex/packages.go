@@ -11,10 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// readPackages calls each for the entries of the uncompressed Packages file r. If wanted is
+// readPackages calls visit for the entries of the uncompressed Packages file r. If wanted is
 // not nil, it skips the entries for whose lower-case name wanted returns false. list is the
 // file's name.
-func readPackages(list string, r io.Reader, wanted func(string) bool, each func(Entry) error) error {
+func readPackages(list string, r io.Reader, wanted func(string) bool, visit func(Entry) error) error {
 	return ReadParagraphs(r, func(p *Paragraph) error {
 		if wanted != nil && !wanted(strings.ToLower(p.Get("package"))) {
 			return nil
@@ -23,15 +23,15 @@ func readPackages(list string, r io.Reader, wanted func(string) bool, each func(
 		if err != nil {
 			return err
 		}
-		return passEntry(e, list, p.fields[0].line, each)
+		return passEntry(e, list, p.fields[0].line, visit)
 	})
 }
 
-// passEntry sets e.List and calls each for e. It adds the entry's line and name to an
+// passEntry sets e.List and calls visit for e. It adds the entry's line and name to an
 // error.
-func passEntry(e Entry, list string, line int, each func(Entry) error) error {
+func passEntry(e Entry, list string, line int, visit func(Entry) error) error {
 	e.List = list
-	if err := each(e); err != nil {
+	if err := visit(e); err != nil {
 		return fmt.Errorf("line %d, package %.80q: %w", line, e.Name, err)
 	}
 	return nil

@@ -27,24 +27,24 @@ const (
 	maxAllLines = 32 << 20
 )
 
-// ReadPacman calls each for every entry of a pacman database, NAME.db or NAME.files, and stops
+// ReadPacman calls visit for every entry of a pacman database, NAME.db or NAME.files, and stops
 // at the first error. The database may be compressed in any way that repo-add offers, except
 // with lrzip. Do not use the entries before ReadPacman returns nil.
-func ReadPacman(database io.Reader, each func(Entry) error) error {
-	return SearchPacman(database, nil, each)
+func ReadPacman(database io.Reader, visit func(Entry) error) error {
+	return SearchPacman(database, nil, visit)
 }
 
-// SearchPacman is like [ReadPacman], but calls each only for packages whose name wanted
+// SearchPacman is like [ReadPacman], but calls visit only for packages whose name wanted
 // accepts. It is faster, because it does not parse the fields of the other packages: pacman
 // takes a package's name from its directory. A nil wanted selects all packages.
-func SearchPacman(database io.Reader, wanted func(name string) bool, each func(Entry) error) error {
-	return SearchPacmanSigned(database, wanted, func(e Entry, _ string) error { return each(e) })
+func SearchPacman(database io.Reader, wanted func(name string) bool, visit func(Entry) error) error {
+	return SearchPacmanSigned(database, wanted, func(e Entry, _ string) error { return visit(e) })
 }
 
 // SearchPacmanSigned is like [SearchPacman], but also passes each package's base64
 // signature from its entry. The signature is empty if the entry has none.
-func SearchPacmanSigned(database io.Reader, wanted func(name string) bool, each func(e Entry, signature string) error) error {
-	if err := readPacman(database, wanted, each); err != nil {
+func SearchPacmanSigned(database io.Reader, wanted func(name string) bool, visit func(e Entry, signature string) error) error {
+	if err := readPacman(database, wanted, visit); err != nil {
 		return fmt.Errorf("pacman database: %w", err)
 	}
 	return nil
@@ -56,17 +56,17 @@ type databaseReader struct {
 	archive tarReader
 	content *bufio.Reader // of the current member
 	wanted  func(string) bool
-	each    func(e Entry, signature string) error
+	visit   func(e Entry, signature string) error
 
 	current *description
 	names   map[string]bool // of all packages so far
-	seen    indexTally
+	tally   indexTally
 
-	descs, fileLists int64 // bytes so far, of the members that are not file lists and of the file lists
-	lines            int   // so far, of all members
+	descBytes, fileListBytes int64 // bytes so far, of the members that are not file lists and of the file lists
+	lines                    int   // so far, of all members
 }
 
-func readPacman(database io.Reader, wanted func(string) bool, each func(Entry, string) error) error {
+func readPacman(database io.Reader, wanted func(string) bool, visit func(Entry, string) error) error {
 	plain, err := compression.ByContent(database)
 	if err != nil {
 		return fmt.Errorf("unpacking: %w", err)
@@ -75,7 +75,7 @@ func readPacman(database io.Reader, wanted func(string) bool, each func(Entry, s
 		archive: tarReader{r: plain},
 		content: bufio.NewReaderSize(nil, maxLine),
 		wanted:  wanted,
-		each:    each,
+		visit:   visit,
 		names:   make(map[string]bool),
 	}
 	for {
@@ -107,17 +107,17 @@ func readPacman(database io.Reader, wanted func(string) bool, each func(Entry, s
 // countMember adds the size of a member to the totals, and checks the limits. It runs
 // before the member is read, so that an oversized member is never unpacked.
 func (d *databaseReader) countMember(file string, size int64) error {
-	limit, sum := int64(maxDesc), &d.descs
+	limit, sum := int64(maxDesc), &d.descBytes
 	if file == "files" {
-		limit, sum = maxFileList, &d.fileLists
+		limit, sum = maxFileList, &d.fileListBytes
 	}
 	*sum += size
 	switch {
 	case size > limit:
 		return malformed("member has more than %d bytes", limit)
-	case d.descs+d.archive.headers > MaxDatabase:
+	case d.descBytes+d.archive.headers > MaxDatabase:
 		return malformed("database has more than %d bytes without its file lists", MaxDatabase)
-	case d.fileLists > maxFileLists:
+	case d.fileListBytes > maxFileLists:
 		return malformed("database has more than %d bytes of file lists", int64(maxFileLists))
 	}
 	return nil
@@ -180,14 +180,14 @@ func (d *databaseReader) finishPackage() error {
 	return nil
 }
 
-// passPackage counts the entry of a package, and calls each for it.
+// passPackage counts the entry of a package, and calls visit for it.
 func (d *databaseReader) passPackage(described *description) error {
 	e, err := described.toEntry()
 	if err != nil {
 		return err
 	}
-	if err := d.seen.addEntry(e); err != nil {
+	if err := d.tally.addEntry(e); err != nil {
 		return err
 	}
-	return d.each(e, described.fields["%PGPSIG%"])
+	return d.visit(e, described.fields["%PGPSIG%"])
 }

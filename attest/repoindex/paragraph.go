@@ -64,17 +64,17 @@ func (p *Paragraph) oneLineValue(f field, limit int) ([]byte, error) {
 	return value, nil
 }
 
-// ReadParagraphs calls each for every paragraph of an uncompressed list of packages or
+// ReadParagraphs calls visit for every paragraph of an uncompressed list of packages or
 // sources, and stops at the first error. A paragraph is valid only during the call. Errors
 // about the list wrap [ErrMalformed] and name a line.
-func ReadParagraphs(list io.Reader, each func(*Paragraph) error) error {
+func ReadParagraphs(list io.Reader, visit func(*Paragraph) error) error {
 	s := newScanner(list, maxParagraph)
 	for {
 		p, err := s.nextParagraph()
 		if p == nil {
 			return err
 		}
-		if err := each(p); err != nil {
+		if err := visit(p); err != nil {
 			return err
 		}
 	}

@@ -31,15 +31,15 @@ type entryAt struct {
 
 // readList is the [listReader] of [Release.ReadAgain]. It must be called for each list in
 // order, and not after an error.
-func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *indexTally, each func(Entry) error) error {
+func (r *cachingReader) readList(i int, mayMiss func(string) bool, tally *indexTally, visit func(Entry) error) error {
 	l := r.lists[i]
 	isRepeatedNext := i+1 < len(r.lists) && l.hasDigestsOf(r.lists[i+1])
 	// addEntry has already accepted the kept entries, so they are only counted.
 	if r.isKept {
 		r.isKept = isRepeatedNext
-		return r.replayKept(l.Name, checkedBy(seen.count, each))
+		return r.replayKept(l.Name, checkedBy(tally.count, visit))
 	}
-	each = checkedBy(seen.addEntry, each)
+	visit = checkedBy(tally.addEntry, visit)
 	// A file that may be missing may go unchecked, so it cannot substitute for the same
 	// file of the next list.
 	mayBeMissing := func(f File) bool { return mayMiss(f.Name) }
@@ -49,14 +49,14 @@ func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *indexTa
 		if r.isKept {
 			r.kept = append(r.kept, entryAt{e, line})
 		}
-		return passEntry(e, l.Name, line, each)
+		return passEntry(e, l.Name, line, visit)
 	}
 	return l.readAllForms(r.open, mayMiss, func(text io.Reader) error { return r.recall.readPackages(text, keepAndPass) })
 }
 
-func (r *cachingReader) replayKept(list string, each func(Entry) error) error {
+func (r *cachingReader) replayKept(list string, visit func(Entry) error) error {
 	for _, k := range r.kept {
-		if err := passEntry(k.entry, list, k.line, each); err != nil {
+		if err := passEntry(k.entry, list, k.line, visit); err != nil {
 			return err
 		}
 	}

@@ -69,7 +69,7 @@ func (f *Follower) Release(id attest.Digest) (Release, bool) {
 	}
 	r := &x.releases[i]
 	return Release{
-		Index: r.opened, Request: r.request, Policy: x.versions[r.version], Attempt: int(r.attempt),
+		Index: r.openingIndex, Request: r.request, Policy: x.versions[r.version], Attempt: int(r.attempt),
 		Publisher: x.interned[r.publisher], Suite: x.interned[r.suite], Source: x.interned[r.source], Tag: x.interned[r.tag], Commit: x.interned[r.commit],
 		Decision: x.decisionOf(r), Withdrawn: x.isWithdrawn(r),
 		Reopened:     x.isReopened(r),
@@ -92,7 +92,7 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 		return nil
 	}
 	refuse := func(why error) error {
-		return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[owner.release].decided)
+		return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[owner.release].decisionIndex)
 	}
 	if x.interned[owner.source] != source {
 		return refuse(fmt.Errorf("%w, %s", ErrNameSource, x.interned[owner.source]))
@@ -137,7 +137,7 @@ func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate strin
 	x := &f.state
 	for _, i := range x.releasesWithBytes(sha512) {
 		r := &x.releases[i]
-		if !x.decisionCounts(r) || r.at < from {
+		if !x.decisionCounts(r) || r.decidedAt < from {
 			continue
 		}
 		suite, err := x.versions[r.version].Suite(x.interned[r.suite])

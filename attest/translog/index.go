@@ -69,10 +69,10 @@ type followerState struct {
 // releaseState is the compact form of a [Release]. The fields from publisher to signer are
 // positions in followerState.interned.
 type releaseState struct {
-	id, request, decision attest.Digest
-	opened, decided       int64 // log indexes; decided is negative without a decision
-	// at is the time of the decision.
-	at                       attest.Time
+	id, request, decision       attest.Digest
+	openingIndex, decisionIndex int64 // log indexes; decisionIndex is negative without a decision
+	// decidedAt is the time of the decision.
+	decidedAt                attest.Time
 	version                  uint32 // the position of its policy in followerState.versions
 	publisher, suite, source uint32
 	sourceVersion, ground    uint32
@@ -80,7 +80,7 @@ type releaseState struct {
 	firstFile                uint32 // the position of its first file in followerState.files
 	previous                 uint32 // the previous release for the same request; itself if there is none
 	attempt                  int32
-	artifacts                uint16 // the number of decided files
+	fileCount                uint16 // the number of decided files
 	// signed is true if the log has signatures under the decision. late is true if the
 	// decision's policy had ended.
 	signed, late bool
@@ -290,8 +290,8 @@ func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 	x.releases = append(x.releases, releaseState{
 		id:            fact.Statement,
 		request:       o.Request,
-		opened:        at,
-		decided:       -1,
+		openingIndex:  at,
+		decisionIndex: -1,
 		version:       uint32(v),
 		previous:      previous,
 		publisher:     x.intern(o.Publisher),
@@ -316,7 +316,7 @@ func (x *followerState) checkNewSignatures(m attest.SignaturesMade) error {
 			return fmt.Errorf("signatures by certificate %s on release %s are in the log already, at entry %d", m.Certificate, m.Release.Short(), at)
 		}
 	}
-	if n := int(x.releases[i].artifacts); len(m.Signatures) > n {
+	if n := int(x.releases[i].fileCount); len(m.Signatures) > n {
 		return fmt.Errorf("%d signatures on release %s, in which %d artifacts were decided", len(m.Signatures), m.Release.Short(), n)
 	}
 	return nil
@@ -356,16 +356,16 @@ func (x *followerState) learnDecision(at int64, fact *Fact) error {
 		return errInconsistentFact
 	}
 	i, known := x.byID[d.Release]
-	if !known || x.releases[i].decided >= 0 {
+	if !known || x.releases[i].decisionIndex >= 0 {
 		return errInconsistentFact
 	}
 	r := &x.releases[i]
 	r.decision = fact.Statement
-	r.decided = at
-	r.at = d.Decided
+	r.decisionIndex = at
+	r.decidedAt = d.Decided
 	r.signer = x.intern(d.Signer)
 	r.ground = x.intern(string(d.Ground))
-	r.artifacts = uint16(len(d.Artifacts))
+	r.fileCount = uint16(len(d.Artifacts))
 	r.firstFile = uint32(len(x.files))
 	r.late = fact.Late != ""
 	suite := x.interned[r.suite]
@@ -397,11 +397,11 @@ func (x *followerState) learnDecision(at int64, fact *Fact) error {
 
 // decisionOf returns the decision about a release, or nil if the log has none.
 func (x *followerState) decisionOf(r *releaseState) *Decided {
-	if r.decided < 0 {
+	if r.decisionIndex < 0 {
 		return nil
 	}
 	return &Decided{
-		Index: r.decided, Statement: r.decision, Release: r.id, At: r.at, Ground: attest.Ground(x.interned[r.ground]),
+		Index: r.decisionIndex, Statement: r.decision, Release: r.id, At: r.decidedAt, Ground: attest.Ground(x.interned[r.ground]),
 		Origin: x.versions[r.version].Log.Origin, Late: r.late, Signer: x.interned[r.signer],
 	}
 }

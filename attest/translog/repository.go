@@ -12,14 +12,14 @@ type indexName struct{ suite, index string }
 
 // indexDecisionState is the follower's record of a decision about a repository index.
 type indexDecisionState struct {
-	at       int64 // entry in the log
-	decision attest.IndexDecision
-	history  *history
-	number   int         // among the decisions about its index, from 1
-	signers  []string    // fingerprints of the certificates that have signed under it
-	repeats  bool        // it removes and bars no files, and keeps the number of packages
-	late     bool        // its policy had ended when it was logged
-	reported attest.Time // time of the last decision under [attest.IndexReport], the rule that requires no rebuilds; or zero
+	logIndex     int64 // entry in the log
+	decision     attest.IndexDecision
+	history      *history
+	number       int         // among the decisions about its index, from 1
+	certificates []string    // fingerprints of the certificates that have signed under it
+	repeats      bool        // it removes and bars no files, and keeps the number of packages
+	late         bool        // its policy had ended when it was logged
+	reportedAt   attest.Time // time of the last decision under [attest.IndexReport], the rule that requires no rebuilds; or zero
 }
 
 // IndexState is a logged decision about a repository index, together with its signing
@@ -53,7 +53,7 @@ func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool
 	if !known {
 		return s, false
 	}
-	return IndexState{Index: d.at, Statement: statement, Decision: d.decision, Signed: len(d.signers) > 0, Repeats: d.repeats, Late: d.late}, true
+	return IndexState{Index: d.logIndex, Statement: statement, Decision: d.decision, Signed: len(d.certificates) > 0, Repeats: d.repeats, Late: d.late}, true
 }
 
 // readIndexDecision reads a decision about a repository index. Each decision must name the newest
@@ -120,14 +120,14 @@ func (r *entryReader) readIndexSigned() error {
 	}
 	r.fact.Index = &IndexFact{r.entry.Envelope.Payload}
 	d, known := r.f.state.indexDecisions[s.Decision]
-	if !known || d.at != s.LogIndex {
+	if !known || d.logIndex != s.LogIndex {
 		return problemf("signatures on a decision about an index that is not at log entry %d", s.LogIndex)
 	}
 	if d.late && !r.isSignerInForce(s.Signer) {
-		return problemf("signatures on the late decision at log entry %d, by a key that is not in force", d.at)
+		return problemf("signatures on the late decision at log entry %d, by a key that is not in force", d.logIndex)
 	}
-	if len(d.signers) > 0 && !r.isNextCertificate(d, s.Certificate) {
-		return problemf("signatures on index %s of %s, decided at entry %d, are in the log already", d.decision.Index, d.decision.Suite, d.at)
+	if len(d.certificates) > 0 && !r.isNextCertificate(d, s.Certificate) {
+		return problemf("signatures on index %s of %s, decided at entry %d, are in the log already", d.decision.Index, d.decision.Suite, d.logIndex)
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (r *entryReader) isNextCertificate(d *indexDecisionState, certificate strin
 	if err != nil {
 		return false
 	}
-	fingerprints := append(slices.Clone(d.signers), certificate)
+	fingerprints := append(slices.Clone(d.certificates), certificate)
 	return slices.EqualFunc(suite.IndexCertificates(d.decision.Index), fingerprints, func(c policy.Certificate, fingerprint string) bool {
 		return c.Fingerprint == fingerprint
 	})
@@ -194,11 +194,11 @@ func (x *followerState) learnIndexDecision(at int64, fact *Fact) error {
 	// The history now holds both lists, so do not store them a second time.
 	d.Removed = nil
 	d.Barred = nil
-	state := &indexDecisionState{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
+	state := &indexDecisionState{logIndex: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
 	if d.Rule == attest.IndexReport {
-		state.reported = d.Decided
+		state.reportedAt = d.Decided
 	} else if before != nil {
-		state.reported = before.reported
+		state.reportedAt = before.reportedAt
 	}
 	x.indexDecisions[fact.Statement] = state
 	return nil
@@ -214,8 +214,8 @@ func (x *followerState) learnIndexSigned(fact *Fact) error {
 	if !known {
 		return errInconsistentFact
 	}
-	d.signers = append(d.signers, s.Certificate)
-	if len(d.signers) == 1 {
+	d.certificates = append(d.certificates, s.Certificate)
+	if len(d.certificates) == 1 {
 		d.history.signed[d.decision.File] = append(d.history.signed[d.decision.File], s.Decision)
 	}
 	return nil

@@ -142,7 +142,7 @@ func (f *Follower) ReportedAt(decision attest.Digest) attest.Time {
 	if d == nil {
 		return 0
 	}
-	return d.reported
+	return d.reportedAt
 }
 
 // Left returns all removed and all barred files of an index as of its newest decision; see

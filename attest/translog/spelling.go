@@ -56,7 +56,7 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 		for _, holder := range x.releasesWithName(suite, otherName) {
 			other := x.fileOf(holder, otherName, x.files[owner.file])
 			if file.Contradicts(other) && !x.maySignDespite(suite, file, holder) {
-				return fmt.Errorf("%v %w, under the name %s (log entry %d); publish it under another name or version", file, ErrNameContent, otherName, holder.decided)
+				return fmt.Errorf("%v %w, under the name %s (log entry %d); publish it under another name or version", file, ErrNameContent, otherName, holder.decisionIndex)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func (x *followerState) maySignDespite(suite string, file spelling.File, rival *
 		if r.signed {
 			return true
 		}
-		return r.decided < rival.decided && !rival.signed
+		return r.decisionIndex < rival.decisionIndex && !rival.signed
 	})
 }
 

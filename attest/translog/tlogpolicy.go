@@ -109,17 +109,17 @@ func ParseTLogPolicy(data []byte) (TLogPolicy, error) {
 	if len(data) > MaxTLogPolicy {
 		return TLogPolicy{}, malformed("tlog-policy of %d bytes, at most %d allowed", len(data), MaxTLogPolicy)
 	}
-	r := tlogPolicyReader{names: map[string][]TLogPolicyKey{}, thresholds: map[string]int{}, member: map[string]bool{}}
+	r := tlogPolicyReader{keysByName: map[string][]TLogPolicyKey{}, thresholds: map[string]int{}, isInGroup: map[string]bool{}}
 	for i, line := range strings.Split(string(data), "\n") {
 		if err := r.parseLine(line); err != nil {
 			return TLogPolicy{}, fmt.Errorf("parsing tlog-policy: line %d: %w", i+1, err)
 		}
 	}
-	if !r.done {
+	if !r.hasQuorumLine {
 		return TLogPolicy{}, malformed("parsing tlog-policy: no quorum line")
 	}
 	// Check all witnesses, including those outside the quorum, and then the result itself.
-	for _, p := range []TLogPolicy{{Logs: r.Logs, Witnesses: r.all}, r.TLogPolicy} {
+	for _, p := range []TLogPolicy{{Logs: r.Logs, Witnesses: r.allWitnesses}, r.TLogPolicy} {
 		if err := p.check(); err != nil {
 			return TLogPolicy{}, fmt.Errorf("parsing tlog-policy: %w", err)
 		}
@@ -131,11 +131,11 @@ func ParseTLogPolicy(data []byte) (TLogPolicy, error) {
 type tlogPolicyReader struct {
 	TLogPolicy
 
-	all        []TLogPolicyKey            // every witness
-	names      map[string][]TLogPolicyKey // witnesses by name, and the members of groups
-	thresholds map[string]int             // how many members of each group must cosign
-	member     map[string]bool            // names that already belong to a group
-	done       bool                       // the quorum line has been read
+	allWitnesses  []TLogPolicyKey            // every witness
+	keysByName    map[string][]TLogPolicyKey // witnesses by name, and the members of groups
+	thresholds    map[string]int             // how many members of each group must cosign
+	isInGroup     map[string]bool            // names that already belong to a group
+	hasQuorumLine bool                       // the quorum line has been read
 }
 
 func (r *tlogPolicyReader) parseLine(line string) error {
@@ -155,10 +155,10 @@ func (r *tlogPolicyReader) parseLine(line string) error {
 		if err := r.checkNameIsFree(args[0]); err != nil {
 			return err
 		}
-		if err := r.appendKey(&r.all, args[1:]); err != nil {
+		if err := r.appendKey(&r.allWitnesses, args[1:]); err != nil {
 			return err
 		}
-		r.names[args[0]] = r.all[len(r.all)-1:]
+		r.keysByName[args[0]] = r.allWitnesses[len(r.allWitnesses)-1:]
 		return nil
 	case word == "group" && len(args) >= 3:
 		return r.parseGroup(args[0], args[1], args[2:])
@@ -170,7 +170,7 @@ func (r *tlogPolicyReader) parseLine(line string) error {
 
 // checkNameIsFree returns an error if name is reserved or already defined.
 func (r *tlogPolicyReader) checkNameIsFree(name string) error {
-	if r.names[name] != nil || name == noQuorum {
+	if r.keysByName[name] != nil || name == noQuorum {
 		return malformed("name %.80q is taken", name)
 	}
 	return nil
@@ -201,13 +201,13 @@ func (r *tlogPolicyReader) parseGroup(name, threshold string, members []string) 
 		switch {
 		case r.thresholds[m] != 0:
 			return malformed("group %.80q contains a group, which is not supported", name)
-		case r.names[m] == nil:
+		case r.keysByName[m] == nil:
 			return malformed("group %.80q contains %.80q, which no line above defines", name, m)
-		case r.member[m]:
+		case r.isInGroup[m]:
 			return malformed("%.80q is a member twice", m)
 		}
-		r.member[m] = true
-		keys = append(keys, r.names[m]...)
+		r.isInGroup[m] = true
+		keys = append(keys, r.keysByName[m]...)
 	}
 	needed := 1
 	switch threshold {
@@ -221,23 +221,23 @@ func (r *tlogPolicyReader) parseGroup(name, threshold string, members []string) 
 			return malformed("threshold %.20q of group %.80q", threshold, name)
 		}
 	}
-	r.names[name], r.thresholds[name] = keys, needed
+	r.keysByName[name], r.thresholds[name] = keys, needed
 	return nil
 }
 
 func (r *tlogPolicyReader) parseQuorum(name string) error {
-	if r.done {
+	if r.hasQuorumLine {
 		return malformed("a second quorum")
 	}
-	r.done = true
+	r.hasQuorumLine = true
 	if name == noQuorum {
-		r.Witnesses = r.all
+		r.Witnesses = r.allWitnesses
 		return nil
 	}
-	if r.names[name] == nil {
+	if r.keysByName[name] == nil {
 		return malformed("quorum %.80q, which no line above defines", name)
 	}
 	// The quorum may name a single witness, which has no threshold.
-	r.Witnesses, r.Quorum = r.names[name], max(1, r.thresholds[name])
+	r.Witnesses, r.Quorum = r.keysByName[name], max(1, r.thresholds[name])
 	return nil
 }

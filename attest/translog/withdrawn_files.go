@@ -153,10 +153,10 @@ func (x *followerState) filesOfRequest(request attest.Digest) (files []attest.Di
 
 // filesOfRelease returns the files that were decided in a release.
 func (x *followerState) filesOfRelease(r *releaseState) []attest.Digest {
-	if r.decided < 0 {
+	if r.decisionIndex < 0 {
 		return nil
 	}
-	return x.files[r.firstFile:][:r.artifacts]
+	return x.files[r.firstFile:][:r.fileCount]
 }
 
 // isInUnwithdrawnRelease reports whether the withdrawn file was also decided in a release
