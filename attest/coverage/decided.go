@@ -12,9 +12,9 @@ import (
 // after a key theft). It returns "" if there is one, and otherwise the reason why p is not
 // covered.
 //
-// hasOtherSHA512 is true if p is regular and its SHA-512 differs from the decision's
-// according to [History.DecidedWith], so that a client which checks only the SHA-512 would
-// install a file that was not decided.
+// hasOtherSHA512 is true if a decision has p's name and SHA-256, but not the SHA-512 in
+// p's entry. A client that checks only the SHA-512 would then install a file that was not
+// decided. The SHA-512 is not compared if p.irregular is set.
 func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 bool) {
 	// p.irregular is the reason why no decision can vouch for p as it is listed, if there
 	// is one.
@@ -25,6 +25,8 @@ func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 boo
 	if p.hasUnusualName {
 		why = reasonOtherName
 	}
+	// The first suite that covers p, or that has another SHA-512, ends the search.
+	// Otherwise the reason comes from the last suite with a decision about the file name.
 	file := p.file()
 	for _, suite := range e.suites {
 		sha256, decided := e.log.DecidedFile(suite, file)
@@ -59,6 +61,8 @@ func (e *evaluation) coverAdvice(p *listedFile, why string) string {
 	if p.irregular != "" || why == underscoreWithoutTag {
 		return "correct that in the package or in its entry"
 	}
+	// Advise another file name only if the present name would not confirm the entry even
+	// for a file that is built from a Git tag.
 	if why == reasonOtherName && !fitsNameFromTag(p.file(), e.entryOf(p), false) {
 		return "release and list it under a file name with its name, version and architecture"
 	}
@@ -122,6 +126,8 @@ func (e *evaluation) findContradiction(p *listedFile, suite string) string {
 	if entry.HasUnderscore() && !isFromTag {
 		return underscoreWithoutTag
 	}
+	// The entry must agree with the file name, and with the source that the file was
+	// built from. A file from a Git tag may spell both in further ways.
 	fitsName := !p.hasUnusualName
 	// An empty version means that the history does not know the source; see [Evaluate].
 	fitsSource := version == "" || source == entry.Source && version == entry.SourceVersion
@@ -143,12 +149,15 @@ func (e *evaluation) findContradiction(p *listedFile, suite string) string {
 // the name, version and architecture in entry. fitsUsualName tells whether file matches
 // entry in the form that distributions use, such as hello_1.2_amd64.deb.
 func fitsNameFromTag(file string, entry tagpackage.Package, fitsUsualName bool) bool {
+	// A package with the same version as its source may also have one of the file names
+	// that [tagpackage.Package.FitsName] accepts, if that name includes the version.
 	if entry.Version == entry.SourceVersion {
 		_, hasVersion := entry.FitsName(file)
 		return fitsUsualName || hasVersion
 	}
-	// The version must begin with a digit. Otherwise hello_v1.2_amd64.deb could be listed
-	// as version v1.2, which sorts higher than any number.
+	// Any other package needs the usual file name, and its version must begin with a
+	// digit. Otherwise hello_v1.2_amd64.deb could be listed as version v1.2, which sorts
+	// higher than any number.
 	afterEpoch := entry.Version[strings.Index(entry.Version, ":")+1:]
 	beginsWithDigit := strings.IndexAny(afterEpoch, "0123456789") == 0
 	return fitsUsualName && beginsWithDigit

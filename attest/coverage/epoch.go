@@ -70,7 +70,7 @@ func (e *evaluation) decidedVersion(p *listedFile) string {
 // never listed, because their epochs are unknown.
 func (pf *packageFloors) decidedPackages() []translog.Package {
 	decided := pf.log.DecidedPackages(pf.name)
-	if !pf.format.SignerReadsPackages {
+	if !pf.format.SignerReadsPackages { // not an rpm index
 		return decided
 	}
 	epochs := pf.findEpochs()
@@ -78,6 +78,7 @@ func (pf *packageFloors) decidedPackages() []translog.Package {
 	for _, d := range decided {
 		file := attest.KeyOf(d.SHA256)
 		epoch, hasEpoch := epochs[file]
+		// A file that has left the index without epoch records has epoch 0.
 		if hasEpoch || !pf.log.LeftAt(pf.q.Previous, file).IsZero() {
 			d.Version = withEpoch(epoch, d.Version)
 			known = append(known, d)

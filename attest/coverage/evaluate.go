@@ -127,7 +127,9 @@ func (s coverStatus) isCovered() bool { return s.why == "" }
 // index, or nil. r is p's rank from [evaluation.compareVersions].
 func (e *evaluation) judge(p, earlier *listedFile, r rank) {
 	e.result.Counts.Packages++
-	// The checks from here through the one for a different SHA-512 apply under every rule.
+	// First come the refusals that apply under every rule: a withdrawal, conflicting
+	// entries, a downgrade, a fallback to another architecture, and a SHA-512 that
+	// differs from the decision.
 	if w, withdrawn := e.findWithdrawal(p); withdrawn {
 		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); remove it from the repository", w.By, w.Index))
 		return
@@ -205,9 +207,11 @@ func (e *evaluation) applyRule(p *listedFile, s coverStatus) {
 }
 
 // isAllowedBy reports whether rule allows a package with status s that is neither covered
-// nor exempt. The rule "report" allows every such package, and "new" those that may stay
-// from the last signed index. The rule "all" also requires that the package was listed
-// under an exemption that has run out.
+// nor exempt:
+//
+//   - "report" allows every such package.
+//   - "new" allows it if it may stay from the last signed index.
+//   - "all" allows it if it may stay, and was listed under an exemption that has run out.
 func isAllowedBy(rule attest.IndexRule, s coverStatus) bool {
 	switch rule {
 	case attest.IndexReport:

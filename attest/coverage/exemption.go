@@ -86,10 +86,10 @@ func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *lis
 	return s
 }
 
-// enteredByExemption reports whether x has run out, and p, if the last signed index lists
-// it, counts as listed through x: it has no stopped decision, and no index was decided
-// under the rule "report" since x ended. Under the rule "all", only such a file may stay
-// without a decision or an active exemption.
+// enteredByExemption reports whether x has run out, and p counts as having entered the
+// index through x rather than in another way. It does not check that the last signed
+// index lists p. Under the rule "all", only such a file may stay without a decision or an
+// active exemption.
 func (e *evaluation) enteredByExemption(x exemption, p *listedFile) bool {
 	if !x.ranOut() {
 		return false

@@ -14,10 +14,10 @@ import (
 // each [place], which is one package list and one architecture. This file detects such
 // fallbacks.
 
-// rankFallbacks sets rank.fallback for the newest file in each place of the named package,
-// if that file may be a downgrade for machines which were offered another architecture
-// before, and no rollback permits it. signed and now are the package's files in the last
-// signed index and in the new index.
+// rankFallbacks checks the newest file in each place of the named package. It sets the
+// file's rank.fallback in ranks if the file may be a downgrade for machines that were
+// offered another architecture before, and no rollback permits that. signedOffers and
+// newOffers are the package's files in the last signed index and in the new index.
 func (f floors) rankFallbacks(name string, signedOffers, newOffers offers, ranks map[*listedFile]rank) {
 	// A withdrawn file must be able to leave, even if only files for another architecture
 	// remain, so files that an admin has withdrawn do not count toward the floor here. f is
@@ -46,6 +46,7 @@ func (pf *packageFloors) findFormerArchitectures(at place) []string {
 	// architectures that one kind of machine accepts.
 	for first := range family {
 		accepted := family[first:]
+		// Skip the machines that do not install from this place in the new index.
 		if pf.newOffers.firstOf(at.list, accepted) != at.architecture {
 			continue
 		}
@@ -97,13 +98,13 @@ func (pf *packageFloors) describeFallback(former place, chosen *listedFile) stri
 }
 
 // mayFallBackTo reports whether the admins permit the fallback to p: an active rollback
-// names p, and accounts for the higher versions of the architecture former.
+// names p, and accounts for the higher versions of formerArchitecture.
 func (pf *packageFloors) mayFallBackTo(p *listedFile, formerArchitecture string) bool {
 	for _, perm := range pf.permissions[pf.name] {
 		if !perm.isActiveAt(pf.q.At) || !perm.matches(p) {
 			continue
 		}
-		// m is a copy. Check it as if its entry were for the former architecture.
+		// perm is a copy. Check it as if its entry were for the former architecture.
 		perm.entry.Architecture = formerArchitecture
 		if pf.accountsForHigherOffers(perm) && pf.accountsForHigherPast(perm) {
 			return true

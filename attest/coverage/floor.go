@@ -50,10 +50,10 @@ func (f floor) isUnknownFor(p *listedFile) bool {
 type floors struct {
 	*evaluation
 
-	withdrawnByAnybody map[attest.Key]bool
-	withdrawnByAdmins  map[attest.Key]bool
-	inDoubt            map[string]bool // names of packages whose floor a stolen admin key may have lowered
-	dropsLastOffer     bool            // an admin's withdrawal lowers the floor even if no other file was offered
+	withdrawnByAnybody map[attest.Key]bool // affects only the wording of refusals
+	withdrawnByAdmins  map[attest.Key]bool // only these withdrawals can lower a floor
+	inDoubt            map[string]bool     // names of packages whose floor a stolen admin key may have lowered
+	dropsLastOffer     bool                // an admin's withdrawal lowers the floor even if no other file was offered
 }
 
 func (e *evaluation) newFloors() *floors {
@@ -81,9 +81,9 @@ func (e *evaluation) newFloors() *floors {
 // which means that they stop counting toward the floor. last holds the files that clients
 // were offered last.
 //
-// They are dropped if dropsLastOffer is set, as it is with the policy's KeepExempted, or if
-// last also has a file that no admin has withdrawn. So without dropsLastOffer, a single
-// admin cannot lower the floor by withdrawing the only version that was offered.
+// They are dropped if last also has a file that no admin has withdrawn, or if
+// dropsLastOffer is set. The policy's KeepExempted sets it. So without dropsLastOffer, a
+// single admin cannot lower the floor by withdrawing the only version that was offered.
 func (f *floors) dropsWithdrawn(last []attest.Key) bool {
 	isNotWithdrawn := func(file attest.Key) bool { return !f.withdrawnByAdmins[file] }
 	return f.dropsLastOffer || slices.ContainsFunc(last, isNotWithdrawn)
@@ -94,24 +94,27 @@ type packageFloors struct {
 	*floors
 
 	name string
-	// signed and now are the package's files in the last signed index and in the new index.
+	// signedOffers and newOffers are the package's files in the last signed index and in
+	// the new index.
 	signedOffers, newOffers offers
-	last                    map[place]*listedFile // newest file of each place in signed, including withdrawn files
-	// offered holds the newest file of each place in signed, without the files that a
-	// withdrawal has dropped. anywhere holds the newest of these files for each
-	// architecture. vacated is like anywhere, but only for the places in which the new
-	// index no longer lists the package.
-	offered           map[place]*listedFile
+	// last holds the newest file of each place in signedOffers, even if it is withdrawn.
+	last map[place]*listedFile
+	// offered is like last, but disregards the files that a withdrawal has dropped; see
+	// [floors.dropsWithdrawn].
+	offered map[place]*listedFile
+	// anywhere holds the newest file in offered for each architecture. vacated is like
+	// anywhere, but only for the places in which the new index no longer lists the
+	// package.
 	anywhere, vacated newestByArchitecture
 
-	hasDropped     bool // an admin's withdrawal has dropped a file of signed
+	hasDropped     bool // an admin's withdrawal has dropped a file of signedOffers
 	hasUnconfirmed bool // a file in offered is unconfirmed, see [floors.isUnconfirmed]
 
 	past map[string]past // cache of [packageFloors.pastOf], by architecture
 }
 
-// forPackage prepares the floors of the named package. signed and now are its files in the
-// last signed index and in the new index.
+// forPackage prepares the floors of the named package. signedOffers and newOffers are its
+// files in the last signed index and in the new index.
 func (f *floors) forPackage(name string, signedOffers, newOffers offers) *packageFloors {
 	pf := &packageFloors{floors: f, name: name, signedOffers: signedOffers, newOffers: newOffers, last: map[place]*listedFile{}, offered: map[place]*listedFile{}, past: map[string]past{}}
 	for _, at := range signedOffers.places() {
@@ -209,9 +212,11 @@ func isUnchanged(p, earlier *listedFile) bool {
 	return p.hasSameEntry(earlier) && earlier.sha256 == p.sha256
 }
 
-// mayBeNewlyChosen reports whether some machine may install p although it did not choose p
-// from the last signed index. That is so if p was not the newest file in the place at, or
-// if another place for the same machines had a higher version than p and now has none.
+// mayBeNewlyChosen reports whether some machine may install p although it did not choose
+// p from the last signed index. That is so in two cases:
+//
+//   - p was not the newest file in this place.
+//   - A place for the same machines had a higher version than p, and now has none.
 func (pf *packageFloors) mayBeNewlyChosen(at place, p *listedFile) bool {
 	if !isUnchanged(p, pf.last[at]) || !isUnchanged(p, pf.offered[at]) {
 		return true

@@ -96,12 +96,14 @@ func (p possibleStops) Stopped(suite, name string) error {
 	return err
 }
 
-// checkSurelyNotStopped returns an error if the decision about r might be stopped under the
-// policy newest. signed tells whether the log has signatures over the file.
+// checkSurelyNotStopped returns an error if the decision about r might be stopped under
+// newestPolicy. signed tells whether the log has signatures over the file.
 func checkSurelyNotStopped(newestPolicy *policy.Version, r translog.Release, signed bool) error {
 	for _, s := range newestPolicy.Stolen {
-		// A key that r's own policy already declared stolen, since whichever log entry,
-		// cannot have counted in the decision.
+		// If r's own policy already declared the key stolen, the key cannot have counted
+		// in the decision. math.MaxInt64 finds that declaration whichever log entry it
+		// names. Any other key may have counted, which matters if it was stolen by the
+		// time of the decision.
 		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)
 		if !knownThen && s.Since <= r.Decision.Index {
 			return fmt.Errorf("its decision at log entry %d may depend on the stolen key of %s", r.Decision.Index, s.Key.Name())
@@ -116,7 +118,8 @@ func checkSurelyNotStopped(newestPolicy *policy.Version, r translog.Release, sig
 }
 
 // hasOtherTagRules reports whether the rules about signed Git tags in r's suite differ
-// between r's own policy and newest. It also returns true if either policy lacks the suite.
+// between r's own policy and newestPolicy. It also returns true if either policy lacks
+// the suite.
 func hasOtherTagRules(newestPolicy *policy.Version, r translog.Release) bool {
 	then, err := r.Policy.Suite(r.Suite)
 	if err != nil {

@@ -10,10 +10,13 @@ import (
 // longer in the new index, after. The decision about the index carries these records into
 // the log, where later evaluations find them and prevent downgrades.
 //
-// A file is recorded as barred if after lists another file of its package for the same
-// machines, in whichever version, and as removed otherwise, unless the log already has that
-// record. A removed file may return, but a barred file may do so only in special cases.
+// A file is recorded as barred if the new index lists another file of its package for the
+// same machines, in any version. Otherwise it is recorded as removed. A record that the
+// log already has is not repeated. A removed file may return, but a barred file may do so
+// only in special cases.
 func (e *evaluation) recordDepartures(before, after *Listing) {
+	// Find the files that are gone, and then which of their packages the new index still
+	// lists.
 	var gone []*listedFile
 	isListed := map[attest.Key]bool{} // whether after lists the package; has only the keys of the files in gone
 	for p, stays := range before.pairs(after) {
@@ -69,6 +72,7 @@ func (l *Listing) keys(yield func(attest.Key) bool) {
 // that another version now replaces: the new index, after, lists their package again, but
 // not these files.
 func (e *evaluation) findReplacedLater(after *Listing) []attest.Key {
+	// Collect the log's records of removed files for every package in the new index.
 	removed := map[attest.Removed]struct{}{}
 	done := map[attest.Key]bool{} // keys whose records were copied, since many entries can have one key
 	for pkg := range after.keys {
@@ -83,6 +87,7 @@ func (e *evaluation) findReplacedLater(after *Listing) []attest.Key {
 	if len(removed) == 0 {
 		return nil
 	}
+	// A file that is listed again has returned. All other files are replaced.
 	for _, p := range after.packages {
 		for _, r := range p.asRemoved() {
 			delete(removed, r)

@@ -165,6 +165,7 @@ func (l *Listing) add(list string, p *listedFile) error {
 func (l *Listing) mergeAt(i uint32, other *listedFile) error {
 	merged := *l.packages[i]
 	err := merged.merge(other)
+	// If the merge changed anything, no single entry's text describes the file any more.
 	if merged != *l.packages[i] {
 		merged.text = repoindex.TextID{}
 		l.packages[i] = new(merged)

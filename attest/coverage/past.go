@@ -20,9 +20,9 @@ type past struct {
 	unknown []attest.Key // files that were removed, and were never decided as this package
 }
 
-// loweringExemption is the admins' exemption of a decided file from the index's rules,
-// which also permits a downgrade to that file. If a higher version left the index before
-// the exemption's end, the floor uses the exempt file's version in its place.
+// loweringExemption is the admins' exemption of a decided file from the index's rules. It
+// also permits a downgrade to that file: a higher version that left the index before the
+// exemption's end counts toward the floor only with the exempt file's version.
 // [packageFloors.readPast] has the exceptions.
 type loweringExemption struct {
 	version string
@@ -40,9 +40,13 @@ func (pf *packageFloors) pastOf(architecture string) past {
 }
 
 // readPast computes from the log the part of the floor that lies before the last signed
-// index: the highest version that clients of architecture were offered, after applying the
-// admins' withdrawals, exemptions and rollbacks.
+// index: the highest version that clients of architecture were offered, after applying
+// the admins' withdrawals, exemptions and rollbacks. It reads the log's records of
+// departures as of pf.q.Previous, the decision about the previous index.
 func (pf *packageFloors) readPast(architecture string) past {
+	// The log records a removed file under two keys. For a specific architecture, id
+	// finds its own files, and classKey finds the files for all architectures. For "all",
+	// the keys are equal, and find the files of every architecture.
 	id, classKey, _ := keysOf(pf.name, architecture)
 	decided := pf.decidedFilesFor(architecture)
 	exemptions := pf.findLoweringExemptions(decided)
@@ -68,6 +72,8 @@ func (pf *packageFloors) readPast(architecture string) past {
 	var result past
 	for _, file := range sortedKeys(versions) {
 		isLast := slices.Contains(last, file)
+		// A file that an admin has withdrawn stops counting. A file in last does so only
+		// if dropsLast is true.
 		if pf.withdrawnByAdmins[file] && (dropsLast || !isLast) {
 			continue
 		}
@@ -83,6 +89,7 @@ func (pf *packageFloors) readPast(architecture string) past {
 			continue
 		}
 		if result.highest.version == "" || pf.format.CompareVersions(version, result.highest.version) > 0 {
+			// If the version was lowered, it no longer belongs to the withdrawn file.
 			result.highest = level{version: version, withdrawn: version == versions[file] && pf.withdrawnByAnybody[file]}
 		}
 	}
@@ -91,6 +98,7 @@ func (pf *packageFloors) readPast(architecture string) past {
 	if pf.isPartial && pf.hasUnconfirmed {
 		result.unknown = append(result.unknown, attest.Key{})
 	}
+	// Unknown versions block nothing if the publisher may list any file anyway.
 	if !pf.isPartial && pf.publisherChoosesFiles() {
 		result.unknown = nil
 	}
@@ -139,6 +147,8 @@ func (pf *packageFloors) decidedFilesFor(architecture string) []translog.Package
 		if d.Kind != pf.format.PackageKind {
 			return true
 		}
+		// The log has no architecture for a package from a Git tag, so such a package
+		// counts for every architecture.
 		isForAll := d.Architecture == "" || d.Architecture == pf.format.AnyArchitecture
 		return !isForAll && !shareClients(d.Architecture, architecture)
 	})
@@ -158,9 +168,9 @@ func (pf *packageFloors) findLoweringExemptions(decided []translog.Package) []lo
 	return exemptions
 }
 
-// lowerByExemptions returns the lowest of version, which left the index at the time left,
-// and the versions of the exemptions that end after that time. An empty version is unknown,
-// and counts as higher than any other version.
+// lowerByExemptions lowers version, the version of a file that left the index at leftAt.
+// It returns the lowest among version and the versions of the exemptions that end after
+// leftAt. An empty version is unknown, and counts as higher than any other version.
 func (pf *packageFloors) lowerByExemptions(version string, leftAt attest.Time, exemptions []loweringExemption) string {
 	for _, exemption := range exemptions {
 		if leftAt >= exemption.until {
@@ -173,10 +183,14 @@ func (pf *packageFloors) lowerByExemptions(version string, leftAt attest.Time, e
 	return version
 }
 
-// publisherChoosesFiles reports whether the index has the rule "report", or the package's
-// name has an exemption in the suite, even if this index does not set ExemptNames. An ended
-// exemption counts too, unless it rests on a stolen key. A publisher who may list any file
-// as this package can put old content under a high version anyway, so refusing every
+// publisherChoosesFiles reports whether the publisher is or was free to list any file as
+// this package. That is so if:
+//
+//   - the index has the rule "report", or
+//   - the package's name has an exemption in the suite, even if this index does not set
+//     ExemptNames. An ended exemption counts too, unless it rests on a stolen key.
+//
+// Such a publisher can put old content under a high version anyway, so refusing every
 // version after an unknown version would only block honest updates.
 func (pf *packageFloors) publisherChoosesFiles() bool {
 	if pf.q.Index.Rule == attest.IndexReport {

@@ -58,9 +58,10 @@ func (perm permission) replaces(file attest.Key) bool {
 }
 
 // passes reports whether the rollback lets the index go back past file, which left the
-// index at the time left. It does if the file had already left when the rollback was
-// written, or if the rollback lists it under Replaces and it left before the rollback
-// ended.
+// index at leftAt. That is so if:
+//
+//   - the file had already left when the rollback was written, or
+//   - the rollback lists the file under Replaces, and it left before the rollback ended.
 func (perm permission) passes(file attest.Key, leftAt attest.Time) bool {
 	return leftAt <= perm.At || leftAt < perm.Until && perm.replaces(file)
 }
@@ -80,16 +81,19 @@ func (pf *packageFloors) mayGoBackTo(p *listedFile) bool {
 	return false
 }
 
-// isAbove reports whether version is higher than that of m's entry, and architecture
-// competes with the entry's on the same machines according to [shareClients].
+// isAbove reports whether a file with the given version and architecture is higher than
+// perm's entry, and competes with it on the same machines; see [shareClients].
 func (pf *packageFloors) isAbove(perm permission, version, architecture string) bool {
 	return shareClients(architecture, perm.entry.Architecture) && pf.format.CompareVersions(version, perm.entry.Version) > 0
 }
 
-// listsHigherEntriesOf reports whether each component of the new index (such as apt's main
-// or contrib) that lists m's entry also lists the entries of the same rollback and package
-// that are above it according to [packageFloors.isAbove]. Otherwise an entry for all
-// architectures could take some machines further back than the admins intended.
+// listsHigherEntriesOf checks a rollback that has several entries for one package. It
+// reports whether the entries above perm's entry (see [packageFloors.isAbove]) are listed
+// in every component of the new index that lists perm's entry. A component is a part of a
+// repository, such as apt's main or contrib.
+//
+// Without this check, an entry for all architectures could take some machines further
+// back than the admins intended.
 func (pf *packageFloors) listsHigherEntriesOf(perm permission) bool {
 	for _, higher := range pf.permissions[pf.name] {
 		if higher.Rollback != perm.Rollback || !pf.isAbove(perm, higher.entry.Version, higher.entry.Architecture) {
@@ -113,12 +117,14 @@ func isInSameComponent(dir, architecture string, fileDirs []string) bool {
 	if !strings.HasPrefix(path.Base(dir), "binary-") {
 		return slices.Contains(fileDirs, dir)
 	}
+	// The file must be in the component's list for its architecture. A file for all
+	// architectures may instead be in dir itself.
 	ownList := path.Join(path.Dir(dir), "binary-"+architecture)
 	return slices.Contains(fileDirs, ownList) || architecture == archAll && slices.Contains(fileDirs, dir)
 }
 
-// accountsForHigherOffers reports whether m accounts for each file in the last signed index
-// that is above m's entry. A file is accounted for if:
+// accountsForHigherOffers reports whether perm accounts for each file in the last signed
+// index that is above perm's entry. A file is accounted for if:
 //
 //   - the rollback lists it under Replaces, or
 //   - the rollback lists it under Entries or Beside (higher versions that must stay), and
@@ -142,9 +148,9 @@ func (pf *packageFloors) accountsForHigherOffers(perm permission) bool {
 	return true
 }
 
-// accountsForHigherPast reports whether m lets the index go back past each file that has
-// left the index and may be higher than m's entry; see [permission.passes]. Without this
-// check, a publisher could first remove a later release, and then go back.
+// accountsForHigherPast reports whether perm lets the index go back past each file that
+// has left the index and may be higher than perm's entry; see [permission.passes].
+// Without this check, a publisher could first remove a later release, and then go back.
 func (pf *packageFloors) accountsForHigherPast(perm permission) bool {
 	architecture := perm.entry.Architecture
 	for file, version := range pf.findVersionsThatLeft(architecture, pf.decidedFilesFor(architecture)) {
@@ -160,13 +166,16 @@ func (pf *packageFloors) accountsForHigherPast(perm permission) bool {
 	return true
 }
 
-// lowerByPermissions returns version, the version of a file that has left the index,
-// lowered by the rollbacks that pass file, apply to clients of architecture, and do not
-// rest on stolen keys. An empty version is unknown, and counts as higher than any other
-// version.
+// lowerByPermissions returns the version with which file, which has left the index,
+// counts toward the floor. That is version, unless a rollback lowers it. Such a rollback
+// must let the index go back past file (see [permission.passes]), apply to clients of
+// architecture, and not rest on stolen keys. It may have ended. An empty version is
+// unknown, and counts as higher than any other version.
 func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, architecture string) string {
+	// When the floor is for all architectures, use the file's own architecture if the log
+	// knows it. Only those clients were offered the file.
 	if decided, _ := pf.log.DecidedPackage(file); architecture == archAll && decided.Architecture != "" {
-		architecture = decided.Architecture // Only these clients were offered the file.
+		architecture = decided.Architecture
 	}
 	// Find the version to which each rollback takes these clients: the highest of its
 	// entries. The lowest of these targets then applies.

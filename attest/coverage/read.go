@@ -30,10 +30,10 @@ func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open fu
 	})
 }
 
-// ReadNext is like [ReadIndex], but reuses the apt entries that l already has if ReadNext
-// has read l too, which is much faster and shares their memory. It does not modify l. It
-// may skip opening a list that has the same digests as another list, so use it only if open
-// finds files by their digests.
+// ReadNext is like [ReadIndex], but reuses the apt entries that l already has, which is
+// much faster and shares their memory. The reuse works only if l is itself a result of
+// ReadNext. It does not modify l. It may skip opening a list that has the same digests as
+// another list, so use it only if open finds files by their digests.
 func (l *Listing) ReadNext(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
 	cache := l.byText()
 	return read(ctx, rules.Format, cache, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
@@ -73,8 +73,8 @@ func ReadPacmanContext(ctx context.Context, database io.Reader) (*Listing, error
 }
 
 // read builds a listing from the entries that parse passes to its callback. It reuses the
-// files in the cache known, and adds new files to it. known may be nil if parse does not
-// set the entries' Text.
+// files in cache, and adds new files to it. cache may be nil if parse does not set the
+// entries' Text.
 func read(ctx context.Context, format policy.IndexFormat, cache byText, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
 	f, err := indexformat.Lookup(format)
 	if err != nil {

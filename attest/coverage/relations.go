@@ -18,6 +18,8 @@ const OtherRelations = "its relations in the index differ from those in the pack
 // relations fail the comparison. Call it only for an index whose policy compares relations.
 func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverStatus) coverStatus {
 	relationsChanged := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
+	// An uncovered file is not compared with votes, but may stay only with the same
+	// relations.
 	if !s.isCovered() {
 		if s.kept && relationsChanged {
 			s.kept = false
@@ -25,6 +27,10 @@ func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverSta
 		}
 		return s
 	}
+	// A covered file must match the vote on its relations. A file without such a vote
+	// stays covered only if it is excused, its relations have not changed, and it is not
+	// returning without a rollback. A new coverStatus with a reason in "why" takes the
+	// coverage away.
 	voted, excused := e.findVotedRelations(p)
 	switch {
 	case voted == p.relations:

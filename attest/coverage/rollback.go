@@ -10,8 +10,9 @@ import (
 // may. The newest version in a [place] must reach the package's [floor], the minimum that
 // earlier indexes set, unless the admins permit a rollback or exempt the file.
 //
-// earlier is the same file in the last signed index, or nil. r is the comparison of p with
-// the floor, and x is p's exemption. For a permitted downgrade, refusalOfVersion also calls
+// earlier is the same file in the last signed index, or nil. r is the comparison of p
+// with the floor, and x is the exemption of p's bytes. For a permitted downgrade,
+// refusalOfVersion also adds records to e.result.Removed; see
 // [evaluation.recordDisplaced].
 func (e *evaluation) refusalOfVersion(p, earlier *listedFile, r rank, x exemption) string {
 	// A rollback or an active exemption lets the file be below the floor.
@@ -36,6 +37,8 @@ func (e *evaluation) refusalOfVersion(p, earlier *listedFile, r rank, x exemptio
 // to be listed again. The floor alone would not stop such a file after an admin has
 // withdrawn its successor, or if the log does not know its version.
 func (e *evaluation) isForbiddenReturn(p, earlier *listedFile, r rank, x exemption) bool {
+	// A file that stays from the last signed index does not return, and a file that was
+	// never replaced is not barred.
 	if e.mayStay(p, earlier, x) || !e.wasReplaced(p) {
 		return false
 	}
@@ -44,6 +47,8 @@ func (e *evaluation) isForbiddenReturn(p, earlier *listedFile, r rank, x exempti
 	if !r.isChosen && e.isDecidedAsListed(p) {
 		return false
 	}
+	// The exceptions below do not apply once the file's exemption has ended, unless the
+	// policy's KeepExempted lets the file outlast it.
 	if e.mustLeave(x) {
 		return true
 	}
@@ -94,11 +99,15 @@ func (e *evaluation) findOtherName(p, earlier *listedFile) string {
 	return knownName
 }
 
-// findExposed returns a file without an active exemption that clients would choose if the
-// exempt file p displaced the files in r.displaces. Such a file is for the same machines as
-// p, and its version is at least p's but below the highest displaced version. chosen holds
-// the package's newest files in each list and architecture. It returns nil if there is no
-// such file, or if p has no active exemption.
+// findExposed guards against an exemption of p that also downgrades clients to another
+// file. It returns a file in chosen that:
+//
+//   - is for the same machines as p,
+//   - has no active exemption, and
+//   - has at least p's version, but less than the highest version in r.displaces.
+//
+// chosen holds the package's newest files in each list and architecture. findExposed
+// returns nil if there is no such file, or if p has no active exemption.
 func (e *evaluation) findExposed(p *listedFile, r rank, chosen []*listedFile) *listedFile {
 	if !e.exemptionOfFile(p).active {
 		return nil

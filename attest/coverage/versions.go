@@ -39,9 +39,9 @@ type rank struct {
 // refuses nothing itself: [evaluation.judge] does that, after taking exemptions into
 // account.
 func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
-	// The first index has no floor. q.MayStay lists the packages of the last signed index.
-	// A [partialHistory] may know earlier indexes although Previous is zero, so it is
-	// checked anyway.
+	// The first index has no floor. q.MayStay lists the packages of the last signed
+	// index, and q.Previous is the decision about the previous index. A [partialHistory]
+	// may know earlier indexes although Previous is zero, so it is checked anyway.
 	isFirst := e.q.Previous.IsZero() && e.q.MayStay.Len() == 0
 	if isFirst && !e.isPartial {
 		return nil
@@ -52,6 +52,8 @@ func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
 	ranks := map[*listedFile]rank{}
 	for name, newOffers := range now.offersOf(names) {
 		e.rankPackage(newOffers, floors.forPackage(name, signedOffers[name], newOffers), ranks)
+		// Only a format whose machines accept several architectures has an
+		// ArchitectureFamily.
 		if e.q.RefuseFallbacks && e.format.ArchitectureFamily != nil {
 			floors.rankFallbacks(name, signedOffers[name], newOffers, ranks)
 		}
@@ -60,9 +62,11 @@ func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
 }
 
 // findNamesToCheck returns the names of the packages whose versions must be compared with
-// their floors: packages that have changed since the last signed index, packages in inDoubt
-// (whose floor a stolen key may have lowered), and packages with a file that can no longer
-// rely on its ended exemption.
+// their floors:
+//
+//   - packages that have changed since the last signed index,
+//   - packages in inDoubt, whose floor a stolen key may have lowered, and
+//   - packages with a file that can no longer rely on its ended exemption.
 func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map[string]bool {
 	names := now.changedSince(e.q.MayStay)
 	for name := range inDoubt {
@@ -76,8 +80,9 @@ func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map
 	return names
 }
 
-// rankPackage compares each file in offered, the offers of one package in the new index,
-// with the floor of each place that lists it. It stores the results in ranks.
+// rankPackage compares each file in newOffers with the floor of each place that lists it.
+// newOffers holds the files of one package in the new index. It stores the results in
+// ranks.
 func (e *evaluation) rankPackage(newOffers offers, floors *packageFloors, ranks map[*listedFile]rank) {
 	var chosen []*listedFile
 	for _, at := range newOffers.places() {
@@ -124,10 +129,13 @@ func (e *evaluation) rankChosen(p *listedFile, floor floor, r rank) rank {
 	return r
 }
 
-// describeDowngrade returns the reason why p may not be the newest version in a place with
-// the given floor, or "" if it may. p must reach the floor's known versions, must not be
-// higher merely through an epoch (the 1 in 1:2.0) that only the index gives it, and must
-// not follow a file of unknown version.
+// describeDowngrade returns the reason why p may not be the newest version in a place
+// with the given floor, or "" if it may. p is refused if:
+//
+//   - it is below a known version of the floor,
+//   - only the index gives it a higher epoch (the 1 in 1:2.0); see
+//     [evaluation.gainsEpoch], or
+//   - another file has left the index in an unknown version, which may be higher.
 func (e *evaluation) describeDowngrade(p *listedFile, floor floor) string {
 	if higher, isBelow := e.findHigher(floor, p); isBelow {
 		return e.describeLowerVersion(p, higher, floor.inDoubt)
@@ -208,8 +216,8 @@ func (e *evaluation) gainsEpoch(p, offered *listedFile) bool {
 	if decided == "" || compareEpochs(p.identity.version(), decided) <= 0 {
 		return false
 	}
-	// The entry may keep its extra epoch if it does not exceed offered's epoch, and offered
-	// was not decided with a higher epoch than p.
+	// The entry has an extra epoch. That is a gain if it exceeds the epoch in the entry
+	// of the offered file, or if the offered file was decided with a higher epoch than p.
 	if compareEpochs(p.identity.version(), offered.identity.version()) > 0 {
 		return true
 	}
