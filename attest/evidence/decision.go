@@ -41,6 +41,8 @@ func (v *verifier) checkDecisionLogged() (string, error) {
 	if err := d.Decides(v.bundle.Artifacts); err != nil {
 		return "", err
 	}
+	// The evaluation of the votes needs the list of files if the publisher claimed only
+	// some of them.
 	v.policyCase.Lists = map[attest.Digest]attest.Artifacts{d.Set: v.bundle.Artifacts}
 	if v.report.Seen.Decision, v.report.Witnesses, err = v.checkWitnessed(proof.Checkpoint); err != nil {
 		return "", err
@@ -96,10 +98,13 @@ func (v *verifier) checkVerdict() (string, error) {
 }
 
 // checkEarlierDecisions verifies the earlier decisions whose signatures this release
-// reuses. Each is verified with the signer key from its own policy if the chain has that
+// reuses, and stores them in v.earlier. It marks the report as insecure if the policy of
+// such a decision is.
+//
+// Each decision is verified with the signer key from its own policy if the chain has that
 // policy, and from the release's policy otherwise. Inclusion is always verified with the
-// log key of the release's policy: the log's origin may have changed since, but its tree is
-// continuous.
+// log key of the release's policy: the log's origin may have changed since, but its tree
+// is continuous.
 func (v *verifier) checkEarlierDecisions() (string, error) {
 	var olderNotes strings.Builder
 	for i, s := range v.bundle.Earlier {

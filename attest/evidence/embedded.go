@@ -48,6 +48,7 @@ func (r *Report) CheckDerived(file string, d attest.Derivation, value io.Reader)
 		return nil, notVerified("file", err)
 	}
 	e := &Embedded{}
+	// The caller's name may be empty or short, so take the file's name from the decision.
 	file, _ = attest.SplitDerived(decided.Name)
 	e.File, _ = r.set.Find(file)
 	if e.Signatures, err = r.signaturesOver(decided.Name, state); err != nil {
@@ -68,8 +69,8 @@ func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifac
 	same := func(a attest.Artifact) bool { return ofKind(a) && sameBytes(a, found) }
 	named, hasValue := r.set.Find(d.NameFor(file))
 	_, hasFile := r.set.Find(file)
-	// named is the value that was decided for this file, and other is the position of any
-	// decided value with the same bytes.
+	// named is the value that was decided for this file, and sameAt is the position of
+	// any decided value with the same bytes.
 	switch sameAt := slices.IndexFunc(r.set, same); {
 	case same(named):
 		return named, nil
@@ -81,6 +82,8 @@ func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifac
 	case hasValue:
 		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", outputname.Short(file), d)
 	case hasFile, file == "" && !slices.ContainsFunc(r.set, ofKind):
+		// The named file was decided without this derived value, or no file is named and
+		// the release has no value of this kind.
 		return attest.Artifact{}, fmt.Errorf("%s: %w", d, ErrNotDerived)
 	}
 	return attest.Artifact{}, errors.New("it is not an artifact of this release")

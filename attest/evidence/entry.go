@@ -32,10 +32,10 @@ func (e logEntry) describe(decided attest.Time) string {
 	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, describeCosigners(e.cosignatures))
 }
 
-// checkInForce checks that p.own was in force at two times: decided, which the signer's
-// clock gave the decision, and seen, at which the witnesses saw the decision. Without
-// witnesses it checks only the first. The second check is needed because a thief of a
-// signer's old key can backdate a decision, but cannot backdate the cosignatures.
+// checkInForce checks that p.own was in force at two times. decidedAt is the time of the
+// decision by the signer's clock, and seenAt is when the witnesses saw the decision.
+// Without witnesses it checks only the first. The second check is needed because a thief
+// of a signer's old key can backdate a decision, but cannot backdate the cosignatures.
 func (p *policyPath) checkInForce(decidedAt, seenAt attest.Time) (string, error) {
 	if err := p.own.InForce(decidedAt); err != nil {
 		return "", err

@@ -156,6 +156,8 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 	if err != nil {
 		return nil, fmt.Errorf("reading %q: %w", name, err)
 	}
+	// For an InRelease file, Unwrap separates the index from its signature. It returns a
+	// file of any other kind unchanged, with a nil signature.
 	content, embeddedSignature, err := r.format.Unwrap(content)
 	if err != nil {
 		return nil, notVerified("file", err)

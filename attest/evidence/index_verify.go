@@ -77,7 +77,8 @@ func (v *indexVerifier) checkPolicyChain() (string, error) {
 	return detail, nil
 }
 
-// checkRequest checks that a publisher signed the request, and that the policy permits it.
+// checkRequest checks that a publisher signed the request, and that the policy permits
+// it. It sets v.suite, v.rules and the report's format for the later steps.
 func (v *indexVerifier) checkRequest() (string, error) {
 	p := v.report.Policy
 	r, err := attest.OpenIndexRequest(v.bundle.Request, p.PublisherKey)
@@ -126,7 +127,8 @@ func (v *indexVerifier) checkDecisionLogged() (string, error) {
 
 // checkRule checks that the package counts in the decision satisfy the policy's rule for
 // the index. The rule says which packages must be covered, that is, have a decision of
-// their own in the log. See [attest.Counts] for the other counts.
+// their own in the log. See [attest.Counts] for the other counts. It also records the
+// answer of [IndexReport.Reproduced].
 func (v *indexVerifier) checkRule() (string, error) {
 	d, c := v.report.Decision, v.report.Decision.Counts
 	if err := indexformat.CheckCounts(d, v.rules); err != nil {
@@ -156,9 +158,10 @@ func (v *indexVerifier) checkDates() (string, error) {
 	return fmt.Sprintf("dated %v, valid until %v", d.Date, d.ValidUntil), nil
 }
 
-// checkCertificates checks that the policy lists the bundle's certificates for this index,
-// and in the same order. If the policy lists two, the bundle may have only one: the other
-// may have expired, or clients may accept only one signature.
+// checkCertificates checks that the policy lists the bundle's certificates for this
+// index, and in the same order. If the policy lists two, the bundle may have only one:
+// the other may have expired, or clients may accept only one signature. It records the
+// certificates and their other uses in the report.
 func (v *indexVerifier) checkCertificates() (string, error) {
 	r := v.report
 	if v.bundle.Second != nil && !r.format.SeveralSigners {

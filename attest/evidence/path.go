@@ -21,6 +21,10 @@ var ErrOtherInstallation = errors.New("the trust file is of another installation
 // If the own policy is newer, the admins' signatures must lead to it from the pinned
 // policy. If it is older, the predecessor digests must lead back to it, and the decision
 // must also pass [policyPath.checkEndedPolicy].
+//
+// A verifier calls [policyPath.checkPinnedPolicy] and [policyPath.linkPolicies], which
+// set the policies and the witnesses. It then runs its own checks under the own policy,
+// and ends with [policyPath.checkAgainstPinned].
 type policyPath struct {
 	trust Trust
 	proof *Proof // from the evidence; may be nil
@@ -32,10 +36,14 @@ type policyPath struct {
 	// trust, and these include the policies of the evidence.
 	chainPreloaded bool
 
-	pinned, own      *policy.Version
-	chain            *policy.Chain
-	trustedWitnesses policy.Witnesses // the witnesses of the trust file, or else of the pinned policy
-	witnesses        policy.Witnesses // the witnesses that must have cosigned the evidence's checkpoints
+	pinned, own *policy.Version
+	chain       *policy.Chain
+	// trustedWitnesses are the witnesses of the trust file, or else of the pinned policy.
+	// With ownWitnesses, they are those of the own policy.
+	trustedWitnesses policy.Witnesses
+	// witnesses must have cosigned the evidence's checkpoints. They are trustedWitnesses,
+	// or the witnesses of the own policy if it is older than the pinned policy.
+	witnesses policy.Witnesses
 
 	unwitnessed, insecure bool // values for [Report].Unwitnessed and [Report].Insecure
 }
@@ -94,8 +102,9 @@ func (p *policyPath) linkPolicies(policies []*attest.Envelope, claimed claimedPo
 		err = p.extendChain(policies)
 		earlier = slices.Concat(p.trust.History, policies)
 	}
-	// A missing signature is reported below, once the chain has enough history to detect a
-	// mix-up of installations.
+	// If a policy lacks the admins' signatures, keep err and report it below. Only the
+	// chain that was extended backward shows whether the evidence is of another
+	// installation.
 	if err != nil && !errors.Is(err, policy.ErrNotSigned) {
 		return nil, "", err
 	}
@@ -182,6 +191,8 @@ func (p *policyPath) selectWitnesses() {
 // between them are missing, which a [Proof] can supply.
 func (p *policyPath) unlinkedError(policies []*attest.Envelope, claimed claimedPolicy) error {
 	oldest := p.chain.Oldest()
+	// The chain reaches back to the serial after the claimed one, or further. No policy
+	// is missing in between, so the claimed policy is not an ancestor.
 	if oldest.Serial <= claimed.serial+1 {
 		return p.explainMismatch(policies, fmt.Errorf("%w: the %s was %s under a policy %d from which the pinned policy %d does not follow",
 			policy.ErrStale, claimed.subject, claimed.verb, claimed.serial, p.pinned.Serial))

@@ -21,10 +21,12 @@ var ErrStolen = errors.New("the decision depends on a stolen key")
 type decidedCase interface {
 	// loggedDecision returns the decision, its log entry and its authors.
 	loggedDecision() loggedDecision
-	// checkUnder returns an error unless the decision also follows from rules, with the
-	// times that witnesses attest. It must count the key of a rebuilder or approver only if
-	// counts returns true for it, and rules has the same key under the same name. It must
-	// ignore the validity period of rules.
+	// checkUnder returns an error unless the decision also follows from givenPolicy,
+	// which is the own or the pinned policy. It takes the times from the cosignatures of
+	// the given witnesses, and must ignore the validity period of givenPolicy.
+	//
+	// It must count the key of a rebuilder or approver only if keyCounts returns true for
+	// it, and givenPolicy has the same key under the same name.
 	checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, keyCounts func(attest.VerifierKey) bool) error
 }
 
@@ -65,6 +67,7 @@ func (p *policyPath) checkAgainstPinned(c decidedCase) ([]Step, error) {
 // otherwise [policyPath.stolenAt] ignores the number.
 func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 	logged := c.loggedDecision()
+	// keyCounts collects the stolen keys that it rejects, and refuse names the first.
 	var stolenKeys []policy.Stolen
 	keyCounts := func(key attest.VerifierKey) bool {
 		s, stolen := p.stolenAt(key, logged.entry)
@@ -107,7 +110,9 @@ func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 // given log entry, and returns that declaration.
 func (p *policyPath) stolenAt(key attest.VerifierKey, entry int64) (policy.Stolen, bool) {
 	if !p.ownPolicyEnded() {
-		entry = math.MaxInt64 // the decision follows the declaration, whatever entry it claims
+		// The decision was made under the pinned policy or a later one. It therefore came
+		// after the declaration, whatever entry it claims.
+		entry = math.MaxInt64
 	}
 	return p.pinned.StolenAt(key, entry)
 }

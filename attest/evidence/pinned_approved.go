@@ -14,12 +14,12 @@ func (v *approvedVerifier) loggedDecision() loggedDecision {
 	}}
 }
 
-// checkUnder implements [decidedCase]: it checks the decision about an approved file or tag
-// again under the policy rules, which may be newer than the decision's own. That policy
+// checkUnder implements [decidedCase]: it checks the decision about an approved file or
+// tag again under givenPolicy, which may be newer than the decision's own. That policy
 // must permit the certificate, and enough of the approvers must be eligible under it. An
-// approver is ignored if counts returns false for their key, as it does for a stolen key.
-// If there are witnesses, they must have seen the decision while its own policy and its
-// approval were valid.
+// approver is ignored if keyCounts returns false for their key, as it does for a stolen
+// key. If there are witnesses, they must have seen the decision while its own policy and
+// its approval were valid.
 func (v *approvedVerifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, keyCounts func(attest.VerifierKey) bool) error {
 	a := v.report.Approval
 	eligible, err := givenPolicy.Eligible(a.Suite, a.Kind)

@@ -18,10 +18,10 @@ func (v *indexVerifier) loggedDecision() loggedDecision {
 }
 
 // checkUnder implements [decidedCase]: it checks the decision about an index again under
-// rules, which may be newer than v.own, the policy under which it was decided. rules must
-// admit the request, be no stricter for this index than v.own, accept the index's dates,
-// and list the signing certificates. If there are witnesses, they must have seen the
-// decision while v.own was in force.
+// givenPolicy. That policy may be newer than v.own, under which the index was decided. It
+// must admit the request, be no stricter for this index than v.own, accept the index's
+// dates, and list the signing certificates. If there are witnesses, they must have seen
+// the decision while v.own was in force.
 //
 // It checks no rebuilder keys, because the evidence of an index has no votes.
 func (v *indexVerifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {

@@ -19,10 +19,13 @@ func (v *verifier) loggedDecision() loggedDecision {
 }
 
 // checkUnder implements [decidedCase]: it checks the decision about a release again under
-// rules, which may be a newer policy than v.own, the release's own policy. rules must
-// permit the artifacts, the keys that sign Git tags and the certificates. The votes must
-// still agree on the decided files if only the keys for which counts returns true are
-// counted. That excludes stolen keys, for example.
+// givenPolicy, which may be newer than v.own, the release's own policy. It checks that:
+//
+//   - givenPolicy permits the artifacts, the keys that sign Git tags, and the
+//     certificates.
+//   - The votes still agree on the decided files without the keys for which keyCounts
+//     returns false, such as stolen keys.
+//   - The decision was in time according to the given witnesses, if there are any.
 func (v *verifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witnesses, keyCounts func(attest.VerifierKey) bool) error {
 	suite, err := givenPolicy.Suite(v.suite.Name)
 	if err != nil {
@@ -32,7 +35,7 @@ func (v *verifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witne
 		return err
 	}
 	// The evidence shows only that one of the tag keys of v.own signed the Git tag, so
-	// rules must accept all of these keys.
+	// givenPolicy must accept all of these keys.
 	if rule := suite.TagRule(v.policyCase.Request.Source); rule != nil && !rule.HasAll(v.suite.TagKeys(v.policyCase.Request.Source)) {
 		return errors.New("its tag may lack a signature by the keys that are now required")
 	}
@@ -41,8 +44,8 @@ func (v *verifier) checkUnder(givenPolicy *policy.Policy, witnesses policy.Witne
 			return err
 		}
 	}
-	// Evaluate the votes again under rules, without the votes whose keys have changed or do
-	// not count.
+	// Evaluate the votes again under givenPolicy, without the votes whose keys have
+	// changed or do not count.
 	c := v.policyCase
 	c.Policy = v.backdated(givenPolicy, *suite)
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
@@ -99,10 +102,10 @@ func checkAgreed(v policy.Verdict, set attest.Digest) error {
 	return nil
 }
 
-// backdated returns a policy for evaluating the release again. It is a copy of rules with
-// suite as its only suite, but with the digest, serial, time limits and retries of the
-// release's own policy. Its settle time, the wait for further votes, is zero, because the
-// release has already waited for the rebuilders that were invited then.
+// backdated returns a policy for evaluating the release again. It is a copy of
+// givenPolicy with suite as its only suite, but with the digest, serial, time limits and
+// retries of the release's own policy. Its settle time, the wait for further votes, is
+// zero, because the release has already waited for the rebuilders that were invited then.
 func (v *verifier) backdated(givenPolicy *policy.Policy, suite policy.Suite) *policy.Version {
 	p := &policy.Version{Policy: *givenPolicy, Digest: v.own.Digest}
 	p.Serial = v.own.Serial

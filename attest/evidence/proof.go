@@ -100,9 +100,10 @@ type staleError struct{ error }
 
 func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} }
 
-// checkProof uses the evidence's [Proof] to verify that the decision was logged before its
-// policy ended, and returns a description of what it verified. why is the reason that the
-// decision does not satisfy the pinned policy, and is reported if there is no proof.
+// checkProof uses the evidence's [Proof] to verify that the decision was logged before
+// its policy ended, and returns a description of what it verified. pinnedErr says why the
+// decision does not satisfy the pinned policy, and is reported if there is no proof. The
+// first inclusion with a trusted checkpoint decides the result.
 func (p *policyPath) checkProof(logged loggedDecision, pinnedErr error) (string, error) {
 	if p.proof == nil {
 		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, pinnedErr)
@@ -131,7 +132,7 @@ func (p *policyPath) isTrustedCheckpoint(checkpoint []byte) ([]translog.Cosignat
 	return cosignatures, err == nil
 }
 
-// checkLoggedBeforeEnd verifies the inclusion proofs decision and end, and checks that the
+// checkLoggedBeforeEnd verifies decisionProof and endProof, and checks that the
 // decision's entry precedes the entry that ended its policy.
 func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decisionProof, endProof translog.Proof) (string, error) {
 	leaf, err := logged.decision.Leaf()
@@ -162,15 +163,15 @@ func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decisionProof, 
 		decisionProof.Index, next.Serial, p.own.Serial, endProof.Index, checkpoint.Origin, checkpoint.Size), nil
 }
 
-// recordLeaf returns the log leaf of the proof's record, which must record the policy next.
-// The record may be signed by a coordinator of the policy before next, of next itself, or
-// of a later policy.
+// recordLeaf returns the log leaf of the proof's record, which must record next, the
+// successor of the decision's own policy. The record may be signed by a coordinator of
+// the own policy or of any later policy in the chain.
 func (p *policyPath) recordLeaf(next *policy.Version) ([]byte, error) {
 	e := p.proof.Record
 	for _, v := range p.chain.Since(p.own.Serial - 1) {
 		record, err := attest.OpenRecord(e, v.CoordinatorKey)
 		if err != nil {
-			continue
+			continue // Another policy may have the key that signed the record.
 		}
 		if record.Kind != attest.RecordPolicy || !slices.Equal(record.Bodies, []attest.Digest{next.Digest}) {
 			return nil, fmt.Errorf("the record in the proof is not the record of policy %d, which followed policy %d", next.Serial, p.own.Serial)

@@ -57,8 +57,8 @@ type Report struct {
 	// report.
 	TooLate error
 
-	decision attest.Digest
-	set      attest.Artifacts
+	decision attest.Digest    // digest of Decision
+	set      attest.Artifacts // the decided files and the values derived from them
 	// claim describes the publisher's own build. It is nil if the publisher made none.
 	claim      *attest.Claim
 	signing    []string // fingerprints of the signing certificates, in the policy's order
@@ -175,6 +175,8 @@ func witnessCaveats(unwitnessed bool, cosignatures []translog.Cosignature, own, 
 	if len(cosignatures) == 0 {
 		caveat = "unwitnessed: only the log's own key vouches for the log, and only the signer's clock for the time"
 	}
+	// The witnesses of a policy that is newer than the pinned one do not count. Tell the
+	// user how to make them count.
 	if own.Serial > pinned.Serial && own.Witnessed() {
 		caveat += fmt.Sprintf("; policy %d of the evidence has independent witnesses, but they count only if the trust file names them", own.Serial)
 	}
@@ -202,6 +204,8 @@ func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
 	case !pinned.Insecure:
 		return fmt.Sprintf("%sthe evidence depends on an earlier policy with this mark; its own policy %d does not have it", level.Mark, own.Serial)
 	}
+	// The pinned policy has the mark and the own policy does not, so describe what the
+	// pinned policy lacks.
 	which := fmt.Sprintf("%spolicy %d of the trust file has this mark, policy %d of the evidence does not", level.Mark, pinned.Serial, own.Serial)
 	ofPinned := level.Lacks(&pinned.Policy, false)
 	if pinned.Serial > own.Serial {
@@ -269,6 +273,8 @@ func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 	if decided, ok := r.set.Find(a.Name); ok && !attest.IsDerived(a.Name) && sameBytes(decided, a) {
 		return decided, nil // even if the release also has these bytes under another name
 	}
+	// No file has both this name and these bytes. Without a name, the bytes are enough.
+	// Otherwise the loop only selects the error.
 	for _, decided := range r.set.Files() {
 		switch same := sameBytes(decided, a); {
 		case same && a.Name == "":

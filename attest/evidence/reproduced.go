@@ -47,6 +47,8 @@ func (r *IndexReport) Reproduced() bool { return r.notReproduced == "" }
 // whyNotReproduced returns the reason why [IndexReport.Reproduced] must be false, or "" if
 // there is none.
 func (v *indexVerifier) whyNotReproduced() string {
+	// A package may have been decided in the index's own suite or in one that the policy
+	// lists under Also, and under any policy up to the decision's own.
 	suites := append([]string{v.suite.Name}, v.rules.Also...)
 	for _, p := range slices.Backward(v.chain.Since(0)) {
 		if p.Serial > v.own.Serial {

@@ -29,8 +29,8 @@ func binaryCertificate(raw []byte) (*openpgp.Certificate, error) {
 	return c, nil
 }
 
-// openCertificates parses the bundle's certificates, and checks that they are sorted and
-// may sign for the suite.
+// openCertificates parses the bundle's certificates into v.certificates, and checks that
+// they are sorted and may sign for the suite.
 func (v *verifier) openCertificates() (string, error) {
 	for i, raw := range v.bundle.Certificates {
 		c, err := v.batch.parseCertificate(raw)
@@ -54,7 +54,7 @@ func (v *verifier) openCertificates() (string, error) {
 // openSignatures checks that each signature is by a permitted certificate and names a
 // decision in the bundle: the release's own, or an earlier decision about the same bytes,
 // whose signature the release reuses. It also checks that no certificate or earlier
-// decision is unused.
+// decision is unused, and records the signatures in the report.
 //
 // The cryptographic check of an OpenPGP signature needs the file, so [Report.CheckFile]
 // does it later.

@@ -83,6 +83,9 @@ func NewSigstore(decision *attest.Envelope, signerKey, logKey attest.VerifierKey
 	return sigstoreOf(decision, leaf, signerKey, logKey, proof)
 }
 
+// sigstoreOf verifies that proof shows leaf in the log of logKey, and returns the
+// Sigstore bundle. leaf must be the log leaf of decision, whose signature it does not
+// verify.
 func sigstoreOf(decision *attest.Envelope, leaf []byte, signerKey, logKey attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
 	checkpoint, err := proof.Verify(leaf, logKey)
 	if err != nil {
@@ -271,9 +274,9 @@ type trustedRootTime struct {
 // SubjectPublicKeyInfo (RFC 8410).
 var ed25519Prefix = []byte{0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00}
 
-// TrustedRoot returns a Sigstore trusted root, the file that makes cosign trust logKey from
-// the time since. Distribute it separately from the bundles, because a file that came with
-// the evidence cannot vouch for the evidence.
+// TrustedRoot returns a Sigstore trusted root, the file that makes cosign trust logKey
+// from validFrom on. Distribute it separately from the bundles, because a file that came
+// with the evidence cannot vouch for the evidence.
 func TrustedRoot(logKey attest.VerifierKey, validFrom attest.Time) ([]byte, error) {
 	id, err := translog.LogID(logKey)
 	if err != nil {

@@ -121,9 +121,9 @@ func (t Trust) Pinned() (*policy.Version, policy.Witnesses, error) {
 }
 
 // WithHistory returns a copy of t whose History reaches back as far as possible, up to
-// [MaxHistory] policies. It takes the policies from t.History and from known. known may be
-// in any order and need not be trusted, because only predecessors of the pinned policy are
-// kept.
+// [MaxHistory] policies. It takes the policies from t.History and from candidates. The
+// candidates may be in any order and need not be trusted, because only predecessors of
+// the pinned policy are kept.
 func (t Trust) WithHistory(candidates []*attest.Envelope) (Trust, error) {
 	chain, err := t.pin()
 	if err != nil {
@@ -157,8 +157,8 @@ func (t Trust) Chain() (*policy.Chain, error) {
 	return chain, nil
 }
 
-// extendBackward extends a chain backwards for as long as known contains the predecessor of the chain's
-// oldest policy. It ignores all other envelopes in known.
+// extendBackward extends a chain backwards for as long as candidates contains the
+// predecessor of the chain's oldest policy. It ignores all other candidates.
 func extendBackward(chain *policy.Chain, candidates []*attest.Envelope) {
 	if chain.Oldest().Previous.IsZero() {
 		return

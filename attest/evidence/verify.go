@@ -249,7 +249,8 @@ func (v *verifier) checkVotes() (string, error) {
 	return "signed by " + strings.Join(names, ", "), nil
 }
 
-// checkArtifacts checks that the suite permits the release's artifacts.
+// checkArtifacts checks that the suite permits the release's artifacts, and records in
+// the report which certificates sign them.
 func (v *verifier) checkArtifacts() (string, error) {
 	if err := v.suite.CheckRelease(v.policyCase.Request.Source, v.bundle.Artifacts); err != nil {
 		return "", err
