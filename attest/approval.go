@@ -14,10 +14,9 @@ type ApprovalKind string
 
 // The kinds of approvals.
 const (
-	// ApprovalLift lifts withdrawals, the statements that stop a release or file. The files
-	// that they cover may be signed again, in new releases. The withdrawn releases stay
-	// withdrawn. An item of [Lost] that the approval names by its ID, however, is lifted
-	// entirely.
+	// ApprovalLift lifts withdrawals. The files that they cover may then be signed again
+	// in new releases, but the withdrawn releases stay withdrawn. It can also name an
+	// item of [Lost] by its ID. That item then no longer forbids anything.
 	ApprovalLift ApprovalKind = "lift-withdrawal"
 	// ApprovalListing exempts files from the rules of repository indexes until a given
 	// time: an index may list them although the log has no decision to sign them, or

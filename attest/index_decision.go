@@ -94,10 +94,11 @@ type IndexDecision struct {
 	// Previous is the decision about the previous index, zero for the first one.
 	Previous Digest
 	Counts   Counts
-	// Removed lists the files that have just left the index with no other version of their
-	// package in their place, unless the log still records them as removed. For an rpm file
-	// that leaves, it also holds records that encode the file's epoch; see package
-	// coverage. It is sorted by package, then by file.
+	// Removed lists the files that have just left the index with no other version of
+	// their package in their place. It omits those that the log still records as removed.
+	// It may also list files that gave way to a lower version. For an rpm file that
+	// leaves, it also holds records that encode the file's epoch; see package coverage.
+	// It is sorted by package, then by file.
 	Removed []Removed
 	// Barred lists the files that another version of their package has just replaced. They
 	// may return only as docs/spec/coverage.md allows. It is sorted.

@@ -23,7 +23,7 @@ const (
 // [LostWithdrawal] keeps a withdrawn release or file from being signed.
 //
 // The items can only forbid signatures, so they need no proof. If an item is wrong, the
-// admins lift it by naming its ID in an [ApprovalLift].
+// admins lift (cancel) it by naming its ID in an [ApprovalLift].
 type Lost struct {
 	Names       []LostName       `json:"names,omitempty"`
 	Withdrawals []LostWithdrawal `json:"withdrawals,omitempty"`

@@ -183,6 +183,8 @@ func (p Package) check(l List, f format) error {
 	if p.Index < 0 || p.Index >= len(l.Indexes) {
 		return fmt.Errorf("index %d, there are %d", p.Index, len(l.Indexes))
 	}
+	// A package must have a signature exactly if its format signs packages. The signature
+	// has the same size limit as a keyring.
 	if f.signedPackages != (len(p.Signature) > 0) || len(p.Signature) > openpgp.MaxKeyring {
 		return errors.New("a pacman package has a signature, a Debian package none")
 	}

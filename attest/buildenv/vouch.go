@@ -96,6 +96,8 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 		found := map[string]bool{}
 		err = repoindex.ReadList(release.Files[fileAt], file, func(e repoindex.Entry) error {
 			p, ok := wanted[e.Name+" "+e.Architecture]
+			// The entry must have the wanted package's version, and exactly its file. An
+			// entry that the reader marks as irregular does not count.
 			if ok && e.Irregular == "" && p.Version == e.Version && p.SHA256 == e.SHA256 && p.Size == e.Size && p.Path == e.File {
 				found[p.sortKey()] = true
 			}
@@ -104,7 +106,9 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 		if err := errors.Join(err, file.Close()); err != nil {
 			return err
 		}
-		for p := range found { // the list's digest is verified only after it was read to the end
+		// Accept the matches only now, because ReadList verifies the list's digest after
+		// it has read the last entry.
+		for p := range found {
 			delete(wanted, p)
 		}
 	}

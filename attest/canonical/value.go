@@ -135,9 +135,11 @@ func (w *Walk) peekString() (text, spelling []byte) {
 		return nil, nil
 	}
 	end := 1 + plainPrefixLen(w.data[1:])
+	// Fast path: a plain ASCII string is its own canonical spelling.
 	if end < len(w.data) && w.data[end] == '"' {
 		return w.data[1:end], w.data[:end+1]
 	}
+	// Find the closing quote, skipping escaped characters.
 	for ; end < len(w.data) && w.data[end] != '"'; end++ {
 		if w.data[end] == '\\' {
 			end++

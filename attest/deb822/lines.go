@@ -31,8 +31,9 @@ func (r *Reader) scan() ([]byte, error) {
 }
 
 // read returns the next line of the text, without the framing of a clear-signed message.
-// Such a message must be the whole file, because text around it would look signed although
-// it is not.
+// Such a message must be the whole file, because text around it would look signed
+// although it is not. read returns one empty line in place of the message's header, and
+// one in place of its signature.
 func (r *Reader) read() ([]byte, error) {
 	line, err := r.scan()
 	switch {
