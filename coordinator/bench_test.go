@@ -25,8 +25,8 @@ func BenchmarkCheckVote(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if out := checkMessage(w.Version, messages[i%many]); out.refusal != nil {
-			b.Fatal(out.refusal)
+		if out := checkMessage(w.Version, messages[i%many]); out.rejection != nil {
+			b.Fatal(out.rejection)
 		}
 	}
 }

@@ -44,10 +44,10 @@ type Bus interface {
 
 // Prover proves entries of the evidence log.
 type Prover interface {
-	// Proof returns the inclusion proof of the entry at index, under a published checkpoint
-	// that covers the entry and that the policy under accepts. The error wraps
-	// [ErrNotFound] if it finds no such checkpoint.
-	Proof(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error)
+	// Proof returns the inclusion proof of the entry at index. The proof uses a published
+	// checkpoint (a signed tree head) that covers the entry and that the given policy
+	// version accepts. The error wraps [ErrNotFound] if it finds no such checkpoint.
+	Proof(ctx context.Context, index int64, version *policy.Version) (translog.Proof, error)
 	// Delay returns the reason why the newest entries are not published, as a phrase that
 	// completes "the log is". It returns "" if nothing delays them.
 	Delay() string
@@ -146,7 +146,7 @@ func New(c Config) (*Coordinator, error) {
 		pendingChecks: semaphore.NewWeighted(checksWaiting),
 		activeCheck:   semaphore.NewWeighted(1),
 		readSlots:     semaphore.NewWeighted(readsAtOnce),
-		parties:       busParties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
+		parties:       busParties{onPolicy: c.OnPolicy, startSerial: c.Trust.Newest().Serial},
 		deliveries:    newDeliveries(c.Store),
 		unable:        c.Unable,
 	}, nil

@@ -61,17 +61,17 @@ type ExaminerConfig struct {
 		Unsignable(ctx context.Context, limit int) (Stuck, error)
 		// Suspects returns up to limit releases of suites that ended unsigned with a
 		// diagnosis that points at a machine, newest diagnosis first. It ignores diagnoses
-		// older than within, releases that are not the newest attempt of their request, and
+		// older than maxAge, releases that are not the newest attempt of their request, and
 		// releases that an admin has withdrawn. count includes the releases beyond limit.
-		Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []Suspect, count int, err error)
+		Suspects(ctx context.Context, suites []string, maxAge time.Duration, limit int) (newest []Suspect, count int, err error)
 		// Paused counts the requests that wait for an admin after a backup was restored.
 		Paused(ctx context.Context) (int, error)
 		// Backlog returns the state that determines which request leaves the queue next.
 		Backlog(ctx context.Context) (backlog.State, error)
 		// Waits describes the steps of releases, indexes and approvals that have been
-		// pending for at least the duration longer. It leaves out the queue, builds, and
+		// pending for at least minWait. It leaves out the queue, builds, and
 		// releases whose signing is being retried.
-		Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error)
+		Waits(ctx context.Context, minWait time.Duration) ([]health.Wait, error)
 		// NoteReport stores the health report of a process.
 		NoteReport(ctx context.Context, r health.Report) error
 		// Reports returns the last report of each process.
@@ -226,13 +226,13 @@ func (e *Examiner) report(ctx context.Context) {
 }
 
 // publish stores and returns the findings for the dashboard. It logs those that are not in
-// before, the result of the previous call.
-func (e *Examiner) publish(ctx context.Context, before []health.Finding) []health.Finding {
+// previous, the result of the last call.
+func (e *Examiner) publish(ctx context.Context, previous []health.Finding) []health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()
 	public := slices.DeleteFunc(e.publicFindings(ctx), func(f health.Finding) bool { return !f.ForDashboard() })
 	for _, f := range public {
-		if !slices.Contains(before, f) {
+		if !slices.Contains(previous, f) {
 			e.config.Log.WarnContext(ctx, "the installation needs attention", slog.String("finding", f.Text), slog.String("advice", f.Advice))
 		}
 	}

@@ -28,9 +28,9 @@ type LateDissent struct {
 
 // LateDissentReader reads the dissent on decided releases.
 type LateDissentReader interface {
-	// LateDissent returns up to limit releases whose dissent is no older than the duration
-	// within, newest dissent first. count includes the releases beyond limit.
-	LateDissent(ctx context.Context, within time.Duration, limit int) (newest []LateDissent, count int, err error)
+	// LateDissent returns up to limit releases whose dissent is no older than maxAge,
+	// newest dissent first. count includes the releases beyond limit.
+	LateDissent(ctx context.Context, maxAge time.Duration, limit int) (newest []LateDissent, count int, err error)
 }
 
 // examineDissent warns of recent dissent on releases that the signer has decided to sign.

@@ -26,8 +26,8 @@ type exemptionReader interface {
 	// Exemptions returns the exemptions of files that are in force.
 	Exemptions(ctx context.Context) ([]Exemption, error)
 	// RecentNameExemptions returns the exemptions by name that are in force, or that ended
-	// less than within ago.
-	RecentNameExemptions(ctx context.Context, within time.Duration) ([]NameExemption, error)
+	// less than maxAge ago.
+	RecentNameExemptions(ctx context.Context, maxAge time.Duration) ([]NameExemption, error)
 }
 
 // examineExemptions warns of exemptions that end soon. Several admins must sign a new one, which takes days.
@@ -127,17 +127,17 @@ func allowsNameExemptions(p *policy.Policy, suite string) bool {
 	return err == nil && slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.ExemptNames })
 }
 
-// ofEndingExemptions returns the warning that the exemptions of count items end soon, the
-// earliest at the time first. what is the noun for an item. If refusesEndedExemptions(p) is
-// true, it replaces advice with its own.
-func ofEndingExemptions(p *policy.Policy, what string, count int, first attest.Time, advice string) health.Finding {
+// ofEndingExemptions returns the warning that the exemptions of count items end soon.
+// noun names an item, such as "file". If an index of p refuses packages whose exemption
+// has ended, the warning says so and does not use advice.
+func ofEndingExemptions(p *policy.Policy, noun string, count int, earliestEnd attest.Time, advice string) health.Finding {
 	if refusesEndedExemptions(p) {
 		advice = "an index that still lists such a file is then refused; the admins renew it with `reprosign index exempt`, " +
 			"or let listed files stay with `reprosign policy edit --keep-exempted on`, which requires policy format 5"
 	}
 	return health.Finding{
-		Level: health.Warning, Topic: health.Exemption, Name: what, Ends: first, Advice: advice,
-		Text: fmt.Sprintf("the exemption of %s ends within two weeks, at the earliest on %s", words.Count(count, what), first.Time().UTC().Format(time.DateOnly)),
+		Level: health.Warning, Topic: health.Exemption, Name: noun, Ends: earliestEnd, Advice: advice,
+		Text: fmt.Sprintf("the exemption of %s ends within two weeks, at the earliest on %s", words.Count(count, noun), earliestEnd.Time().UTC().Format(time.DateOnly)),
 	}
 }
 

@@ -48,8 +48,8 @@ type StuckReader interface {
 	// Listing returns up to limit releases that match f, newest first.
 	Listing(ctx context.Context, f Filter, limit int) ([]Listed, error)
 	// VotesOf returns, for each of releases, the status of each invited rebuilder's vote.
-	// If only is not empty, it includes just the rebuilders in only.
-	VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]VoteView, error)
+	// If rebuilders is not empty, it includes only their votes.
+	VotesOf(ctx context.Context, releases []attest.Digest, rebuilders ...string) (map[attest.Digest][]VoteView, error)
 	// ReleasesOf returns the releases with the given IDs, without their votes and
 	// artifacts.
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)

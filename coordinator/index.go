@@ -155,12 +155,12 @@ type IndexStore interface {
 	DropFiles(ctx context.Context) error
 
 	// Exempt stores the admins' approval a, which exempts files from the rules of indexes,
-	// with its log entry. policy is the serial of the policy whose admins signed it.
+	// with its log entry. policySerial identifies the policy whose admins signed it.
 	//
 	// It returns [ErrTooLate] if a newer policy is stored, [ErrNewerApproval] if a stored
 	// approval supersedes a for one of the files, and [ErrExists] if digest is already
 	// stored.
-	Exempt(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
+	Exempt(ctx context.Context, digest attest.Digest, a attest.Approval, policySerial uint64, entry Entry) error
 }
 
 // UploadPiece stores a piece of a file that publisher uploads for a release request or an
@@ -255,11 +255,11 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 	return out, err
 }
 
-// checkListsNamed returns an error if named, the request's list of files, lacks a package
-// list that the index needs. The store would delete such a list, but the signer reads it
-// again to check the next version, which could then never be signed. An oversized or
+// checkListsNamed returns an error if the request's files lack a package list that the
+// index needs. The store would delete such a list. But the signer reads it again to check
+// the next version of the index, so that version could never be signed. An oversized or
 // malformed index passes, because the signer refuses it anyway.
-func (c *Coordinator) checkListsNamed(ctx context.Context, rules *policy.Index, index attest.IndexFile, named []bus.RepositoryFile) error {
+func (c *Coordinator) checkListsNamed(ctx context.Context, rules *policy.Index, index attest.IndexFile, files []bus.RepositoryFile) error {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
 		return bus.Errorf(bus.KindInvalid, "%v", err)
@@ -276,7 +276,7 @@ func (c *Coordinator) checkListsNamed(ctx context.Context, rules *policy.Index, 
 		return nil //nolint:nilerr // the signer refuses it, and says why
 	}
 	for _, f := range parsed.Needed(rules.MayMiss) {
-		if !slices.Contains(named, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}) {
+		if !slices.Contains(files, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}) {
 			return bus.Errorf(bus.KindInvalid, "the package list %s is missing from the files of the index", f.Name)
 		}
 	}

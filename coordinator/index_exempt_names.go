@@ -26,7 +26,7 @@ type NameExemption struct {
 type nameExemptionStore interface {
 	// ExemptNames is like [IndexStore.Exempt] for an exemption by name, and returns the
 	// same errors.
-	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policy uint64, entry Entry) error
+	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policySerial uint64, entry Entry) error
 	// ExemptIn returns the newest exemption of the package name in each suite, even if it
 	// has ended.
 	ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error)
@@ -37,7 +37,7 @@ type nameExemptionStore interface {
 func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
 	x, err := attest.OpenNameExemption(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {
-		return refuseApproval(err, newest)
+		return toApprovalError(err, newest)
 	}
 	if err := newest.AdmitNameExemption(x); err != nil {
 		return denial(err)
@@ -54,7 +54,7 @@ func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newes
 		return nil // approved already
 	}
 	if err != nil {
-		return refuseApproval(err, newest)
+		return toApprovalError(err, newest)
 	}
 	c.log.WarnContext(ctx, "exemption by name logged", slog.Any("suite", x.Suite), slog.Any("packages", len(x.Packages)),
 		slog.Any("approval", e.Digest()), slog.Any("reason", x.Reason))

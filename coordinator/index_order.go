@@ -13,11 +13,11 @@ type indexOrderStore interface {
 	// LastSignedIndex returns the request digest of the last signed version of an index, or
 	// zero if none is signed.
 	LastSignedIndex(ctx context.Context, suite, index string) (attest.Digest, error)
-	// ContinueIndex is like [IndexStore.RequestIndex], but expects last to be the last
-	// signed request for the index. If another request is waiting, or a request other than
-	// last was signed last, it does not queue n and returns that request as ahead. It skips
-	// this check if n is already waiting or signed.
-	ContinueIndex(ctx context.Context, n NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error)
+	// ContinueIndex is like [IndexStore.RequestIndex], but requires that expected is the
+	// last signed request for the index. If another request is waiting, or another
+	// request was signed last, it does not queue n and returns that request as ahead. It
+	// skips this check if n is already waiting or signed.
+	ContinueIndex(ctx context.Context, n NewIndex, expected attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error)
 }
 
 // LastIndex returns the status of the last signed version of an index, or nil if none is

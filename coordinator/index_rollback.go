@@ -43,7 +43,7 @@ func isRollback(e *attest.Envelope) bool {
 func (c *Coordinator) permitRollback(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
 	r, err := attest.OpenRollback(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {
-		return refuseApproval(err, newest)
+		return toApprovalError(err, newest)
 	}
 	if err := newest.AdmitRollback(r); err != nil {
 		return denial(err)
@@ -63,7 +63,7 @@ func (c *Coordinator) permitRollback(ctx context.Context, e *attest.Envelope, ne
 		return c.checkStillUsable(ctx, e.Digest(), r)
 	}
 	if err != nil {
-		return refuseApproval(err, newest)
+		return toApprovalError(err, newest)
 	}
 	c.log.WarnContext(ctx, "permission to go back logged", slog.Any("suite", r.Suite), slog.Any("index", r.Index),
 		slog.Any("approval", e.Digest()), slog.Any("reason", r.Reason))

@@ -115,14 +115,14 @@ type pieceStore interface {
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
 }
 
-// readPackages calls each for the packages in the lists of an uploaded index. It returns an
+// readPackages calls visit for each package in the lists of an uploaded index. It returns an
 // error of kind [bus.KindDenied] if the index is invalid.
-func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile, each func(repoindex.Entry) error) error {
+func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile, visit func(repoindex.Entry) error) error {
 	index, err := parseUploadedIndex(ctx, store, rules, file)
 	if err != nil {
 		return err
 	}
-	return readUploadedLists(ctx, store, rules, index, each)
+	return readUploadedLists(ctx, store, rules, index, visit)
 }
 
 func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile) (*indexfile.Index, error) {
@@ -144,10 +144,10 @@ func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Ind
 	return index, nil
 }
 
-// readUploadedLists calls each for the packages in the lists of index, skipping missing
+// readUploadedLists calls visit for each package in the lists of index, skipping missing
 // lists that rules make optional. It returns database and context errors unchanged, and any
 // other error with the kind [bus.KindDenied].
-func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Index, index *indexfile.Index, each func(repoindex.Entry) error) error {
+func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Index, index *indexfile.Index, visit func(repoindex.Entry) error) error {
 	var failed atomic.Pointer[error] // a database error, which must lead to a retry and not to a refusal
 	err := index.ReadDistinct(func(f repoindex.File) (io.ReadCloser, error) {
 		list, err := readUploaded(ctx, store, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
@@ -158,7 +158,7 @@ func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Inde
 			failed.Store(&err)
 		}
 		return io.NopCloser(bytes.NewReader(list)), err
-	}, rules.MayMiss, each)
+	}, rules.MayMiss, visit)
 	switch {
 	case failed.Load() != nil:
 		return *failed.Load()

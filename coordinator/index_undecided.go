@@ -24,21 +24,21 @@ type undecidedStore interface {
 	// suites. It does nothing if this version of the index, or a later one, is already
 	// recorded.
 	NoteListedFiles(ctx context.Context, decision attest.Digest, suites []string, files []search.ListedFile) error
-	// FilesBroughtIn returns up to limit undecided files that entered a repository through
-	// one of the signed indexes or exemptions in by. They are items of kind [bus.ItemFile],
-	// ordered by digest and starting after the digest after.
-	FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error)
+	// FilesBroughtIn returns up to limit undecided files that entered a repository
+	// through one of the signed indexes or exemptions in origins. They are items of kind
+	// [bus.ItemFile], ordered by digest. The page starts after the digest in after.
+	FilesBroughtIn(ctx context.Context, origins bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error)
 }
 
 // filesAtOnce bounds one page of [Coordinator.filesBroughtIn].
 const filesAtOnce = 2000
 
 // filesBroughtIn returns a page of the undecided files that entered a repository through
-// one of the signed indexes or exemptions in by. It first records the last signed version
-// of each index, unless that is already recorded.
-func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte) (*bus.Items, error) {
-	if len(by.IDs) > bus.MaxListed {
-		return nil, bus.Errorf(bus.KindInvalid, "%d indexes and exemptions, at most %d allowed", len(by.IDs), bus.MaxListed)
+// one of the signed indexes or exemptions in origins. It first records the last signed
+// version of each index, unless that is already recorded.
+func (c *Coordinator) filesBroughtIn(ctx context.Context, origins bus.BroughtBy, after []byte) (*bus.Items, error) {
+	if len(origins.IDs) > bus.MaxListed {
+		return nil, bus.Errorf(bus.KindInvalid, "%d indexes and exemptions, at most %d allowed", len(origins.IDs), bus.MaxListed)
 	}
 	unread, err := c.store.UnreadIndexes(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, afte
 			return nil, err
 		}
 	}
-	rows, err := c.store.FilesBroughtIn(ctx, by, after, filesAtOnce)
+	rows, err := c.store.FilesBroughtIn(ctx, origins, after, filesAtOnce)
 	if err != nil {
 		return nil, err
 	}

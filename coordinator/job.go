@@ -38,9 +38,10 @@ type job struct {
 
 	// step calls the signer and stores the result, which ends the lease.
 	step func(context.Context) error
-	// retry moves the end of the lease to at. If redecide is true, it discards the
-	// decision. An empty reason keeps the stored reason.
-	retry func(ctx context.Context, reason string, at time.Time, redecide bool) error
+	// retry moves the end of the lease to retryAt, when the job can be claimed again. If
+	// redecide is true, it discards the decision. An empty reason keeps the stored
+	// reason.
+	retry func(ctx context.Context, reason string, retryAt time.Time, redecide bool) error
 	// refuse ends the job unsigned.
 	refuse func(ctx context.Context, why error) error
 }
@@ -50,10 +51,10 @@ type job struct {
 // or ctx ends, it records nothing, and the job can be claimed again when its lease expires.
 func (c *Coordinator) runLeased(ctx context.Context, q *jobQueue, j job) {
 	log := c.log.With(slog.Any(q.kind, j.id))
-	leaseCtx, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
+	leaseCtx, stopHolding := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
 	err := j.step(leaseCtx)
 	lost := errors.Is(context.Cause(leaseCtx), ErrFenced)
-	release()
+	stopHolding()
 	switch {
 	case err == nil:
 		q.failures.recordSuccess(j)
@@ -96,11 +97,11 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why
 	return j.retry(ctx, "not signed yet: "+why.Error(), now.Add(retry.Jitter(pause)), redecide)
 }
 
-// holdLease calls extend periodically to renew a lease for [leaseTime], until release is
-// called. It skips renewals while this replica is unable to work, so that another can take
-// over. If extend reports that the lease is lost, leaseCtx is canceled with the cause
-// [ErrFenced].
-func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (leaseCtx context.Context, release func()) {
+// holdLease calls extend periodically to renew a lease for [leaseTime], until stopHolding
+// is called. It skips renewals while this replica is unable to work, so that another can
+// take over. If extend reports that the lease is lost, leaseCtx is canceled with the
+// cause [ErrFenced].
+func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (leaseCtx context.Context, stopHolding func()) {
 	leaseCtx, lose := context.WithCancelCause(ctx)
 	var extending sync.WaitGroup
 	extending.Go(func() {

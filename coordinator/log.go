@@ -69,10 +69,10 @@ type LogStore interface {
 	// Await sets reason as the status text of the releases that are decided but not yet
 	// logged. It may skip releases that another transaction has locked.
 	Await(ctx context.Context, reason string) error
-	// Covering returns the smallest stored checkpoint that covers the entry at index, with
-	// its original cosignatures. If seen is true, it considers only checkpoints that
-	// PublishSeen stored. It returns [ErrNotFound] if there is none.
-	Covering(ctx context.Context, index int64, seen bool) (Tree, []byte, error)
+	// Covering returns the smallest stored checkpoint that covers the entry at index,
+	// with its original cosignatures. If witnessedOnly is true, it considers only
+	// checkpoints that PublishSeen stored. It returns [ErrNotFound] if there is none.
+	Covering(ctx context.Context, index int64, witnessedOnly bool) (Tree, []byte, error)
 	// Renew stores note, the newest checkpoint with fresh cosignatures from the time at. A
 	// checkpoint of this size must already be stored. A renewal that is older than the
 	// stored one is ignored.

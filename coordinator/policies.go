@@ -157,8 +157,8 @@ const reloadDelay = time.Second
 // busParties tracks the policy for whose parties the bus has been set up.
 type busParties struct {
 	// onPolicy is [Config].OnPolicy, and may be nil.
-	onPolicy func(context.Context, *policy.Version) error
-	first    uint64 // the serial that the bus was started with
+	onPolicy    func(context.Context, *policy.Version) error
+	startSerial uint64 // the serial that the bus was started with
 
 	mu       sync.Mutex
 	prepared uint64 // the newest serial that the bus has been set up for
@@ -201,7 +201,7 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 	if newest.Serial == c.parties.prepared {
 		return nil
 	}
-	if c.parties.onPolicy != nil && newest.Serial != c.parties.first {
+	if c.parties.onPolicy != nil && newest.Serial != c.parties.startSerial {
 		if err := retry.Sleep(ctx, reloadDelay); err != nil {
 			return err
 		}

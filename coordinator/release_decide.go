@@ -28,8 +28,8 @@ const (
 
 	// policyLag is how long a release waits if this replica has not loaded its policy yet.
 	policyLag = 2 * time.Second
-	// refusedPause is the base of the pause after an unexpected failure.
-	refusedPause = 15 * time.Second
+	// failurePause is the base of the pause after an unexpected failure.
+	failurePause = 15 * time.Second
 	// notReadyPause is the base of the pause after a temporary failure, or a refusal that
 	// is not final yet.
 	notReadyPause = time.Second
@@ -324,7 +324,7 @@ func (c *Coordinator) postponeOrExpire(ctx context.Context, cases []Undecided, w
 		return err
 	}
 	kind := toBusError(why).Kind
-	pause := refusedPause
+	pause := failurePause
 	if kind == bus.KindNotReady || kind == bus.KindUnavailable || isRefusal(why) {
 		pause = notReadyPause
 	}

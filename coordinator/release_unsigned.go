@@ -43,9 +43,9 @@ type Unsigned struct {
 // it. Its methods may be called from several replicas at once.
 type UnsignedStore interface {
 	// ClaimUnsigned leases up to limit decisions without evidence that have been in the
-	// published log for at least the duration after, longest due first. The leases need no
+	// published log for at least minAge, longest due first. The leases need no
 	// fencing, because two replicas build the same bundle.
-	ClaimUnsigned(ctx context.Context, after time.Duration, limit int, lease time.Duration) ([]Unsigned, error)
+	ClaimUnsigned(ctx context.Context, minAge time.Duration, limit int, lease time.Duration) ([]Unsigned, error)
 	// StoreUnsigned stores bundle as the evidence of release, and removes the release from
 	// the outbox. It keeps existing evidence, so that a published signature never
 	// disappears.

@@ -29,14 +29,15 @@ type restoreStore interface {
 	// LoggedLost returns those of ids that belong to lost items which are already logged.
 	LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error)
 	// AddLost stores lost with the log entry of its statement. It returns [ErrSuperseded]
-	// if policy is not the serial of the newest policy, which may no longer list the
-	// statement's author.
-	AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry Entry) error
-	// LostAbout returns one page of the lost items that concern about and that the admins
-	// have not lifted, ordered by ID and starting after the ID after. about may be an
-	// item's ID, a withdrawal's digest or request, a file's SHA-256, or a
-	// [lostnames.VersionKey]. An empty page marks the end.
-	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error)
+	// if policySerial is not the serial of the newest policy, because a newer policy may
+	// no longer list the statement's author.
+	AddLost(ctx context.Context, lost attest.Lost, policySerial uint64, entry Entry) error
+	// LostAbout returns one page of the lost items that concern subject, except those
+	// that the admins have lifted (canceled). The items are ordered by ID, and start
+	// after the ID in after. subject may be an item's ID, a withdrawal's digest or
+	// request, a file's SHA-256, or a [lostnames.VersionKey]. An empty page marks the
+	// end.
+	LostAbout(ctx context.Context, subject, after attest.Digest) (attest.Lost, error)
 }
 
 // pauseIfRestored pauses the unfinished releases if v is the policy that a restore has
@@ -86,8 +87,8 @@ func (c api) ReportLost(ctx context.Context, signer string, lost attest.Lost) *b
 }
 
 // LostAbout implements [bus.LostAPI].
-func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, *bus.Error) {
-	lost, err := c.store.LostAbout(ctx, about, after)
+func (c api) LostAbout(ctx context.Context, subject, after attest.Digest) (attest.Lost, *bus.Error) {
+	lost, err := c.store.LostAbout(ctx, subject, after)
 	return lost, toBusError(err)
 }
 

@@ -73,8 +73,8 @@ type CatalogueStore interface {
 	// releases that it processed.
 	Catalogue(ctx context.Context, limit int, describe func(Disclosed) ([]Package, []DifferingFile)) (n int, err error)
 	// TidyLists folds the pending changes into the counts of releases, and deletes each
-	// [Update] (an event of a release) that is older than keep, except the newest.
-	TidyLists(ctx context.Context, keep time.Duration) error
+	// [Update] (an event of a release) that is older than maxAge, except the newest.
+	TidyLists(ctx context.Context, maxAge time.Duration) error
 }
 
 // updateRetention is how long each [Update] is kept for readers that have missed it.

@@ -27,7 +27,7 @@ type checkedMessage struct {
 	size      int
 	incoming  Incoming
 	statement attest.Digest // the digest of the statement, or of the message if it contains no statement
-	refusal   error
+	rejection error
 }
 
 // rejectionError is a reason to reject a statement, with the code that the rebuilder is sent.
@@ -53,7 +53,7 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 	batch := make([]Incoming, 0, len(results))
 	positions := make([]int, 0, len(results)) // the index in results of each statement of batch
 	for i := range results {
-		if results[i].refusal == nil {
+		if results[i].rejection == nil {
 			batch = append(batch, results[i].incoming)
 			positions = append(positions, i)
 		}
@@ -68,7 +68,7 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 	receipts := map[string]*attest.Receipt{}
 	for i, d := range dispositions {
 		result := &results[positions[i]]
-		result.refusal = c.addToReceipt(result, d, receipts)
+		result.rejection = c.addToReceipt(result, d, receipts)
 	}
 	now, err := c.store.Now(ctx)
 	if err != nil {
@@ -132,13 +132,13 @@ func checkMessage(version *policy.Version, m bus.Message) checkedMessage {
 	vote, err := bus.DecodeVote(m.Data)
 	if err != nil {
 		out.statement = attest.SHA256(m.Data)
-		out.refusal = rejectionf(attest.RejectedMalformed, "%w", err)
+		out.rejection = rejectionf(attest.RejectedMalformed, "%w", err)
 		return out
 	}
 	out.statement = vote.Envelope.Digest()
 	sender, err := version.Rebuilder(m.Rebuilder)
 	if err != nil {
-		out.refusal = rejectionf(attest.RejectedUnknown, "%w", err)
+		out.rejection = rejectionf(attest.RejectedUnknown, "%w", err)
 		return out
 	}
 	out.incoming = Incoming{
@@ -147,15 +147,15 @@ func checkMessage(version *policy.Version, m bus.Message) checkedMessage {
 	}
 	r, err := attest.OpenRebuild(vote.Envelope, version.RebuilderKey)
 	if err != nil {
-		out.refusal = rejectionf(rejectionCodeOf(err), "%w", err)
+		out.rejection = rejectionf(rejectionCodeOf(err), "%w", err)
 		return out
 	}
 	if r.Rebuilder != m.Rebuilder {
-		out.refusal = rejectionf(attest.RejectedNotAllowed, "statement of %q came on the subject of %q", r.Rebuilder, m.Rebuilder)
+		out.rejection = rejectionf(attest.RejectedNotAllowed, "statement of %q came on the subject of %q", r.Rebuilder, m.Rebuilder)
 		return out
 	}
 	out.incoming.Rebuild = r
-	out.refusal = checkArtifactList(out.incoming)
+	out.rejection = checkArtifactList(out.incoming)
 	return out
 }
 
@@ -231,20 +231,20 @@ func (c *Coordinator) addToReceipt(r *checkedMessage, d Disposition, receipts ma
 func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []checkedMessage, at attest.Time) error {
 	var rejections []Rejected
 	for _, r := range results {
-		if r.refusal == nil {
+		if r.rejection == nil {
 			continue
 		}
 		rejected := Rejected{
 			Subject: r.subject, Rebuilder: r.rebuilder, Statement: r.statement, Size: r.size,
-			Code: attest.RejectedMalformed, Reason: attest.CleanReason(r.refusal.Error()),
+			Code: attest.RejectedMalformed, Reason: attest.CleanReason(r.rejection.Error()),
 		}
 		var why *rejectionError
-		if errors.As(r.refusal, &why) {
+		if errors.As(r.rejection, &why) {
 			rejected.Code = why.code
 		}
 		_, err := c.trust.Newest().Rebuilder(r.rebuilder)
 		isRebuilder := err == nil
-		if isRebuilder && !errors.Is(r.refusal, errUnstorable) {
+		if isRebuilder && !errors.Is(r.rejection, errUnstorable) {
 			rejected.Envelope, err = attest.Rejection{
 				Coordinator: c.key.Name(), Rebuilder: r.rebuilder, Issued: at,
 				Statement: r.statement, Code: rejected.Code, Reason: rejected.Reason,

@@ -52,8 +52,8 @@ func TestAMessageIsCheckedAsIfItCameAlone(t *testing.T) {
 	for _, k := range kinds {
 		alone := checkMessage(w.Version, k.message)
 		var why *rejectionError
-		if errors.As(alone.refusal, &why) != (k.code != "") || why != nil && why.code != k.code {
-			t.Fatalf("refused with %v, want %q", alone.refusal, k.code)
+		if errors.As(alone.rejection, &why) != (k.code != "") || why != nil && why.code != k.code {
+			t.Fatalf("refused with %v, want %q", alone.rejection, k.code)
 		}
 		messages, want = append(messages, k.message), append(want, alone)
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signerTimeout limits the probe of the signer, for which the author of a file's withdrawal
+// signerProbeTimeout limits the probe of the signer, for which the author of a file's withdrawal
 // has to wait.
-const signerTimeout = 3 * time.Second
+const signerProbeTimeout = 3 * time.Second
 
 // withdrawFile stores and logs w, an admin's verified statement that a file must no longer
 // be signed or listed in an index. e is its envelope. If such a withdrawal of the file is
@@ -46,7 +46,7 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 // if the signer confirms that, and otherwise a warning. An older signer treats them as
 // invalid log entries, and keeps signing indexes that list the file.
 func (c *Coordinator) oldSignerWarning(ctx context.Context) string {
-	within, cancel := context.WithTimeout(ctx, signerTimeout)
+	within, cancel := context.WithTimeout(ctx, signerProbeTimeout)
 	defer cancel()
 	err := c.signer.ProbeFileWithdrawals(within)
 	switch {

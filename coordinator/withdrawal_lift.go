@@ -23,18 +23,19 @@ type WithdrawalStore interface {
 	// [ErrExists] if a withdrawal in force already names the file. Otherwise it returns
 	// [ErrTooLate] if this same withdrawal was stored before and has been lifted.
 	WithdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope, entry Entry) error
-	// Lift stores approval, which lifts withdrawals, with its log entry. policy is the
-	// serial of the policy whose admins signed it.
+	// Lift stores approval, which lifts withdrawals, with its log entry. policySerial
+	// identifies the policy whose admins signed it.
 	//
 	// It returns [ErrTooLate] if a newer policy is stored, and [ErrNotFound] if the
 	// approval names an unknown withdrawal. It returns [ErrExists] if all are already
 	// lifted, unless the approval is new and renews a lift from before the newest policy.
-	Lift(ctx context.Context, digest attest.Digest, approval attest.Approval, policy uint64, entry Entry) error
-	// Withdrawable returns what can be withdrawn or lifted for about, the digest of a file,
-	// a release or a withdrawal: the logged releases that contain the file (up to
-	// [bus.MaxHolders]), and the withdrawals in force (up to [attest.MaxApproved]). For the
-	// digest of a lift, it returns the withdrawals that were lifted.
-	Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error)
+	Lift(ctx context.Context, digest attest.Digest, approval attest.Approval, policySerial uint64, entry Entry) error
+	// Withdrawable returns what can be withdrawn or lifted for subject, which is the
+	// digest of a file, a release or a withdrawal. The result has the logged releases
+	// that contain the file (up to [bus.MaxHolders]), and the withdrawals in force (up to
+	// [attest.MaxApproved]). For the digest of a lift, it has the withdrawals that were
+	// lifted.
+	Withdrawable(ctx context.Context, subject attest.Digest) (*bus.Withdrawable, error)
 	// Exemption returns the period of the newest exemption of file, even if it has ended,
 	// or nil if there is none. An exemption is the admins' temporary permission for an
 	// index to list a file that its rules would refuse.
@@ -43,8 +44,8 @@ type WithdrawalStore interface {
 
 // Withdrawable returns the releases and withdrawals that concern a digest. See
 // [WithdrawalStore.Withdrawable].
-func (c api) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
-	found, err := c.store.Withdrawable(ctx, about)
+func (c api) Withdrawable(ctx context.Context, subject attest.Digest) (*bus.Withdrawable, *bus.Error) {
+	found, err := c.store.Withdrawable(ctx, subject)
 	return found, toBusError(err)
 }
 
@@ -81,7 +82,7 @@ func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelop
 	}
 	a, err := attest.OpenApproval(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {
-		return refuseApproval(err, newest)
+		return toApprovalError(err, newest)
 	}
 	entry, err := c.newRecordEntry(attest.RecordApproval, e)
 	if err != nil {
@@ -97,15 +98,15 @@ func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelop
 		return nil // approved already
 	}
 	if err != nil {
-		return refuseApproval(err, newest)
+		return toApprovalError(err, newest)
 	}
 	c.log.WarnContext(ctx, "approval of the admins logged", slog.Any("kind", a.Kind), slog.Any("digests", a.Digests), slog.Any("approval", e.Digest()), slog.Any("reason", a.Reason))
 	return nil
 }
 
-// refuseApproval converts an error from verifying or storing an approval into the error
+// toApprovalError converts an error from verifying or storing an approval into the error
 // that the admins get.
-func refuseApproval(err error, newest *policy.Version) error {
+func toApprovalError(err error, newest *policy.Version) error {
 	switch {
 	case errors.Is(err, attest.ErrTooFewSigned):
 		return bus.Errorf(bus.KindDenied, "%v, by policy %d", err, newest.Serial)

@@ -34,9 +34,9 @@ const (
 
 // Paths and names of the Rekor v2 API.
 const (
-	addPath    = "api/v2/log/entries"
-	tilesPath  = "api/v2/"
-	knownIndex = "X-Log-Index" // header of a 409 response with the index of the existing entry
+	addPath     = "api/v2/log/entries"
+	tilesPath   = "api/v2/"
+	indexHeader = "X-Log-Index" // header of a 409 response with the index of the existing entry
 )
 
 // The classes of errors. They determine the metric and the backoff.
@@ -155,7 +155,7 @@ func (s *server) prove(ctx context.Context, decision *attest.Envelope, signerKey
 	case http.StatusCreated:
 		proof, err = proofOf(answer.body, leaf)
 	case http.StatusConflict:
-		proof, err = s.proveExisting(ctx, answer.header.Get(knownIndex))
+		proof, err = s.proveExisting(ctx, answer.header.Get(indexHeader))
 	default:
 		return translog.Proof{}, answer.refusal()
 	}
