@@ -85,19 +85,19 @@ func (c *Chain) Add(e *attest.Envelope) error {
 	return nil
 }
 
-// checkFollows returns an error unless v can be appended to the chain. The caller must hold
-// c.mu.
+// checkFollows returns an error unless v can be appended to the chain. v must not be in
+// the chain already. The caller must hold c.mu.
 //
-// Unless v's serial is below the oldest policy's, it verifies v's signatures against the
-// admins of the newest policy with a lower serial, or of the oldest policy if there is
-// none. It does so before it looks for a policy with the same serial, so that only admins
-// can cause [ErrTwoPolicies].
+// It verifies v's signatures before it looks for a policy with the same serial, so that
+// only admins can cause [ErrTwoPolicies].
 func (c *Chain) checkFollows(v *Version) error {
 	pinned := c.versions[0]
 	newest := c.versions[len(c.versions)-1]
 	if v.Serial < pinned.Serial {
 		return fmt.Errorf("%w: policy %d is pinned", ErrStale, pinned.Serial)
 	}
+	// Find the policy whose admins must have signed v: the newest with a lower serial than
+	// v. If v has the serial of the oldest policy, that policy's admins count.
 	before := pinned
 	for _, old := range c.versions {
 		if old.Serial < v.Serial {

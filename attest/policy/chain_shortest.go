@@ -7,18 +7,22 @@ import (
 )
 
 // To returns a short sequence of signed policies, oldest first, that leads to the policy
-// with the digest target. Evidence bundles carry this sequence. To returns nil if target is
-// not in the chain.
+// with the digest target. Evidence bundles carry this sequence. To returns nil if target
+// is not in the chain.
 //
-// The sequence begins with the oldest known policy. But if some policy up to target lacks
-// the signatures of its predecessor's admins, which can happen after a new policy was
-// pinned (trusted from the start), it begins with the newest such policy.
+// A verifier starts from the policy that it has pinned (trusts from the start), and passes
+// the newer policies to [Chain.Add]. Add accepts a gap in the serials if the admins before
+// the gap signed the policy after it. So To omits as many policies as it can, provided
+// that a verifier who pinned any policy in the range can still reach target. For example,
+// if the same admins signed policies 1 to 5, the sequence to policy 5 is 1, 5.
 //
-// Between the beginning and target, To omits as many policies as it can, provided that a
-// verifier who pinned any policy in that range can still reach target with [Chain.Add]. It
-// keeps the policies whose digests are in required. If the oldest of them is at most 64
-// policies before target, it keeps every later policy too, so that a verifier who pinned a
-// newer policy can walk back with [Chain.Precede].
+// The sequence begins with the oldest known policy. But a policy may lack the signatures
+// of its predecessor's admins, which can happen after a new policy was pinned. The sequence
+// then begins with the newest such policy up to target.
+//
+// From its beginning on, the sequence keeps the policies whose digests are in required. If
+// the oldest of them is at most 64 policies before target, it keeps every later policy
+// too, so that a verifier who pinned a newer policy can walk back with [Chain.Precede].
 func (c *Chain) To(target attest.Digest, required ...attest.Digest) []*attest.Envelope {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -26,10 +30,12 @@ func (c *Chain) To(target attest.Digest, required ...attest.Digest) []*attest.En
 	if targetIndex < 0 {
 		return nil
 	}
+	// This is a shortest-path search over the indexes of c.versions. One step leads from a
+	// policy to a later policy that its admins have signed.
 	predecessor := make([]int, targetIndex+1) // for each policy, the previous policy on the shortest path to it
 	startIndex := 0                           // where the result starts: the newest policy so far that no path leads to
-	// runs holds the possible predecessors of the next policy. It starts at the newest
-	// policy that cannot be omitted.
+	// runs holds the possible predecessors of the next policy, grouped by their admins. It
+	// starts at the newest policy that cannot be omitted.
 	runs := []adminRun{c.newAdminRun(0, 0)}
 	isRequired := func(v *Version) bool { return slices.Contains(required, v.Digest) }
 	oldestRequired := slices.IndexFunc(c.versions[:targetIndex+1], isRequired)
@@ -42,6 +48,7 @@ func (c *Chain) To(target attest.Digest, required ...attest.Digest) []*attest.En
 		}
 		predecessor[i] = from.best
 		newRun := c.newAdminRun(i, from.steps+1)
+		// Make policy i a possible predecessor of the later policies.
 		switch current := &runs[len(runs)-1]; {
 		case !found || isRequired(c.versions[i]) || keepAllFromRequired && i >= oldestRequired:
 			// This policy cannot be omitted, so no later path may start before it.

@@ -24,7 +24,8 @@ type Dispute struct {
 	// policy, or nil. It is needed if the rebuilder or the coordinator has changed its key
 	// since the opening.
 	Policy, Newest *Version
-	// Opening, Request and Decision are the release's envelopes from the log.
+	// Opening, Request and Decision are the release's envelopes from the log. The opening
+	// is the statement with which the coordinator started the release.
 	Opening, Request, Decision *attest.Envelope
 	// Complaint, Receipt and Statement are the envelopes that the rebuilder presents.
 	Complaint, Receipt, Statement *attest.Envelope
@@ -35,11 +36,17 @@ type Dispute struct {
 	Listed []*attest.Envelope
 }
 
-// Judge verifies the complaint, and returns it if it is justified. A complaint is justified
-// if a coordinator signed a receipt that it counted the rebuilder's statement about the
-// release, the release's decision does not list that statement, the policy does not exclude
-// it, and d.Listed does not show that the decision lists [MaxListed] statements of that
-// rebuilder. Otherwise the error wraps [ErrUnjustified] and gives the reason.
+// Judge verifies the complaint, and returns it if it is justified. That requires all of
+// the following:
+//
+//   - A coordinator signed a receipt that it counted the rebuilder's statement (a vote or
+//     a failure report) about the release.
+//   - The release's decision does not list that statement.
+//   - The policy does not exclude the statement.
+//   - d.Listed does not show that the decision lists [MaxListed] statements of that
+//     rebuilder.
+//
+// Otherwise the error wraps [ErrUnjustified] and gives the reason.
 //
 // If d.Listed is complete, a justified complaint proves that a counted statement was
 // missing when the decision was made. It does not show whether the coordinator or the
@@ -85,9 +92,9 @@ func (d Dispute) Judge() (attest.Complaint, error) {
 	return c, nil
 }
 
-// openWithEitherPolicy verifies and parses e with open. It looks up the signing key with
-// key, first in the release's policy and then in the newest policy. If both fail, it
-// returns the last error.
+// openWithEitherPolicy verifies and parses e by calling open. The function key returns a
+// party's signing key from a policy. The release's policy is tried first, and then the
+// newest policy. If both fail, the result has the last error.
 func openWithEitherPolicy[S any](d Dispute, e *attest.Envelope, open func(*attest.Envelope, attest.Keys) (S, error),
 	key func(*Policy, string) (attest.VerifierKey, error),
 ) (S, error) {

@@ -145,10 +145,14 @@ func (c *Case) checkAdmitted() (*Suite, error) {
 
 // setOutcome sets the verdict's outcome by rule 4 and rules 6 to 13 of [Evaluate]. It also
 // records the reason in t.why, for the explanation.
+//
+// The cases that return early are complete. Rules 11 to 13 continue after the switch,
+// which applies the deadline and sets v.Next.
 func (t *tally) setOutcome(v *Verdict) {
 	threshold := t.suite.Threshold
 	maxDissent := t.suite.MaxDissent
 	opening := &t.c.Opening
+	// mayAgree is A + O: the support if all outstanding operators agree.
 	mayAgree := t.agree + t.outstanding
 	nextChange := opening.Deadline + 1 // when time alone changes the outcome
 	switch {
@@ -181,6 +185,8 @@ func (t *tally) setOutcome(v *Verdict) {
 	case t.agree >= threshold && t.dissent > maxDissent: // rule 11
 		v.Outcome = Held
 		t.why = whyDissent
+	// There is a quorum. Either the outstanding operators are too few to exceed the
+	// tolerated dissent, or the wait for them is over.
 	case t.agree >= threshold && (t.outstanding+t.dissent <= maxDissent || t.at >= t.settleDeadline()): // rule 12
 		v.Outcome = Agreed
 		v.Set = t.candidate
@@ -197,6 +203,7 @@ func (t *tally) setOutcome(v *Verdict) {
 		t.expire(v, whyDeadline)
 		return
 	}
+	// The verdict can also change when the policy or a rebuilder's key expires.
 	v.Next = min(nextChange, t.c.Policy.Expires, t.nextKeyExpiry)
 }
 

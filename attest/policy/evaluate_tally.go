@@ -11,6 +11,9 @@ import (
 // rebuilder, combines them per operator, and counts the operators. A statement is either a
 // vote for a set of artifacts or a report of a failed build. The rule numbers and the
 // letters A, D and O refer to the documentation of Evaluate.
+//
+// Evaluate calls [newTally], [tally.count], [tally.verdict], [tally.setOutcome] and
+// [tally.explain], in this order.
 type tally struct {
 	c     *Case
 	suite *Suite
@@ -39,9 +42,11 @@ type tally struct {
 
 // operator combines the statements of all rebuilders of one operator.
 type operator struct {
-	name         string
-	set          attest.Digest // the set that it voted for
-	voted        bool
+	name string
+	// set is the set that it voted for, or zero. If it cast no vote in time, a late vote
+	// fills in set after the count, and voted stays false.
+	set          attest.Digest
+	voted        bool // it has an accepted vote, possibly under a key that has since expired
 	hasValidVote bool // one of its votes is under a key that is still valid
 	equivocated  bool // it voted for two sets, or an objection reports that it did
 	hasValidKey  bool // one of its rebuilders has a key that is still valid
@@ -85,7 +90,8 @@ type rebuilderTally struct {
 	operator int  // an index into tally.operators
 	lapsed   bool // its key has expired, or became valid too late for this release
 	voted    bool
-	// failure is the least recoverable failure among its reports.
+	// failure is the least recoverable failure among the reports that came in time. After
+	// the count, a late report can replace it with a more recoverable failure.
 	failure    failureKind
 	lastReport *Vote // its last report of that kind of failure
 	noRetry    bool  // one of its reports rules out a retry before the deadline
@@ -136,6 +142,7 @@ func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 
 // count fills the tally from the case.
 func (t *tally) count() {
+	// Collect the statements, and the equivocations that objections report.
 	for i := range t.c.Votes {
 		t.addStatement(&t.c.Votes[i])
 	}
@@ -147,14 +154,17 @@ func (t *tally) count() {
 			t.operators[t.rebuilders[i].operator].equivocated = true
 		}
 	}
+	// Combine the reports of each operator's rebuilders.
 	for i := range t.rebuilders {
 		rt := &t.rebuilders[i]
 		t.operators[rt.operator].addRebuilder(rt)
 	}
+	// Choose the candidate set, and compare each operator with it.
 	t.chooseCandidate()
 	for i := range t.operators {
 		t.classify(&t.operators[i])
 	}
+	// Late statements come last, so that they cannot change the counts.
 	t.addLateStatements()
 }
 
@@ -167,6 +177,7 @@ func (o *operator) addRebuilder(rt *rebuilderTally) {
 		o.failure = rt.failure
 		o.lastReport = rt.lastReport
 	}
+	// Only a rebuilder with a valid key that has not voted can still add a vote.
 	if rt.lapsed || rt.voted {
 		return
 	}
@@ -235,12 +246,14 @@ func (t *tally) addStatement(v *Vote) {
 // precedence, and among equal failures the latest report.
 func (t *tally) addReport(rt *rebuilderTally, v *Vote) {
 	failure := failureKindOf(v.Outcome)
+	// Keep v if it is the first report, is less recoverable, or is equal but later.
 	if rt.lastReport == nil || failure < rt.failure || failure == rt.failure && v.after(rt.lastReport) {
 		rt.failure = failure
 		rt.lastReport = v
 	}
-	// A source that fails to build would fail again, so a retry cannot help. Again is the
-	// time of the retry that the report announces.
+	// This attempt cannot expect another build in three cases: the source failed to build
+	// and would fail again, the report announces no retry, or the retry is too late. Again
+	// is the time of the announced retry.
 	if failure == failureBuild || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline {
 		rt.noRetry = true
 	}
@@ -264,9 +277,11 @@ func (t *tally) addVote(rt *rebuilderTally, v *Vote) {
 	o.hasValidVote = true
 }
 
-// chooseCandidate sets t.candidate, t.agree and t.againstClaim (rule 3).
+// chooseCandidate sets t.candidate, t.agree and t.againstClaim (rule 3). The candidate is
+// the set that the operators' votes are compared with. Only a set that fits the
+// publisher's claim can lead.
 func (t *tally) chooseCandidate() {
-	leaders := 0
+	leaders := 0 // how many sets have t.agree supporters
 	for i := range t.operators {
 		o := &t.operators[i]
 		if !o.supportsItsSet() {
@@ -288,8 +303,10 @@ func (t *tally) chooseCandidate() {
 		}
 	}
 	switch {
+	// A claim without a list of files covers the whole set.
 	case t.c.Claim != nil && t.c.Claim.Files == nil:
 		t.candidate = t.c.Claim.Set // even if no operator supports it
+	// In a tie there is no candidate, so every vote counts as dissent.
 	case leaders > 1:
 		t.candidate = attest.Digest{}
 	}
@@ -311,7 +328,7 @@ func (t *tally) fitsClaim(set attest.Digest) bool {
 	return len(c.Claim.Contradicted(list)) == 0 && len(t.suite.unclaimed(c.Claim, list)) == 0
 }
 
-// supportsItsSet reports whether the operator's vote can count towards the threshold.
+// supportsItsSet reports whether the operator's vote can count toward the threshold.
 func (o *operator) supportsItsSet() bool { return o.hasValidVote && !o.equivocated }
 
 // countSupporters returns how many of operators have a valid vote for set and have not
@@ -351,6 +368,7 @@ func (t *tally) classify(o *operator) {
 	case o.class == classDiffer, o.class == classEquivocated:
 		t.dissent++
 	// Another attempt may succeed with a new key, or after a timeout or a machine fault.
+	// Those are the failures above failureBuild.
 	case o.class == classLapsed, o.class != classAgree && o.failure > failureBuild:
 		t.recoverable++
 		if t.willRetry(o) {

@@ -50,13 +50,18 @@ const (
 const maxNames = 6
 
 // explain returns one sentence that explains v, and the matching reason code. The sentence
-// states how the outcome came about, who failed to build and why, and what the release is
-// waiting for. A "set" in it is the set of files that an operator voted for.
+// consists of a headline, the operators that differ or came late, those that failed to
+// build, and what the release is waiting for. For example:
 //
-// If detailed is false, the sentence is meant to be shown before the release is decided: it
-// does not name the operators that agree or differ, and omits most details of reports. It
-// keeps a report's remedy and, for a release from Git, its error message, which may name a
-// built file. The functions below use detailed in the same way.
+//	1 of 3 operators agrees, 2 needed; beta failed to build; waiting for gamma until 14:00 UTC, then it ends unsigned
+//
+// A "set" in it is the set of files that an operator voted for. A report is a rebuilder's
+// statement that its build failed. A statement is late if it arrived after voting closed.
+//
+// If detailed is false, the sentence is meant to be shown before the release is decided:
+// it does not name the operators that agree or differ, and omits most details of reports.
+// It keeps a report's remedy (the suggested fix) and, for a release from Git, its error
+// message, which may name a built file. The functions below use detailed in the same way.
 func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 	head, kind := t.headline(v, detailed)
 	if t.why == whyWithdrawn || t.why == whyClock {
@@ -86,6 +91,7 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 			addClause(dissenters[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
 		}
 		addClause(v.Equivocated, "voted for two sets", "voted for two sets")
+		// These operators cast one vote in time, and a different vote late.
 		recanted := t.operatorNames(func(o *operator) bool { return o.voted && o.class != classEquivocated && o.late == lateEquivocates })
 		addClause(recanted, "voted for another set afterwards", "voted for other sets afterwards")
 		addClause(t.lateOperators(lateAgrees), "agrees, too late to count", "agree, too late to count")
@@ -199,6 +205,8 @@ func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 // claimHeadline returns the headline for votes that do not fit the claim. builders is the
 // number of operators that built the same set.
 func (t *tally) claimHeadline(v *Verdict, builders int) (string, ReasonKind) {
+	// A vote contradicts the claim if a claimed file is missing or different. If no vote
+	// does, the only fault is that the build made further files.
 	contradicts := func(o operator) bool { return o.supportsItsSet() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
 	if !slices.ContainsFunc(t.operators, contradicts) {
 		return fmt.Sprintf("suite %q signs only confirmed builds, so every built file must be claimed", t.suite.Name), ReasonSuiteRefuses
@@ -219,6 +227,7 @@ func (t *tally) claimHeadline(v *Verdict, builders int) (string, ReasonKind) {
 // voted for one set that does not fit the claim, and at least one of those votes counts.
 // Otherwise it returns 0.
 func (t *tally) unitedAgainstClaim() int {
+	// againstClaim counts only votes that came in time.
 	if t.againstClaim == 0 {
 		return 0
 	}
@@ -229,6 +238,8 @@ func (t *tally) unitedAgainstClaim() int {
 		if o.set.IsZero() {
 			continue
 		}
+		// The operators are not united if one voted for two sets, or for another set than
+		// the operators before it.
 		if o.equivocated || o.late == lateEquivocates || builders > 0 && o.set != set {
 			return 0
 		}
@@ -243,7 +254,7 @@ func (t *tally) unitedAgainstClaim() int {
 // counted vote differs, if all builds are equal, or if enough of them are equal to reach
 // the threshold.
 func (t *tally) describeSplit(v *Verdict) string {
-	builds, most := 0, 0
+	builds, most := 0, 0 // most is the size of the largest group of equal builds
 	bySet := map[attest.Digest]int{}
 	for i := range t.operators {
 		o := &t.operators[i]
@@ -295,8 +306,8 @@ func (t *tally) describeWait(v *Verdict) string {
 	if t.c.Opening.Attempt <= t.suite.Retries {
 		then = fmt.Sprintf("then attempt %d follows", t.c.Opening.Attempt+1)
 	}
-	// The release waits for operators that have sent nothing and, while it lacks a quorum,
-	// for operators that announced a retry.
+	// The release waits for operators that have sent nothing. While it lacks a quorum
+	// (Waiting with whyCount), it also waits for operators that announced a retry.
 	waiting := t.operatorNames(func(o *operator) bool {
 		return o.class == classWaiting && o.late == lateNone || v.Outcome == Waiting && t.why == whyCount && t.willRetry(o)
 	})
@@ -325,7 +336,8 @@ func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonC
 	operatorsByReason := map[string][]string{}
 	for i := range t.operators {
 		o := &t.operators[i]
-		// The values above lateFailure are the kinds of late votes.
+		// Skip an operator that has not failed, or that sent a vote late. The values above
+		// lateFailure are the kinds of late votes.
 		if o.class != classFailed && o.class != classErrored || o.late > lateFailure {
 			continue
 		}
@@ -339,6 +351,7 @@ func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonC
 		slices.Sort(names)
 		clause := joinNames(names) + " " + reason
 		clauses = append(clauses, clause)
+		// Track the code of the clause that will be sorted first.
 		if clause == slices.Min(clauses) {
 			first = codes[reason]
 		}
@@ -395,8 +408,9 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 	if fromGit {
 		remedy = cmp.Or(gitRemedies[remedy], remedy)
 	}
-	// Problems with a tag or a source tree are not secret. Other reports may quote built
-	// files.
+	// If the report has no known cause and describes no mismatch, its error message serves
+	// as the cause, provided that it may be quoted. Problems with a tag or a source tree
+	// are not secret. Other reports may quote built files.
 	mayQuote := fromGit || detailed && report.Cause() == attest.CauseSource
 	if mayQuote && cause == "" && requested == "" {
 		cause = found

@@ -73,8 +73,8 @@ const (
 	// evidence bundle, so that a verifier can walk back from a newer policy to an older
 	// one. Even if all are of the maximum size, they leave room for the rest of the bundle.
 	maxUnbroken = 64
-	// Grace is how long after its deadline a release whose quorum is complete
-	// may still be decided.
+	// Grace is how long after its deadline a release whose quorum is complete may still be
+	// decided. It is also how far in the future a policy or an approval may be dated.
 	Grace = 10 * time.Minute
 
 	// slsaReproducers is how many builders SLSA 1.2 requires for SLSA_BUILD_REPRODUCED.

@@ -6,13 +6,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// failureKind classifies how a build failed. A higher value is more recoverable: building again
-// may succeed after any failure except failureBuild.
+// failureKind classifies how a build failed. A higher value is more recoverable: building
+// again may succeed after any failure except failureBuild.
 //
 // Among the failures that one rebuilder reports in time, the least recoverable counts,
 // because a build that got past a machine fault reveals more about the source. Among an
-// operator's rebuilders the most recoverable counts, because any one of them can still cast
-// the operator's vote.
+// operator's rebuilders the most recoverable counts, because any one of them can still
+// cast the operator's vote.
 type failureKind int
 
 const (
@@ -64,10 +64,12 @@ const (
 	lateEquivocates // its operator also voted for another set
 )
 
-// addLateStatements records the statements that arrived too late to count. They affect only
-// the results shown for each rebuilder ([View]) and the explanations. Late votes are
-// compared with t.candidate, the leading or claimed artifact set, or with
-// [tally.lowestLateSet] if no set leads, ties or is claimed.
+// addLateStatements records the statements that arrived too late to count. They affect
+// only the results shown for each rebuilder ([View]) and the explanations.
+//
+// Late votes are compared with t.candidate, the leading or claimed artifact set. If
+// nothing is claimed as a whole and no set has support, they are compared with
+// [tally.lowestLateSet] instead.
 func (t *tally) addLateStatements() {
 	reference := t.candidate
 	if t.agree == 0 && reference.IsZero() {

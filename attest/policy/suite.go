@@ -32,6 +32,7 @@ func (p Policy) checkSuites() error {
 		}
 		for _, c := range s.Certificates {
 			other, taken := certificates[c.Fingerprint]
+			// Exactly one of the two entries is for approved files.
 			if taken && (other.Use == UseApproved) != (c.Use == UseApproved) {
 				return malformed("suite %q: certificate %s has the uses %s and %s; one with use %s has no other, so that users can tell by the key what was not rebuilt",
 					s.Name, c.Fingerprint, other.Use, c.Use, UseApproved)
@@ -165,6 +166,8 @@ func (p Policy) checkQuorum(s *Suite) error {
 	if 2*n <= m && !p.Insecure {
 		return malformed("threshold %d of %d operators: more than half needed unless the policy is insecure", n, m)
 	}
+	// Only the m-n operators outside a quorum can dissent. Tolerating n or more of them
+	// would let two different sets be agreed.
 	if s.MaxDissent < 0 || s.MaxDissent > m-n || s.MaxDissent >= n {
 		return malformed("max_dissent %d: at most %d operators can dissent from %d that agree, and fewer than agree", s.MaxDissent, m-n, n)
 	}

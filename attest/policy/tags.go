@@ -86,6 +86,7 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 		return fmt.Errorf("suite %q releases source %q only from a signed Git tag (tag rule %q), not with back-end %q; submit git+URL@TAG",
 			s.Name, clip(r.Source), rule.Source, clip(r.Recipe.Backend))
 	}
+	// A recipe of another back-end has no image here.
 	if git.Image == "" || slices.Contains(s.Images, git.Image) {
 		return nil
 	}
@@ -99,16 +100,18 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 // CheckFileName returns an error if a release of source may not contain a file with the
 // name file.
 //
-// A user who verifies a signature with gpg sees only the file's name, not its source. A tag
-// rule therefore also reserves the file names that look like those of its sources. The
-// source may use a reserved name only if it has tag keys, and all of them are in the most
-// specific rule that reserves the name.
+// A user who verifies a signature with gpg sees only the file's name, not its source. A
+// tag rule therefore also reserves the file names that look like those of its sources. For
+// example, a rule for hello reserves hello-1.0.tar.gz. If several rules reserve a name,
+// the most specific applies. A source may use the name only if it has tag keys, and that
+// rule lists all of them.
 //
 // A qualified name, such as hello@1.2@amd64@SHA256SUMS, begins with a source and ends with
-// the name that the build gave the file (docs/spec/git-backend.md). It must begin with
-// source, and the rules apply to its last part. The rule for * does not reserve a last part
-// that has no version in it.
+// the name that the build gave the file (docs/spec/git-backend.md). Its first part must
+// equal source, and the rules apply to its last part. The rule for * does not reserve a
+// last part that has no version in it.
 func (s *Suite) CheckFileName(source, file string) error {
+	// From here on, file is the last part. qualifier is "" if the name is not qualified.
 	qualifier, file := outputname.Split(file)
 	if qualifier != "" && qualifier != source {
 		return fmt.Errorf("suite %q: the file name %q is qualified for another source, %s", s.Name, file, qualifier)
@@ -117,6 +120,7 @@ func (s *Suite) CheckFileName(source, file string) error {
 	if rule != nil && rule.Source == "*" && qualifier != "" && !versionInside.MatchString(file) {
 		return nil // the rule * reserves no name such as SHA256SUMS, which every project has
 	}
+	// The name is not reserved, or every key that may tag source is a key of the rule.
 	if rule == nil || rule.HasAll(s.TagKeys(source)) {
 		return nil
 	}

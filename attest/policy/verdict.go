@@ -61,12 +61,14 @@ func (t *tally) view(rt *rebuilderTally) View {
 	return ViewPending
 }
 
-// listAccepted returns the sorted digests of the statements that a decision lists, and
-// records the other accepted statements as ignored. It takes at most [MaxListed] of each
-// rebuilder, votes before failure reports, so that no rebuilder can make a decision too
-// long to sign. It lists a vote under an expired key only if the vote differs from
-// t.candidate, the leading or claimed artifact set.
+// listAccepted returns the sorted digests of the statements that a decision lists. It
+// records the other accepted statements as ignored, so call it only once for a tally.
+//
+// It takes at most [MaxListed] of each rebuilder, votes before failure reports, so that no
+// rebuilder can make a decision too long to sign. It lists a vote under an expired key
+// only if the vote differs from t.candidate, the leading or claimed artifact set.
 func (t *tally) listAccepted() []attest.Digest {
+	// Sort by precedence, because the limit drops the statements that come last.
 	slices.SortFunc(t.accepted, func(a, b accepted) int {
 		if a.vote != b.vote {
 			if a.vote {

@@ -203,6 +203,8 @@ func ParseDuration(text string) (time.Duration, error) {
 	}{{"w", 7}, {"d", 1}} {
 		number, after, ok := strings.Cut(rest, unit.name)
 		n, err := strconv.ParseUint(number, 10, 16)
+		// The text lacks this unit, or no valid count precedes it. In the latter case
+		// time.ParseDuration rejects the unit below.
 		if !ok || err != nil {
 			continue
 		}

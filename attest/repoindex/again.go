@@ -19,17 +19,19 @@ type TextID [blake2b.Size256]byte
 type Recall func(TextID) (Entry, bool)
 
 // ReadAgain is like [Release.Read], but faster for a caller that caches the entries of an
-// earlier index. It sets Entry.Text to the cache key of each entry that can be cached, and
-// does not parse a paragraph that recall finds. If a list's files have the same digests as
-// those of the preceding list, ReadAgain may pass that list's entries again without opening
-// the files. It still checks the limits, and the digests of the files that it opens.
+// earlier index. It sets Entry.Text to the cache key of each entry that can be cached. It
+// looks up each such paragraph by calling recall, and parses it only on a miss.
+//
+// If a list's files have the same digests as those of the preceding list, ReadAgain may
+// pass that list's entries again without opening the files. It still checks the limits,
+// and the digests of the files that it opens.
 func (r *Release) ReadAgain(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, recall Recall, visit func(Entry) error) error {
 	reader := &cachingReader{lists: r.Lists, open: open, recall: recall}
 	return r.readLists(mayMiss, visit, reader.readList)
 }
 
 // readPackages calls visit for every entry of the uncompressed list r, using cached entries
-// where it can.
+// where it can. line is the number of the entry's first line.
 func (recall Recall) readPackages(r io.Reader, visit func(e Entry, line int) error) error {
 	s := newScanner(r, maxParagraph)
 	for {
@@ -48,7 +50,7 @@ func (recall Recall) readPackages(r io.Reader, visit func(e Entry, line int) err
 
 // nextEntry returns the next entry and the number of its first line. After the last entry, the number is 0.
 func (recall Recall) nextEntry(s *scanner) (e Entry, line int, err error) {
-	var id TextID
+	var id TextID // stays zero if the paragraph cannot be cached
 	if text, lines := s.peekParagraph(); text != nil {
 		id = blake2b.Sum256(text)
 		if e, known := recall(id); known {
@@ -61,6 +63,7 @@ func (recall Recall) nextEntry(s *scanner) (e Entry, line int, err error) {
 			return e, line, err
 		}
 	}
+	// The cache does not have the paragraph. p is nil after an error, and at the end.
 	p, err := s.nextParagraph()
 	if p == nil {
 		return Entry{}, 0, err

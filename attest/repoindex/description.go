@@ -134,6 +134,7 @@ func (s *memberState) addLine(line []byte) error {
 	if s.kind == listField && s.member != "files" {
 		s.lists.AddListed(s.field, line)
 	}
+	// An empty line ends any field, and a one-line field ends after its value.
 	if len(line) == 0 || s.kind == lineField || s.kind == entryField {
 		s.field = ""
 	}
@@ -150,7 +151,8 @@ func (s *memberState) beginField(line []byte) error {
 	}
 	s.field = string(line)
 	s.kind = pacmanFields[s.field]
-	// pacman reads the same fields from all three members, so it would use a field that a reader of desc misses.
+	// pacman accepts every field in all three members. It would therefore use a misplaced
+	// field, which a program that reads only desc would miss.
 	misplacedInFiles := s.member == "files" && s.field != "%FILES%"
 	misplacedInDepends := s.member == "depends" && s.kind == entryField
 	if misplacedInFiles || misplacedInDepends {
@@ -162,7 +164,7 @@ func (s *memberState) beginField(line []byte) error {
 	if len(s.fields) == maxFields {
 		return fmt.Errorf("package has more than %d fields", maxFields)
 	}
-	s.fields[s.field] = ""
+	s.fields[s.field] = "" // marks the field as seen
 	return nil
 }
 

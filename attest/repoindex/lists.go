@@ -163,9 +163,10 @@ func ReadList(f File, r io.Reader, visit func(Entry) error) error {
 	return SearchList(f, r, nil, visit)
 }
 
-// SearchList is like [ReadList], but calls visit only for packages whose lower-case name
-// wanted accepts. It is faster, because it checks only the syntax of the other entries. A
-// nil wanted selects all packages.
+// SearchList is like [ReadList], but calls visit only for selected packages. It calls
+// wanted with each package's name in lower case, and skips the package if the result is
+// false. That is faster, because it checks only the syntax of the skipped entries. If
+// wanted is nil, all packages are selected.
 func SearchList(f File, r io.Reader, wanted func(name string) bool, visit func(Entry) error) error {
 	source := newCheckedReader(r, f)
 	plain, err := Unpack(f.Name, source)
@@ -186,12 +187,16 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, visit func(E
 // other forms need no parsing, because [List.readForm] checks that they unpack to the same
 // bytes.
 func (l List) readAllForms(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, parse func(io.Reader) error) error {
+	// consume parses the first form that exists, and is then replaced by readToEnd.
+	// ahead.Read only adds read-ahead in another goroutine.
 	consume := func(r io.Reader) error { return ahead.Read(r, l.Size, parse) }
 	found := false
 	for _, form := range l.forms() {
 		file, err := open(form)
 		if errors.Is(err, ErrMissing) {
-			// Debian's own archive names the uncompressed lists, but does not serve them.
+			// The uncompressed form may be missing: Debian's own archive names it, but
+			// does not serve it. A compressed form may be missing only if mayMiss allows
+			// it.
 			if form.Name == l.Name || mayMiss(form.Name) {
 				continue
 			}

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// readPackages calls visit for the entries of the uncompressed Packages file r. If wanted is
-// not nil, it skips the entries for whose lower-case name wanted returns false. list is the
-// file's name.
+// readPackages calls visit for the entries of the uncompressed Packages file r, whose name
+// is list. If wanted is not nil, readPackages calls it with each package's name in lower
+// case, and skips the entry if the result is false.
 func readPackages(list string, r io.Reader, wanted func(string) bool, visit func(Entry) error) error {
 	return ReadParagraphs(r, func(p *Paragraph) error {
 		if wanted != nil && !wanted(strings.ToLower(p.Get("package"))) {

@@ -34,9 +34,10 @@ func ReadPacman(database io.Reader, visit func(Entry) error) error {
 	return SearchPacman(database, nil, visit)
 }
 
-// SearchPacman is like [ReadPacman], but calls visit only for packages whose name wanted
-// accepts. It is faster, because it does not parse the fields of the other packages: pacman
-// takes a package's name from its directory. A nil wanted selects all packages.
+// SearchPacman is like [ReadPacman], but calls visit only for selected packages. It calls
+// wanted with each package's name, and skips the package if the result is false. That is
+// faster, because pacman takes the name from the package's directory, so the fields of a
+// skipped package need no parsing. If wanted is nil, all packages are selected.
 func SearchPacman(database io.Reader, wanted func(name string) bool, visit func(Entry) error) error {
 	return SearchPacmanSigned(database, wanted, func(e Entry, _ string) error { return visit(e) })
 }
@@ -93,6 +94,7 @@ func readPacman(database io.Reader, wanted func(string) bool, visit func(Entry, 
 		if m.directory {
 			continue // pacman ignores directories, and uses only the paths of the files
 		}
+		// A member in another directory completes the current package.
 		if d.current != nil && d.current.directory != directory {
 			if err := d.finishPackage(); err != nil {
 				return err

@@ -34,14 +34,16 @@ type entryAt struct {
 func (r *cachingReader) readList(i int, mayMiss func(string) bool, tally *indexTally, visit func(Entry) error) error {
 	l := r.lists[i]
 	isRepeatedNext := i+1 < len(r.lists) && l.hasDigestsOf(r.lists[i+1])
-	// addEntry has already accepted the kept entries, so they are only counted.
+	// This list equals the previous one, so replay its entries. addEntry has already
+	// accepted them, so they are only counted.
 	if r.isKept {
 		r.isKept = isRepeatedNext
 		return r.replayKept(l.Name, checkedBy(tally.count, visit))
 	}
 	visit = checkedBy(tally.addEntry, visit)
-	// A file that may be missing may go unchecked, so it cannot substitute for the same
-	// file of the next list.
+	// Read this list, and keep its entries if the next list is the same and they fit in
+	// memory. Do not keep them if one of its files may be missing. Such a file may go
+	// unchecked, so it cannot substitute for the same file of the next list.
 	mayBeMissing := func(f File) bool { return mayMiss(f.Name) }
 	r.isKept = isRepeatedNext && l.Size <= maxRepeatedList && !slices.ContainsFunc(l.forms(), mayBeMissing)
 	r.kept = nil

@@ -90,9 +90,9 @@ func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
 }
 
 // DecisionsOnTag returns, in log order, the decisions on tags with the same suite, source
-// and name as a, regardless of their content. It omits late decisions (see [Fact].Late).
-// Sources are compared by [policy.NormalName]. The result is empty if a approves a file,
-// because a file has no source.
+// and name as approval a, regardless of their content. It omits late decisions, whose
+// policy had ended when they were logged. Sources are compared by [policy.NormalName]. The
+// result is empty if the approval is for a file, because a file has no source.
 func (f *Follower) DecisionsOnTag(a attest.SigningApproval) []ApprovedState {
 	return copyStates(f.state.approvals.byTag[tagNameOf(a)])
 }
@@ -122,11 +122,13 @@ func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool
 	return f.Covered(a.SHA512, "")
 }
 
-// CheckTag returns an error that wraps [ErrTagTaken] if [Follower.DecisionsOnTag] has a
-// decision on a tag with different content than a. Such a decision does not block the name
-// if its tag was withdrawn, or if it is unsigned and its approval has expired by now.
-// CheckTag returns nil if a approves a file.
+// CheckTag checks that the tag name in approval a is free at the time now. The error wraps
+// [ErrTagTaken] if [Follower.DecisionsOnTag] has a decision on a tag with different
+// content. Such a decision does not block the name if its tag was withdrawn, or if it is
+// unsigned and its approval has expired. CheckTag returns nil if the approval is for a
+// file.
 func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
+	// A conflict with a signed tag takes precedence, so the search continues after this.
 	var unsignedConflict error
 	for _, s := range f.DecisionsOnTag(a) {
 		if _, withdrawn := f.WithdrawnApproval(s.Approval); withdrawn {
@@ -148,6 +150,9 @@ func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
 }
 
 // readApprovedDecision reads a decision about an approved file or tag.
+//
+// It fills in r.fact and does not change the follower. An error from problemf marks the
+// entry as invalid. For a valid entry, [approvals.learnDecision] then applies the fact.
 func (r *entryReader) readApprovedDecision() error {
 	d, err := attest.ParseApprovedDecision(r.entry.Envelope.Payload)
 	if err != nil {

@@ -130,9 +130,9 @@ func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (D
 	return f.FirstDecisionSince(sha512, certificate, 0)
 }
 
-// FirstDecisionSince is like [Follower.FirstDecision], but skips decisions made before
-// from. Pass the start of the certificate's validity, because it cannot have signed under
-// an earlier decision.
+// FirstDecisionSince is like [Follower.FirstDecision], but skips decisions whose time is
+// earlier than the argument from. Pass the start of the certificate's validity, because
+// the certificate cannot have signed under an earlier decision.
 func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate string, from attest.Time) (Decided, bool) {
 	x := &f.state
 	for _, i := range x.releasesWithBytes(sha512) {
@@ -149,14 +149,17 @@ func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate strin
 }
 
 // Deciding looks up the content of the file called name in suite, and returns the suite's
-// releases whose valid decisions contain that content. signed reports whether the log has
-// signatures on any release with that content, in any suite.
+// releases whose decisions contain that content. It omits void decisions: those that are
+// unsigned, and whose policy had ended or whose request has a later attempt. signed
+// reports whether the log has signatures on any release with that content, in any suite.
 func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool) {
 	x := &f.state
 	owner, known := x.names[suite][name]
 	if !known {
 		return nil, false
 	}
+	// Usually only the release that owns the name decided this content. sharedSHA512 has
+	// the contents that were decided more than once.
 	deciding := []uint32{owner.release}
 	if sha512, shared := x.sharedSHA512[x.files[owner.file]]; shared {
 		deciding = x.releasesWithBytes(sha512)

@@ -8,10 +8,15 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Exemption is the admins' temporary permission for repository indexes to list a file, or a
-// named package, without a decision to sign it. The admins grant it with a signed approval,
-// and Period comes from the approval that currently applies. If a policy declares admin
-// keys stolen, the exemptions that depended on those keys are voided.
+// Exemption is the admins' temporary permission for repository indexes to list a file, or
+// a named package, without a decision to sign it.
+//
+// The admins grant it with a signed statement, which is called an approval here. It is
+// unrelated to the approvals that replace a rebuild. Several approvals can name the same
+// file or package, and Period comes from the one that currently applies.
+//
+// A policy can declare admin keys stolen. An approval that has too few signatures without
+// those keys is then voided, and the exemptions that it names end.
 type Exemption struct {
 	attest.Period
 
@@ -26,9 +31,9 @@ type Exemption struct {
 
 // RestsOnTheft reports whether the exemption stems from a stolen key, and so must have no
 // lasting effect after it ends. That is the case if an exemption of the same file or name
-// was voided, and the admins have since signed at most an exemption that ends earlier.
-// Signing an earlier end is how admins revoke an exemption, so it does not show that they
-// endorse the files.
+// was voided, and the admins have not renewed it until at least the voided end. Signing an
+// earlier end is how admins revoke an exemption, so it does not show that they endorse the
+// files.
 func (e Exemption) RestsOnTheft() bool { return e.Until < e.StolenUntil }
 
 // Exemption returns the exemption of a file, given by its SHA-256, even if it has ended. It
@@ -43,6 +48,7 @@ func (f *Follower) Exemption(sha256 attest.Digest) (Exemption, bool) {
 // Among several approvals the newest applies; see [attest.Period.Supersedes].
 func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool) {
 	e, known := f.Exemption(sha256)
+	// e.Until is zero if the file has no exemption, or only a voided one.
 	return at < e.Until, known && at >= e.Until
 }
 
@@ -79,10 +85,12 @@ type loggedApproval struct {
 	policy *policy.Version // the policy in force at that entry
 }
 
-// lacksQuorum reports whether the approval falls below the admins' threshold once the keys
-// that newest declares stolen as of the approval's log entry are discounted. It returns
-// false if an older version of this program stored the record, because the record then does
-// not list the admins.
+// lacksQuorum reports whether too few admins signed the approval, if stolen keys do not
+// count. A key is stolen if the policy newest declares so for the approval's log entry.
+// The threshold is that of the policy in force at that entry.
+//
+// It returns false if an older version of this program stored the record, because the
+// record then does not list the admins.
 func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 	if e.record.Admins == nil {
 		return false
@@ -105,9 +113,10 @@ func (x *followerState) learnExemption(e loggedApproval) {
 	}
 }
 
-// voidStolenExemptions ends the exemption of every file and name in an approval that lacks
-// its quorum under newest, the policy at log index at. An approval that is logged
-// afterwards can exempt them again.
+// voidStolenExemptions applies the declarations of stolen keys in the policy newest, which
+// is at log index at. It drops each approval that now lacks its quorum, and ends the
+// exemptions of the files and names in it. An approval that is logged afterwards can
+// exempt them again.
 func (x *followerState) voidStolenExemptions(at int64, newest *policy.Version) {
 	x.exemptions = slices.DeleteFunc(x.exemptions, func(e loggedApproval) bool {
 		if !e.lacksQuorum(newest) {

@@ -34,7 +34,9 @@ const (
 	KindWithdrawal   = Kind(attest.RecordWithdrawal)
 	KindEquivocation = Kind(attest.RecordEquivocation)
 	KindComplaint    = Kind(attest.RecordComplaint)
-	KindApproval     = Kind(attest.RecordApproval)
+	// KindApproval is a statement by the admins that grants an exemption or a rollback, or
+	// lifts withdrawals. It is unrelated to KindApprovedDecision.
+	KindApproval = Kind(attest.RecordApproval)
 	// KindForeign marks an entry that could not be authenticated as a statement by a party
 	// in the policies.
 	KindForeign Kind = "foreign"
@@ -141,8 +143,8 @@ type RecordFact struct {
 	// Withdrawal is the signed withdrawal, which a signer can resubmit to the log after a
 	// restore. It is absent in facts that older programs stored.
 	Withdrawal *attest.Envelope `json:"withdrawal,omitzero"`
-	// Lifts are the digests of the withdrawals, and the IDs of items lost in a restore,
-	// that the admins cancel with an approval.
+	// Lifts holds what an approval lifts: the digests of withdrawals, whose files may then
+	// be signed again, and the IDs of items lost in a restore, which then no longer apply.
 	Lifts []attest.Digest `json:"lifts,omitzero"`
 	// Exempts are the SHA-256 of files that an approval exempts from the rules of repository
 	// indexes. The exemption was signed at At and ends at Until.

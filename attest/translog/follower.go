@@ -34,10 +34,10 @@ type Follower struct {
 	state followerState
 }
 
-// NewFollower returns a follower that has read no entries. chain holds the policy that the
-// caller trusts, and any known older policies. The follower adds the policies that it finds
-// in the log to chain. From then on the caller may add only older policies, with
-// [policy.Chain.Trace].
+// NewFollower returns a follower that has read no entries. The newest policy in chain is
+// the pinned policy, and any others are its known predecessors. The follower adds the
+// policies that it finds in the log to chain. From then on the caller may add only older
+// policies, with [policy.Chain.Trace].
 func NewFollower(chain *policy.Chain) *Follower {
 	f := &Follower{
 		policies:  policies{known: chain, entries: map[attest.Digest]int64{}},

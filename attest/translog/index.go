@@ -15,6 +15,9 @@ import (
 // called decided if the log has a decision to sign it. To save memory, the state refers to
 // releases, files and frequent strings by their position in a slice.
 //
+// Only [followerState.learn] applies log entries. In the learn methods, the parameter at is
+// the log index of the entry, not a time.
+//
 // Where possible, its large maps hold no pointers, so that the garbage collector need not
 // scan millions of entries. The field names is an exception and has string keys: with
 // digests as keys, hashing would take half the time of checking a repository index.
@@ -26,7 +29,7 @@ type followerState struct {
 	files         []attest.Digest                 // the SHA-256 of each decided file, grouped by decision
 	sha512s       []contentKey                    // the SHA-512 of the same files
 	byID          map[attest.Digest]uint32        // the position of each release in releases
-	names         map[string]map[string]nameOwner // by suite and file name
+	names         map[string]map[string]nameOwner // by suite and file name; see [nameOwner]
 	packages      decidedPackages
 	// firstByContent maps a file's content to the release that first decided it.
 	// laterByContent lists the releases that decided the same content afterwards.
@@ -208,10 +211,12 @@ func (x *followerState) learnSignatures(at int64, s *SignaturesFact) error {
 	return nil
 }
 
-// learnRecord applies a valid record, with which a coordinator logs an approval, a
-// withdrawal, a policy, a complaint, or an equivocation (two different votes of one
-// operator).
+// learnRecord applies a valid record. With a record, a coordinator logs other parties'
+// statements: an approval by the admins, a withdrawal, a policy, a complaint, or an
+// equivocation (two different votes of one operator).
 func (x *followerState) learnRecord(p *policies, at int64, kind Kind, record *RecordFact) error {
+	// An approval grants a rollback, grants exemptions, or lifts withdrawals. Each of the
+	// three calls ignores the other two kinds.
 	if kind == KindApproval {
 		approval := loggedApproval{record, at, p.inForce()}
 		if err := x.learnRollback(approval); err != nil {
@@ -238,6 +243,7 @@ func (x *followerState) learnRecord(p *policies, at int64, kind Kind, record *Re
 		}
 		return err
 	}
+	// The remaining records are about one release.
 	i, known := x.byID[record.Release]
 	if !known {
 		return errInconsistentFact
@@ -280,6 +286,8 @@ func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 	if !openedBefore {
 		previous = i
 	}
+	// Record the latest retry of the request, which marks the earlier attempts as
+	// reopened.
 	isRetry := openedBefore || o.Attempt > 1
 	attempt := attemptOrder{version.Serial, o.Attempt}
 	if isRetry && attempt.after(x.reopened[o.Request]) {
@@ -309,6 +317,8 @@ func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 // certificate, or if m has more signatures than the release has artifacts. Monitors compare
 // the HSM's signature counter with the log, so such a statement could account for
 // signatures that were made in secret.
+//
+// m.Release must be in the log.
 func (x *followerState) checkNewSignatures(m attest.SignaturesMade) error {
 	i := x.byID[m.Release]
 	if certificate, known := x.internedIndex[m.Certificate]; known {

@@ -17,7 +17,14 @@ const KindLoss Kind = "loss"
 // losses holds the lost items: the file names and withdrawals that were lost in a restore.
 // A coordinator's signature alone is enough to report them. The follower therefore keeps
 // them apart from the verified state, so that they never make a decision valid or free a
-// name. The admins can lift (cancel) an item by its ID.
+// name.
+//
+// An item arrives in a log entry ([losses.learn]), or from the caller ([Follower.Recall]).
+// The follower enforces both alike, but only the former counts as logged.
+//
+// The admins can lift a logged item with a signed statement. If they name its ID, the item
+// no longer forbids anything. If they name only the digest of the original withdrawal, its
+// files may be signed again, but its request stays stopped.
 type losses struct {
 	logged map[attest.Digest]bool // the IDs of the lost items that the log has reported
 	lifted map[attest.Digest]bool // the IDs of items and the digests of withdrawals that the admins have lifted
@@ -25,9 +32,10 @@ type losses struct {
 	// lost. A repository's clients know only these digests, not the IDs.
 	statements map[attest.Digest]bool
 
+	// These maps hold the items, whether or not they are logged or lifted.
 	names      map[lostKey][]attest.LostName
-	bySpelling map[spelling.Key][]attest.LostName
-	byFile     map[attest.Digest][]*lostWithdrawal
+	bySpelling map[spelling.Key][]attest.LostName  // file names with a known version; see [Follower.CheckSpelling]
+	byFile     map[attest.Digest][]*lostWithdrawal // by the SHA-256 of each file that they list
 	byRequest  map[attest.Digest][]*lostWithdrawal
 }
 
@@ -78,6 +86,8 @@ func (r *entryReader) readLoss() error {
 	return nil
 }
 
+// learn records the items that the entry at log index at reports, and marks them as
+// logged. It marks them last, because [losses.add] skips logged withdrawals.
 func (x *losses) learn(at int64, lost *attest.Lost) error {
 	if lost == nil {
 		return errInconsistentFact
@@ -162,6 +172,7 @@ func (f *Follower) hasName(n attest.LostName) bool {
 // files that it covers.
 func (x *followerState) hasWithdrawal(w attest.LostWithdrawal) bool {
 	same := func(logged withdrawal) bool { return logged.statement == w.Statement }
+	// A withdrawal without a request names a single file.
 	if w.Request.IsZero() {
 		return len(w.Files) == 1 && slices.ContainsFunc(x.fileWithdrawals[w.Files[0]], same)
 	}
@@ -206,6 +217,8 @@ func (f *Follower) Lifted(id attest.Digest) bool { return f.state.losses.lifted[
 // [Follower.WithdrawnFile] and [Follower.Covered].
 func (f *Follower) LostWithdrawal(sha256 attest.Digest, publisher string) (attest.LostWithdrawal, bool) {
 	x := &f.state
+	// A lost withdrawal covers the files that it lists, and the files that the current log
+	// has decided for its request.
 	candidates := slices.Clone(x.losses.byFile[sha256])
 	for request, withdrawals := range x.losses.byRequest {
 		if slices.Contains(x.decidedIfOpened(request), sha256) {
@@ -213,6 +226,7 @@ func (f *Follower) LostWithdrawal(sha256 attest.Digest, publisher string) (attes
 		}
 	}
 	for _, w := range candidates {
+		// An admin's withdrawal binds every publisher, a publisher's only that publisher.
 		if x.losses.coversFiles(w) && (w.Role == attest.RoleAdmin || w.By == publisher) {
 			return w.LostWithdrawal, true
 		}

@@ -13,11 +13,20 @@ import (
 // policy, the policy that the caller trusts from the start.
 var ErrPinNotLogged = errors.New("the pinned policy is not in the log")
 
-// policies tracks the policies of a [Follower]. The follower verifies entries against the
-// policies that have been in force in the log, rather than against the pinned policy, so
-// that followers with different pins agree. The pinned policy serves to check that the log
-// has the expected chain. It can also bring a policy into force that other followers
-// reject; see [policies.isImposed].
+// policies tracks the policies of a [Follower]. It distinguishes three things:
+//
+//   - The pinned policy is the newest policy that the caller trusted from the start.
+//   - The known policies are the caller's chain. The follower trusts all of them, even
+//     those that the log has not reached yet.
+//   - The policy in force is the last valid policy among the entries read so far.
+//
+// The follower verifies entries against the policies that have been in force, rather than
+// against the pinned policy, so that followers with different pins agree. The known
+// policies serve to check that the log has the expected chain. A known policy can also
+// come into force although other followers reject it; see [policies.isImposed].
+//
+// For a policy in the log, the follower calls [policies.checkSuccessor] and
+// [policies.checkAgreesWithPin], which change nothing, and then [policies.learn].
 type policies struct {
 	known  *policy.Chain // the caller's chain, to which the follower adds the logged policies
 	pinned *policy.Version
@@ -72,8 +81,8 @@ func (p *policies) findWithSuccessor(digest attest.Digest) (version, next *polic
 }
 
 // checkSuccessor returns an error unless the policy in e may come into force at log index
-// at. Normally the admins in force must have signed it. A policy that the caller trusts
-// needs only the signatures of its own admins if it is the first entry of the log, or if
+// at. Normally the admins in force must have signed it. A known policy needs only the
+// signatures of its own admins if it is the first entry of the log, or if
 // [policies.isImposed] is true for it.
 func (p *policies) checkSuccessor(at int64, e *attest.Envelope) error {
 	if first, twice := p.entries[e.Digest()]; twice {
@@ -82,12 +91,14 @@ func (p *policies) checkSuccessor(at int64, e *attest.Envelope) error {
 	err := policy.ChainOf(p.soFar()...).Check(e)
 	v, trusted := p.known.ByDigest(e.Digest())
 	if trusted && (at == 0 || p.isImposed(v)) {
+		// Replace the result above. Pin checks only the signatures of the policy's own
+		// admins.
 		_, err = policy.Pin(e)
 	}
 	return err
 }
 
-// isImposed reports whether the trusted policy v names the policy in force as its
+// isImposed reports whether the known policy v names the policy in force as its
 // predecessor, although the admins in force did not sign v. If these admins have lost their
 // keys, pinning such a policy is the only way to continue.
 func (p *policies) isImposed(v *policy.Version) bool {
@@ -95,9 +106,9 @@ func (p *policies) isImposed(v *policy.Version) bool {
 	return v.Previous == inForce.Digest && errors.Is(policy.ChainOf(inForce).Check(v.Envelope), policy.ErrNotSigned)
 }
 
-// explainFirstPolicy returns the error that stops the follower when the log's first policy
-// does not follow from the known policies. It returns nil unless e is a valid policy that
-// its own admins have signed.
+// explainFirstPolicy handles a policy e in the log's first entry that
+// [policies.checkSuccessor] has rejected. If e is a valid policy that its own admins have
+// signed, it returns an error that stops the follower. Otherwise it returns nil.
 func (p *policies) explainFirstPolicy(e *attest.Envelope) error {
 	chain, err := policy.Pin(e)
 	if err != nil {
@@ -105,6 +116,7 @@ func (p *policies) explainFirstPolicy(e *attest.Envelope) error {
 	}
 	first := chain.Newest()
 	oldest := p.known.Oldest()
+	// The log begins before the known policies, and the policies between them are missing.
 	if first.Serial < oldest.Serial && !oldest.Previous.IsZero() {
 		return fmt.Errorf("%w: policy %d, but the oldest known policy is %d, and the log does not serve %s, the one before it",
 			ErrOldPolicy, first.Serial, oldest.Serial, oldest.Previous.Short())
@@ -149,6 +161,7 @@ func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error)
 	if _, twice := p.entries[v.Digest]; !twice {
 		p.entries[v.Digest] = at
 	}
+	// A policy in the first entry comes into force even if it is the oldest known policy.
 	changed = at == 0 || v.Serial > p.inForce().Serial
 	if changed {
 		p.logged = append(p.logged, v)

@@ -143,8 +143,9 @@ func (r *entryReader) authenticate(kind Kind, author string, keyOf func(*policy.
 func (r *entryReader) namedPolicy(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	p := &r.f.policies
 	version, _ := p.findWithSuccessor(digest)
-	// If the caller's chain begins after the named policy, the entry may well be valid. The follower
-	// cannot tell, so it stops instead of ignoring the entry.
+	// If no policy has been logged yet and the caller's chain begins after the named
+	// policy, the entry may well be valid. The follower cannot tell, so it stops instead
+	// of ignoring the entry.
 	oldest := p.known.Oldest()
 	predatesChain := serial < oldest.Serial && !oldest.Previous.IsZero()
 	if version == nil && len(p.logged) == 0 && predatesChain {
@@ -186,7 +187,7 @@ func (r *entryReader) readOpening() error {
 	if first, isLogged := r.f.Release(r.fact.Statement); isLogged {
 		return problemf("opening is in the log already, at entry %d", first.Index)
 	}
-	git, _ := request.Recipe.Git()
+	git, _ := request.Recipe.Git() // zero if the release is not from Git
 	r.fact.Opening = &OpeningFact{
 		Request: o.Request, Policy: o.Policy, Attempt: o.Attempt,
 		Publisher: request.Publisher, Suite: request.Suite, Source: request.Source, Version: request.Version,
@@ -214,6 +215,8 @@ func (r *entryReader) readDecision() error {
 	for _, a := range d.Artifacts {
 		fact.Artifacts = append(fact.Artifacts, NamedBytes(a))
 	}
+	// Set this before the checks below, because the follower remembers a rejected
+	// decision.
 	r.fact.Decision = fact
 	if d.Request != release.Request || d.Policy != release.Policy.Digest || d.PolicySerial != release.Policy.Serial {
 		return problemf("decision names another request or policy than the opening of release %s", d.Release.Short())

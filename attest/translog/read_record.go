@@ -20,7 +20,12 @@ func (r *entryReader) readRecord() error {
 	if err != nil {
 		return problemf("%w", err)
 	}
+	// ParseRecord has checked that the record names at least one body, and exactly two for
+	// an equivocation. An element of bodies is nil if the server did not return it.
 	bodies := r.bodiesOf(record)
+
+	// Collect the policies that may name the record's coordinator. If the record logs a
+	// policy, that policy may be among them, so it is checked before the record itself.
 	policies := r.policiesSoFar()
 	var successorErr error // why the policy in the record does not come into force
 	if record.Kind == attest.RecordPolicy && bodies[0] != nil {
@@ -40,6 +45,9 @@ func (r *entryReader) readRecord() error {
 			policies = append(policies, &p)
 		}
 	}
+
+	// Authenticate the record before requiring its bodies. A record that fails is ignored
+	// even if bodies are missing, except for a missing policy.
 	if err := r.authenticate(Kind(record.Kind), record.Coordinator, (*policy.Policy).CoordinatorKey, policies...); err != nil {
 		// The missing policy may be the one that names this coordinator. Readers who were served the
 		// policy would accept the entry, so this follower must stop instead of ignoring it.
@@ -53,6 +61,7 @@ func (r *entryReader) readRecord() error {
 			return fmt.Errorf("%w: %s %s of a record", ErrMissingBody, record.Kind, record.Bodies[i].Short())
 		}
 	}
+
 	r.fact.Record = &RecordFact{Bodies: record.Bodies}
 	switch record.Kind {
 	case attest.RecordPolicy:
@@ -66,6 +75,7 @@ func (r *entryReader) readRecord() error {
 	case attest.RecordApproval:
 		err := r.readApproval(bodies[0])
 		if err != nil {
+			// A newer program may know this type of approval, and must then read it again.
 			r.fact.Record.KnownTypes = approvalTypes
 		}
 		return err
@@ -162,11 +172,17 @@ func (r *entryReader) readFileWithdrawal(body *attest.Envelope) error {
 // Increase it with each new type; see [Fact.MayBeNewerApproval].
 const approvalTypes = 3
 
-// readApproval reads an approval. With it the admins let an index list files without a
-// decision (an exemption) or offer an earlier version again (a rollback), or they lift
-// withdrawals. Only the admins of the policy in force count. If a new policy replaces them
-// before their approval reaches the log, the new admins must sign it again.
+// readApproval reads an approval, a statement by the admins that does one of these things:
+//
+//   - It lets an index list files or named packages without a decision (an exemption).
+//   - It lets an index offer an earlier version again (a rollback).
+//   - It lifts withdrawals, so that their files may be signed again, or it lifts items
+//     that were lost in a restore.
+//
+// Only the admins of the policy in force count. If a new policy replaces them before their
+// approval reaches the log, the new admins must sign it again.
 func (r *entryReader) readApproval(body *attest.Envelope) error {
+	// The statement has one of three types. Find out which by trying their parsers.
 	if _, err := attest.ParseNameExemption(body.Payload); err == nil {
 		return r.readNameExemption(body)
 	}

@@ -10,14 +10,16 @@ import (
 // indexName is a repository index of a suite.
 type indexName struct{ suite, index string }
 
-// indexDecisionState is the follower's record of a decision about a repository index.
+// indexDecisionState is the follower's record of a decision about a repository index. The
+// decision's lists Removed and Barred are nil here. They are kept in history, which all
+// decisions about the same index share.
 type indexDecisionState struct {
 	logIndex     int64 // entry in the log
 	decision     attest.IndexDecision
 	history      *history
 	number       int         // among the decisions about its index, from 1
 	certificates []string    // fingerprints of the certificates that have signed under it
-	repeats      bool        // it removes and bars no files, and keeps the number of packages
+	repeats      bool        // see [IndexState].Repeats
 	late         bool        // its policy had ended when it was logged
 	reportedAt   attest.Time // time of the last decision under [attest.IndexReport], the rule that requires no rebuilds; or zero
 }
@@ -59,6 +61,10 @@ func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool
 // readIndexDecision reads a decision about a repository index. Each decision must name the newest
 // decision as its predecessor, so an index never moves back. If two decisions name the same predecessor,
 // only the first in the log counts.
+//
+// It fills in r.fact and does not change the follower. An error from problemf marks the
+// entry as invalid. For a valid entry, [followerState.learnIndexDecision] then applies the
+// fact.
 func (r *entryReader) readIndexDecision() error {
 	d, err := attest.ParseIndexDecision(r.entry.Envelope.Payload)
 	if err != nil {
@@ -87,6 +93,7 @@ func (r *entryReader) readIndexDecision() error {
 	if d.Decided >= version.Expires {
 		return problemf("index %s of %s is decided after policy %d had expired", d.Index, d.Suite, version.Serial)
 	}
+	// For the first decision about an index, both digests must be zero.
 	if d.Previous != newest.Statement {
 		return problemf("decision about index %s of %s does not follow the newest one", d.Index, d.Suite)
 	}
@@ -126,6 +133,7 @@ func (r *entryReader) readIndexSigned() error {
 	if d.late && !r.isSignerInForce(s.Signer) {
 		return problemf("signatures on the late decision at log entry %d, by a key that is not in force", d.logIndex)
 	}
+	// A further statement about the same decision is valid only during a key rotation.
 	if len(d.certificates) > 0 && !r.isNextCertificate(d, s.Certificate) {
 		return problemf("signatures on index %s of %s, decided at entry %d, are in the log already", d.decision.Index, d.decision.Suite, d.logIndex)
 	}
@@ -215,6 +223,7 @@ func (x *followerState) learnIndexSigned(fact *Fact) error {
 		return errInconsistentFact
 	}
 	d.certificates = append(d.certificates, s.Certificate)
+	// List the decision as signed only once, even if two certificates sign under it.
 	if len(d.certificates) == 1 {
 		d.history.signed[d.decision.File] = append(d.history.signed[d.decision.File], s.Decision)
 	}

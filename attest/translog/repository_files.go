@@ -8,10 +8,11 @@ import (
 // DecidedFile returns the SHA-256 of the decided file called name in suite, or false if
 // there is none. A file is decided if the log has a decision to sign it.
 //
-// If several decisions contain the name, the methods in this file use the first, until a
-// decision that is logged after the first became void replaces it. A decision is void if it
-// is unsigned, and its policy had ended or its request has a later attempt. DecidedFile
-// returns false while the decision that it uses is void.
+// Several decisions can contain the same name. The first of them owns the name, and the
+// methods in this file answer from the owner. A decision is void if it is unsigned, and
+// its policy had ended or its request has a later attempt. If the owner is void when
+// another decision with the name is logged, that decision becomes the owner. DecidedFile
+// returns false while the owner is void.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.state
 	owner, known := x.names[suite][name]

@@ -109,6 +109,11 @@ var conventionalVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
 // describePackage derives a package's name, version and architecture from fileName, a file
 // of release r. It returns false if the file is not a package that a repository index can
 // list.
+//
+// Normally the file name must have the usual form of its kind, such as
+// hello_2.10-3_amd64.deb. A release from a Git tag may name its packages freely. If such a
+// name has no conventional version, the version comes from the tag, and the package name
+// is guessed.
 func (x *followerState) describePackage(r *releaseState, fileName string) (packaging.FileName, bool) {
 	p, hasUsualForm := packaging.ParseFileName(fileName)
 	if p.Kind != packaging.Deb && p.Kind != packaging.Pacman && p.Kind != packaging.RPM {

@@ -47,6 +47,8 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 	r := &x.releases[i]
 	suite := x.interned[r.suite]
 	file := x.fileOf(r, name, sha256)
+	// The spellings to compare are the source's qualified names with the same short name,
+	// and the short name itself. Contradicts ignores other versions and architectures.
 	qualified := x.spellings.qualified[spelling.KeyOf(suite, file.Source, name)]
 	for _, otherName := range append(slices.Clone(qualified), outputname.Short(name)) {
 		owner, taken := x.names[suite][otherName]

@@ -26,6 +26,14 @@ const noQuorum = "none"
 // Third-party programs use such files; reprosign has its own policy and trust files. The
 // file format allows nested groups of witnesses, but this type supports only a single
 // group: k out of n witnesses.
+//
+// For example, with an optional URL after each key:
+//
+//	log KEY
+//	witness alpha KEY
+//	witness beta KEY
+//	group both all alpha beta
+//	quorum both
 type TLogPolicy struct {
 	Logs      []TLogPolicyKey
 	Witnesses []TLogPolicyKey

@@ -18,7 +18,8 @@ type withdrawal struct {
 	// onlyRelease is true if the withdrawal stops the release, but does not forbid its
 	// files.
 	onlyRelease bool
-	// lifted is true if the admins have canceled the withdrawal.
+	// lifted is true if the admins have lifted the withdrawal. Its files may then be
+	// signed again, but the release stays withdrawn.
 	lifted bool
 }
 
@@ -35,8 +36,9 @@ type Withdrawal struct {
 // given SHA-512 for publisher, or false if there is none.
 //
 // A release is one attempt at a request. Its withdrawal covers the files in the decisions
-// about all attempts at that request, until the admins lift it, unless it is limited to the
-// release itself. A publisher's withdrawal applies only to requests of the same publisher.
+// about all attempts at that request. It covers no files if it is limited to the release
+// itself, or once the admins have lifted it with a signed statement. A publisher's
+// withdrawal applies only to requests of the same publisher.
 //
 // Use Covered only to decide whether to sign. A logged decision about such a file is still
 // valid, since it can be older than the withdrawal.
@@ -95,10 +97,13 @@ func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 	return append(known, w)
 }
 
-// isWithdrawn reports whether a withdrawal stops r. The withdrawn release may be any
-// release of r's request that has the same or a lower attempt number, or an older policy. A
-// withdrawal of the request that was lost in a restore counts too, until the admins lift
-// its ID.
+// isWithdrawn reports whether a withdrawal stops r. A withdrawal stops the release that it
+// names, and the later releases of the same request: those with the same or a higher
+// attempt number, and those under a newer policy. Lifting the withdrawal does not change
+// that.
+//
+// A withdrawal of the request that was lost in a restore counts too, until the admins lift
+// it by its ID.
 func (x *followerState) isWithdrawn(r *releaseState) bool {
 	if x.losses.stopsRequest(r.request) {
 		return true

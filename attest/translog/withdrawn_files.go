@@ -45,6 +45,9 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 	for request, withdrawals := range x.withdrawals {
 		for _, file := range x.filesOfRequest(request) {
 			for _, w := range withdrawals {
+				// A withdrawal by an admin or by this publisher forbids the file outright.
+				// Another publisher's does so unless a release that is not withdrawn has
+				// the file too.
 				if w.forbidsFilesOf(publisher) || (w.forbidsFiles() && !x.isInUnwithdrawnRelease(file)) {
 					add(file, w.Withdrawal)
 				}
@@ -57,6 +60,7 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 		}
 	}
 	x.eachLostFile(add)
+	// Iterate over a copy of the keys, because add extends the map.
 	for _, file := range slices.Collect(maps.Keys(files)) {
 		if header, isRPM := x.rpmHeaders[file]; isRPM {
 			add(header, files[file])
@@ -101,7 +105,8 @@ func (f *Follower) isByStolenAdmin(w withdrawal) bool {
 	return stolen
 }
 
-// filesWithdrawnBy returns the files that have a withdrawal for which counts returns true.
+// filesWithdrawnBy calls counts for the withdrawals of releases and of files, and returns
+// the files of those for which the result is true.
 func (x *followerState) filesWithdrawnBy(counts func(withdrawal) bool) map[attest.Key]bool {
 	files := map[attest.Key]bool{}
 	for request, withdrawals := range x.withdrawals {
