@@ -61,12 +61,18 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 		if err != nil {
 			return bus.StatusReply{Error: toBusError(err)}
 		}
+		// Reply now if the client does not want to wait, if the release is final or has
+		// reached the wanted state, or if the time is up.
 		if r.WaitFor == "" || view.Final || reached(view.State, State(r.WaitFor)) || !time.Now().Before(deadline) {
+			// The evidence, the task (the release's request and opening) and the
+			// differences between builds are each added only if r asks for them.
 			reply := c.withDifferences(ctx, c.withTask(ctx, c.statusReply(ctx, view, r.Evidence), r.Task), view, r)
 			if r.Dashboard {
 				reply.Dashboard = c.dashboard
 			}
-			// Add what the rebuilders are doing now, if the client asked for it.
+			// Add what the rebuilders are doing now, if the client asked for it. For a
+			// final release, that matters only while another result may still change the
+			// diagnosis of its differing builds.
 			if r.Work && reply.Release != nil && (!view.Final || view.Diagnosis.Pending) {
 				c.addWork(ctx, reply.Release)
 			}
@@ -184,10 +190,13 @@ func (c *Coordinator) statusReply(ctx context.Context, v *View, withEvidence boo
 	return out
 }
 
-// confirmDurable reads the release of v again through the store, so that a database
-// failover does not lose the signatures or the final state in v. The reader that produced v
-// cannot wait for a standby, and may still be connected to the former primary. The states
-// are compared only if v is signed, and a request without a release is not confirmed.
+// confirmDurable returns an error unless the store confirms the release in v, so that a
+// client is not told of signatures or a final state that a database failover could lose.
+// v comes from c.reader, which cannot wait for a standby and may still be connected to
+// the former primary.
+//
+// It reads the release again through c.store. If v is signed, the stored release must be
+// signed too. Other states are not compared.
 func (c *Coordinator) confirmDurable(ctx context.Context, v *View) error {
 	// Nothing can be lost if v has neither a final state nor artifacts, or if it is the
 	// placeholder for a request without a release.

@@ -132,6 +132,7 @@ func (c *Coordinator) shareApproved(ctx context.Context, j ApprovedJob, decision
 type provenApproved struct {
 	evidence.Logged
 
+	// under is the policy under which the decision was made.
 	under *policy.Version
 }
 

@@ -214,8 +214,9 @@ func (e *Examiner) report(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()
 	own := slices.DeleteFunc(e.ownFindings(), func(f health.Finding) bool {
-		// Leave out transient findings. If the report gets stored, the database works
-		// again, and whatever failed because of it will soon recover.
+		// Keep only the findings about the coordinator's own role, and leave out
+		// transient ones. If the report gets stored, the database works again, and
+		// whatever failed because of it will soon recover.
 		transient := f.Topic == health.Database || f.Topic == health.Coordinator && e.servers.wereInterrupted()
 		return f.Role != health.RoleCoordinator || transient
 	})

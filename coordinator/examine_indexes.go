@@ -24,6 +24,8 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 	if err != nil {
 		return nil, err
 	}
+	// Start all searches for withdrawn and revoked packages before waiting for any.
+	// Replacing e.searches drops those of indexes that are no longer current.
 	searches := map[attest.Digest]*stoppedSearch{}
 	for _, x := range indexes {
 		searches[x.decision], err = e.searchStopped(ctx, x)
@@ -76,6 +78,8 @@ func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repositor
 		return health.Finding{}, err
 	}
 	for _, stolen := range newest.Stolen {
+		// stolen.Since is the index of the first log entry at which the key no longer
+		// counts.
 		isByThief := func(w LoggedWithdrawal) bool {
 			return w.Entry >= stolen.Since && len(w.Statement.SignedBy([]attest.VerifierKey{stolen.Key})) > 0
 		}

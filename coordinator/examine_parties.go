@@ -82,6 +82,7 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 		findings, _ := e.querySigner(ctx)
 		return slices.Concat(findings, reports.OfReplicas(health.RoleSigner, names))
 	}
+	// There are several signer processes, and a current report counts as a reply.
 	e.recordSignerReply()
 	return reports.OfReplicas(health.RoleSigner, names)
 }

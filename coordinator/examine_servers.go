@@ -80,13 +80,15 @@ func (e *Examiner) databaseFindings() []health.Finding {
 func (e *Examiner) hasPrivateDatabase() bool { return e.config.Directories[health.DatabaseDisk] != "" }
 
 // examineStreams reports if the bus cannot store messages, or if a server's copy of the
-// streams is behind. It stays silent during a short or recent outage, and if the findings
-// about the bus servers are already as severe.
+// streams (the bus's stored tasks and votes) is behind. It records a failed check as an
+// outage in e.servers.
 func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 	behind, err := e.config.Bus.CheckStreams(ctx)
 	bus := e.busFindings()
 	if err != nil {
 		e.servers.markInterrupted()
+		// Report nothing during busGrace, or if a finding about the bus servers is
+		// already as severe.
 		if time.Since(e.lastStreamsOK) < busGrace || health.Worst(bus) == health.Stopped {
 			return nil
 		}
@@ -96,6 +98,8 @@ func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 		}}
 	}
 	e.lastStreamsOK = time.Now()
+	// Report nothing if no server is behind, if a finding about the bus servers is
+	// already as severe, or after a recent outage.
 	if len(behind) == 0 || health.Worst(bus).AtLeast(health.Problem) || e.servers.wereInterrupted() {
 		return nil
 	}

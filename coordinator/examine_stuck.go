@@ -55,15 +55,19 @@ type StuckReader interface {
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// FindStuck counts the stuck releases among the 50 open releases with the nearest deadlines
-// and the 50 newest that are being built, and describes up to stuckListed of them. A
-// release is stuck if it is held (too many operators built different files), or if fewer
-// operators than the threshold have built it or are expected to. A rebuilder is not
-// expected to build it if it has no process online (see unseenAfter for an exception), or
-// if it has reported a failure other than a restart and is not building the release again.
+// FindStuck counts the stuck releases, and describes up to stuckListed of them. It
+// examines the 50 open releases with the nearest deadlines, and the 50 newest that are
+// being built. work holds the rebuilders' heartbeats, by rebuilder name.
 //
-// FindStuck uses only public data, so the result reveals nothing about builds whose digests
-// are still secret.
+// A release is stuck if it is held (too many operators built different files), or if
+// fewer operators than the threshold have built it or are expected to. A rebuilder is not
+// expected to build it in two cases:
+//
+//   - It has no process online. See unseenAfter for an exception.
+//   - It has reported a failure other than a restart, and is not building again.
+//
+// FindStuck uses only public data, so the result reveals nothing about builds whose
+// digests are still secret.
 func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
 	open, more, err := oldestAndNewest(ctx, r)
 	if err != nil || len(open) == 0 {
@@ -132,15 +136,18 @@ func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bo
 func expectedOperators(release Listed, votes []VoteView, work map[string]WorkView, now attest.Time) (expected int, absent []string) {
 	operators := map[string]bool{}
 	for _, v := range votes {
+		// seen is false if the rebuilder has never sent a heartbeat. v.View is the status
+		// of its vote.
 		w, seen := work[v.Rebuilder]
 		switch failed := v.View == policy.ViewBuildFailed || v.View == policy.ViewInfraError; {
 		// The rebuilder has voted, or is building the release now.
 		case !failed && v.View != policy.ViewPending, slices.Contains(w.Building, release.Release):
 			operators[v.Operator] = true
-		// The rebuilder has failed and is not building again. It is neither expected nor
-		// absent.
+		// The rebuilder has failed for another cause than a restart, and is not building
+		// again. It is neither expected nor absent.
 		case failed && v.Cause != attest.CauseRestart:
-		// The rebuilder is online, or may be one that sends no heartbeats.
+		// Its vote is pending, or a restart ended its build. It is expected if it is
+		// online, or may be a rebuilder that sends no heartbeats.
 		case w.Online(now), !seen && now < release.Opened.Add(unseenAfter):
 			operators[v.Operator] = true
 		default:

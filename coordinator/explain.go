@@ -58,12 +58,22 @@ type WantedFile struct {
 	Builders []string
 }
 
-// WantedPair is two versions of an artifact that are to be compared.
+// WantedPair is two versions of an artifact that are to be compared. Versions are files
+// with the same name but different content.
 type WantedPair struct{ First, Second WantedFile }
 
-// ExplainStore stores the logs, outputs and comparisons that explain why builds differ. It
-// is part of a [Store]. It neither requests nor accepts a file of a release before the
+// ExplainStore stores the logs, outputs and comparisons that explain why builds differ.
+// It is part of a [Store]. It neither requests nor accepts a file of a release before the
 // release's embargo is over.
+//
+// The methods are used in this order:
+//
+//   - A rebuilder polls for files to upload. The coordinator updates the lists of wanted
+//     files (Unexplained, WantFiles), and assigns files to it (WantedFrom).
+//   - The rebuilder uploads a file (StoreBuildPiece), or reports that it cannot
+//     (NoteMissingFile).
+//   - Once both files of a pair are stored, a rebuilder compares them (ClaimComparison,
+//     FinishComparison).
 type ExplainStore interface {
 	// Unexplained returns those of releases whose embargo is over, whose builds differ or
 	// failed, and whose list of wanted files is missing or out of date. Only Release and
@@ -253,6 +263,8 @@ func (x *Explanation) listFiles(ctx context.Context, r BuildReader) error {
 	differing, _ := differingFiles(builds, sets, published)
 	differ := len(differing) > 0 || anyDiffers(builds)
 	for _, b := range builds {
+		// A log is wanted if the statement names one, and builds differ or this build
+		// failed.
 		if !b.Rebuild.Log.IsZero() && (differ || b.Rebuild.Outcome != attest.Built) {
 			x.Logs = append(x.Logs, WantedFile{x.file(bus.FileLog, b.Rebuilder, bus.RepositoryFile{SHA256: b.Rebuild.Log}), []string{b.Rebuilder}})
 		}

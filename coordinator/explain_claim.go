@@ -81,12 +81,14 @@ func (x Explained) expects(f BuildFileView) bool {
 	case f.Requested:
 		return f.Idle < uploadWait
 	}
+	// The file is wanted, but is not assigned to a rebuilder.
 	return f.Problem == "" && f.Idle < requestWait
 }
 
-// wantRebuilt marks for upload up to maxPairs of the rebuilt files that contradict a secret
-// claim. It adds them to x.Logs, which lists all wanted files that the coordinators do not
-// compare. It leaves public claims to [Explanation.listFiles], which pairs their files for
+// wantRebuilt adds to x.Logs up to maxPairs of the rebuilt files that contradict a secret
+// claim, so that a rebuilder uploads them. Despite its name, x.Logs lists all wanted
+// files that are not compared here. If the publisher has declared its claim public,
+// wantRebuilt does nothing, because [Explanation.listFiles] pairs those files for
 // comparison.
 func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 	_, request, err := c.releaseWithRequest(ctx, x.Release)
@@ -124,6 +126,8 @@ func (c *Coordinator) contradictingClaim(ctx context.Context, id attest.Digest, 
 	if err != nil {
 		return nil, err
 	}
+	// renameClaimed matches a claimed file whose name nobody built to its likely
+	// counterpart. differingFiles sorts a version that nobody built last.
 	differing, _ := differingFiles(builds, sets, renameClaimed(*claim.Files, sets))
 	onlyClaimed := func(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
 	// Keep a file if some rebuilder built it, and no rebuilder built the claimed version.

@@ -19,6 +19,8 @@ import (
 // d.RetryUseless and, as far as they are known, d.Cause, d.CauseCode and d.Advice.
 func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 	var kind diffoscope.Kind
+	// Prefer a cause that diffoscope has found. c has the cause only as text, so its kind
+	// is looked up in comparisons.
 	if f, c := leadingComparison(d.Files); c.Cause != "" {
 		kind = comparisons[slices.IndexFunc(comparisons, func(v ComparisonView) bool { return v.Number == c.Number })].Cause.Kind
 		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
@@ -87,6 +89,8 @@ func retryUseless(d *bus.Differences, kind diffoscope.Kind) bool {
 		}
 	}
 	switch {
+	// Nobody built files. A retry is useless if each rebuilder that reported says that
+	// the build itself failed, and not its machine.
 	case built == 0:
 		return failed > 0 && failed == len(d.Builds)
 	case len(d.Files) == 0: // the builds are equal, so they can differ only from the publisher's own build

@@ -56,9 +56,13 @@ func (x Explained) version(name string, sha256 attest.Digest) (found BuildFileVi
 	return found
 }
 
-// notCompared explains why some versions in files lack a comparison. reason describes one
-// such version, preferably one whose comparison is not expected any more. It is empty if no
-// comparison is missing. pending reports whether any comparison is expected soon.
+// notCompared explains why some versions in files lack a comparison. The versions of a
+// file are the different contents that were built or published under its name. Each
+// should be compared with the first version.
+//
+// reason describes one version without a comparison, preferably one whose comparison is
+// not expected any more. It is empty if no comparison is missing. pending reports whether
+// any comparison is expected soon.
 func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pending bool) {
 	var waiting string
 	for _, f := range files {
@@ -87,13 +91,17 @@ func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reaso
 	}
 	i := slices.IndexFunc(f.Comparisons, func(c bus.ComparisonOf) bool { return c.First == v.Letter || c.Second == v.Letter })
 	switch {
+	// The comparison has finished.
 	case i >= 0 && f.Comparisons[i].Outcome != "":
 		return whyNoText(prefix, f.Comparisons[i]), false
+	// The comparison is listed as wanted, but has not been made yet.
 	case i >= 0:
 		return x.whyPending(f.Name, pair)
 	// The wanted comparisons have been listed, and this one exceeded the limits.
 	case x.Listed:
 		return prefix + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
+	// Nothing is listed until a rebuilder polls. The release has just ended, so one may
+	// still do that.
 	case x.Ended < requestWait:
 		return "Waiting for the rebuilders to upload " + outputname.Short(f.Name) + ".", true
 	}
@@ -141,6 +149,7 @@ func (x Explained) whyPending(name string, pair []bus.FileVersion) (reason strin
 	switch {
 	case waiting != "":
 		return waiting, true
+	// Both versions are stored, and a rebuilder has recently offered to compare files.
 	case x.Comparing:
 		return fmt.Sprintf("Waiting for a rebuilder to compare %s. A large file takes minutes, and an interrupted comparison is repeated after %d hours.",
 			name, comparisonLease/time.Hour), true

@@ -114,10 +114,10 @@ func (c *Coordinator) usableRollbacks(ctx context.Context, name bus.IndexName) (
 	return usable, nil
 }
 
-// hasEnoughAdmins reports whether the signatures on r still reach the admins' threshold of
-// r's own policy. For each later policy, it leaves out the keys which that policy declares
-// to have been stolen by the time r was logged. It returns false if r's own policy is
-// unknown.
+// hasEnoughAdmins reports whether the signatures on r still reach the admins' threshold
+// of r's own policy. A later policy can declare that a key was already stolen when r was
+// logged, and that key's signature then does not count. Each later policy is checked
+// separately, and r must pass all. It returns false if r's own policy is unknown.
 func (c *Coordinator) hasEnoughAdmins(r StoredRollback) bool {
 	under, known := c.trust.ByDigest(r.Policy)
 	if !known {

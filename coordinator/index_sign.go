@@ -28,9 +28,10 @@ const (
 	// indexTimeout is the timeout of one request. The signer may have to read two large
 	// indexes completely.
 	indexTimeout = time.Minute
-	// maxOvertaken is how often a request is decided again because the log has a later
-	// decision about the same index, which makes the request's own decision unusable. After
-	// that the request is refused, so that a person investigates.
+	// maxOvertaken limits how often a request is decided again. That is necessary when
+	// the log has a later decision about the same index, which makes the request's own
+	// decision unusable. Beyond the limit the request is refused, so that a person
+	// investigates.
 	maxOvertaken = 3
 )
 
@@ -59,6 +60,9 @@ func (c *Coordinator) runIndexJob(ctx context.Context, j IndexJob) {
 	}
 }
 
+// indexJob describes how to run the next step of j, and how to record a retry or a
+// refusal. If signing fails with a conflict, the request is decided again, up to
+// maxOvertaken times.
 func (c *Coordinator) indexJob(j IndexJob) job {
 	return job{
 		id:             j.Request,
@@ -183,11 +187,13 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	if err != nil {
 		return err
 	}
+	// A key that one of the index's packages relies on may have been declared stolen
+	// since the decision.
 	if err := c.checkNotStolen(ctx, j.Envelope); err != nil {
 		return err
 	}
-	// Record the previous version now, because storing the new signatures releases its
-	// package lists for deletion.
+	// Record the files of the last signed version now. Once the new signatures are
+	// stored, that version's package lists can be deleted.
 	if err := c.processLastSigned(ctx, j); err != nil {
 		return err
 	}

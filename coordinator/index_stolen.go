@@ -94,6 +94,7 @@ func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envel
 		return nil, bus.Errorf(bus.KindDenied, "policy %d: %v", newest.Serial, err)
 	}
 	countsForIndex := func(suite string) bool { return suite == request.Suite || slices.Contains(rules.Also, suite) }
+	// causes holds the files that this index must not list, by digest.
 	causes := map[attest.Digest]theft.Cause{}
 	for _, f := range files {
 		if !slices.ContainsFunc(f.ConfirmedIn, countsForIndex) {

@@ -51,19 +51,27 @@ type job struct {
 // or ctx ends, it records nothing, and the job can be claimed again when its lease expires.
 func (c *Coordinator) runLeased(ctx context.Context, q *jobQueue, j job) {
 	log := c.log.With(slog.Any(q.kind, j.id))
+	// With an empty reason and without redecide, j.retry only extends the lease.
 	leaseCtx, stopHolding := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
 	err := j.step(leaseCtx)
 	lost := errors.Is(context.Cause(leaseCtx), ErrFenced)
 	stopHolding()
+
+	// Record the outcome of the step.
 	switch {
 	case err == nil:
 		q.failures.recordSuccess(j)
+	// The step was canceled because the lease was lost, whatever its error says.
 	case lost:
 		err = ErrFenced
+	// The step itself failed: the lease is not lost, the database is available, and the
+	// coordinator is not stopping.
 	case !errors.Is(err, ErrFenced) && !errors.Is(err, ErrUnavailable) && ctx.Err() == nil:
 		log.WarnContext(ctx, "not signed", slog.Any("kind", toBusError(err).Kind), slog.Any("reason", err))
 		err = c.retryOrRefuse(ctx, q, j, err)
 	}
+
+	// If err is still set, no outcome was stored.
 	switch {
 	case errors.Is(err, ErrFenced):
 		log.WarnContext(ctx, "lease lost to another worker")
@@ -78,16 +86,19 @@ func (c *Coordinator) runLeased(ctx context.Context, q *jobQueue, j job) {
 func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why error) error {
 	kind := toBusError(why).Kind
 	c.metrics.unsigned.WithLabelValues(string(kind)).Inc()
+	// countSilence and countFailure record the failure, and report whether to give up.
 	if q.failures.countSilence(j, why) {
 		return j.refuse(ctx, bus.Errorf(bus.KindDenied,
 			"the signer did not answer about this %s %d times; check its log for a crash, then submit the %[1]s again", q.kind, maxSilentAttempts))
 	}
+	// A conflict that a new decision may resolve does not count as a failure.
 	redecide := kind == bus.KindConflict && j.mayDecideAgain
 	if !redecide && q.failures.countFailure(j, why) {
 		return j.refuse(ctx, why)
 	}
 	pause := retry.Backoff(firstPause, longestRetry, j.attempts)
-	if isRefusal(why) { // the refusal is not final yet, so retry soon to confirm it
+	// A release is given up only after several refusals in a row, so retry soon.
+	if isRefusal(why) {
 		pause = notReadyPause
 	}
 	now, err := c.store.Now(ctx)

@@ -21,13 +21,19 @@ const (
 	maxRefusals = 3
 )
 
-// failureTracker counts the failures of signing jobs in memory, and decides when to give up
-// on a job. It sees only the attempts of this replica. The zero value is ready to use, and
-// it is safe for concurrent use.
+// failureTracker counts the failures of signing jobs in memory, and decides when to give
+// up on a job. It sees only the attempts of this replica. The zero value is ready to use,
+// and it is safe for concurrent use.
 //
-// An index or an approval is cheap to submit again. A release would have to be built again,
-// so it is given up only if the cause seems to lie in the release itself, and not in an
-// outage. A job is for a release if its certificate is not empty.
+// It distinguishes three kinds of failure:
+//
+//   - A silence: the request to the signer timed out although the bus was connected.
+//   - A refusal: the signer or the coordinator rejects this request; see [isRefusal].
+//   - Any other error, such as an outage.
+//
+// An index or an approval is cheap to submit again. A release would have to be built
+// again, so it is given up only if the cause seems to lie in the release itself, and not
+// in an outage. A job is for a release if its certificate is not empty.
 type failureTracker struct {
 	mu      sync.Mutex
 	streaks map[attest.Digest]streak
@@ -59,6 +65,7 @@ func (f *failureTracker) update(id attest.Digest, change func(*streak) (done boo
 	return done
 }
 
+// recordSuccess deletes the streak of j, and counts a success for its certificate.
 func (f *failureTracker) recordSuccess(j job) {
 	f.update(j.id, func(*streak) bool {
 		f.signed[j.certificate]++
@@ -77,6 +84,8 @@ func (f *failureTracker) countSilence(j job, err error) bool {
 	return f.update(j.id, func(s *streak) bool {
 		_, silent := errors.AsType[bus.Unanswered](err)
 		switch {
+		// A silence counts if the job is for an index or an approval, if it is the first,
+		// or if the certificate has signed another release since the last counted one.
 		case silent && (j.certificate == "" || s.silent == 0 || f.signed[j.certificate] > s.signedAtSilence):
 			s.silent++
 			s.signedAtSilence = f.signed[j.certificate]
@@ -87,11 +96,14 @@ func (f *failureTracker) countSilence(j job, err error) bool {
 	})
 }
 
-// countFailure records that a step of j failed with err, and reports whether to give up. A
-// release is given up after maxRefusals consecutive refusals (see [isRefusal]). An index or
-// approval is given up at the first error that is a denial, a conflict or invalid input, or
-// if an error that is not transient occurs at or after attempt maxFailedAttempts. It is not
-// called for a conflict that leads to a new decision.
+// countFailure records that a step of j failed with err, and reports whether to give up.
+// It is not called for a conflict that leads to a new decision.
+//
+// A release is given up after maxRefusals consecutive refusals (see [isRefusal]).
+//
+// An index or approval is given up at once after a denial, a conflict or invalid input.
+// It is not given up after a transient error. After any other error, it is given up if it
+// has had at least maxFailedAttempts attempts.
 func (f *failureTracker) countFailure(j job, err error) bool {
 	if j.certificate != "" {
 		return f.countRefusal(j.id, isRefusal(err))

@@ -63,6 +63,8 @@ func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Pro
 		// The loop runs from newest to oldest, so Record ends up as that of the policy that
 		// directly follows the entry.
 		proof.Policies, proof.Record = slices.Insert(proof.Policies, 0, entry.Policy), entry.Record
+		// Look for no further checkpoint if the proof is full, or if it already has one
+		// that p accepts.
 		if len(notes) == evidence.MaxInclusions || slices.ContainsFunc(notes, func(note []byte) bool { return accepts(&p, note) }) {
 			continue
 		}

@@ -66,11 +66,13 @@ func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
 	for _, e := range stored {
 		var err error
 		// Add verifies the pinned policy and its successors, and also reports a policy
-		// whose serial cannot be read. Adopt inserts the older policies.
+		// whose serial cannot be read. Adopt inserts the policies that are older than the
+		// pinned one. Of its errors only ErrOtherChain counts, because an unreadable old
+		// policy affects only old releases.
 		if head, headErr := policy.ReadHead(e.Payload); headErr != nil || head.Serial >= pinned.Serial {
 			err = trust.Add(e)
 		} else if _, adoptErr := trust.Adopt(e); errors.Is(adoptErr, policy.ErrOtherChain) {
-			err = adoptErr // other errors are ignored, because an unreadable old policy affects only old releases
+			err = adoptErr
 		}
 		if errors.Is(err, policy.ErrUnreadable) {
 			return fmt.Errorf("stored policy %s: %w", e.Digest().Short(), err)
@@ -80,6 +82,8 @@ func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
 				e.Digest().Short(), pinned.Serial, err)
 		}
 	}
+	// If trust is ahead of a store that is not empty, the first policy that the store
+	// lacks must name the newest stored policy as its predecessor.
 	if missing := unstored(trust, stored); len(missing) > 0 && len(stored) > 0 {
 		if newest := stored[len(stored)-1].Digest(); missing[0].Previous != newest {
 			return fmt.Errorf("pinned policy %d does not lead back to the newest stored policy, %s: it is of another installation, or policies between them are missing; "+
@@ -120,7 +124,8 @@ func (c *Coordinator) storePinned(ctx context.Context) error {
 			if err := c.storePolicy(ctx, v); err != nil {
 				return err
 			}
-		case len(stored) > 0: // an empty log may skip this policy and begin with a later one
+		// Skipping v would leave a gap. Only an empty log may begin with a later policy.
+		case len(stored) > 0:
 			return fmt.Errorf("policy %d is not in the log, and does not name the opening key of this coordinator; "+
 				"submit it to a coordinator with the earlier key, or check the setting opening_key", v.Serial)
 		}
@@ -201,6 +206,7 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 	if newest.Serial == c.parties.prepared {
 		return nil
 	}
+	// The bus server already knows the parties of the policy that it was started with.
 	if c.parties.onPolicy != nil && newest.Serial != c.parties.startSerial {
 		if err := retry.Sleep(ctx, reloadDelay); err != nil {
 			return err

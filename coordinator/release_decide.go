@@ -35,8 +35,13 @@ const (
 	notReadyPause = time.Second
 )
 
-// decide requests the signer's decisions about the releases that have enough agreeing votes
-// and accept no more, until none is due. Such a release with its votes is called a case.
+// decide requests the signer's decisions about the releases that have enough agreeing
+// votes and accept no more, until none is due.
+//
+// Such a release with its votes is called a case, and has the type [Undecided]. Its Terms
+// are the content of its opening, the statement that started the release, and include its
+// policy and deadline. Each leased case is decided, postponed for another try, or
+// expired.
 func (c *Coordinator) decide(ctx context.Context) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err
@@ -63,6 +68,8 @@ func (c *Coordinator) decideClaimed(ctx context.Context, claimed []Undecided) er
 		return err
 	}
 	for len(claimed) > 0 {
+		// The request has the first n cases, but the leases of all remaining cases are
+		// extended while it runs.
 		n := countFitting(claimed, encodedSize, decideBytes)
 		leaseCtx, stopHolding := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return c.extendLeases(ctx, claimed, until) })
 		results, err := c.requestDecisions(leaseCtx, claimed[:n])
@@ -261,9 +268,10 @@ func (c *Coordinator) verifyDecision(u Undecided, r bus.DecideResult) (Decision,
 	}, nil
 }
 
-// checkNoVoteOmitted returns an error if the decision omits a statement that the signer was sent and that
-// counts at the time of the decision. The signer may omit statements that do not count. Those are rare, so the
-// case is evaluated again only if a statement is missing.
+// checkNoVoteOmitted returns an error if the decision omits a statement (a rebuilder's
+// vote or failure report) that the signer was sent and that counts at the time of the
+// decision. The signer may omit statements that do not count, but that is rare. So the
+// votes are recounted only if a statement is missing.
 func checkNoVoteOmitted(u Undecided, version *policy.Version, d attest.Decision) error {
 	unlisted := func(e *attest.Envelope) bool { return !slices.Contains(d.Votes, e.Digest()) }
 	if !slices.ContainsFunc(u.Votes, unlisted) {
@@ -295,7 +303,8 @@ func checkNoVoteOmitted(u Undecided, version *policy.Version, d attest.Decision)
 	return nil
 }
 
-// notSigned begins the reason of a release on which the operators agreed, and that the signer refuses.
+// notSigned is the prefix of the status text of a release that the signer refuses
+// although the operators agreed.
 const notSigned = "the signer does not sign it: "
 
 // postponeOrRefuse handles a case that the signer has answered without a usable decision. It ends the release
@@ -344,6 +353,7 @@ func (c *Coordinator) postponeOrExpire(ctx context.Context, cases []Undecided, w
 			// The last argument asks for another attempt at the request.
 			err = c.store.Expire(ctx, u.Release, u.Fence, message, policy.ReasonDeadline, true)
 		} else {
+			// The jitter makes the delay between pause and twice that.
 			err = c.store.Postpone(ctx, u.Release, u.Fence, message, now.Add(retry.Jitter(2*pause)))
 		}
 		if err := c.ignoreLostLease(err); err != nil {

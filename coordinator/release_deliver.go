@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// maxUnconfirmedBytes limits the total size of one rebuilder's copies (the built files
-	// that it uploads) that are incomplete, or that no decision names yet. It is large
-	// enough for the largest download by a publisher, [bus.MaxDelivery].
+	// maxUnconfirmedBytes limits the total size of one rebuilder's unconfirmed copies. A
+	// copy is a built file that a rebuilder uploads for the publisher. It is unconfirmed
+	// while it is incomplete, or no decision names it. The limit is large enough for the
+	// largest download by a publisher, [bus.MaxDelivery].
 	maxUnconfirmedBytes = 8 << 30
 	// maxCopyBytes limits the total size of the agreed copies, those that a decision names.
 	// It applies separately to releases that are built from Git and to all other releases.

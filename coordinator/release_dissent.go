@@ -18,18 +18,18 @@ type EarlierVote struct {
 	Set       attest.Digest
 }
 
-// awaitsDissenters reports whether a release on which enough operators agree must still
-// wait for earlier dissenters: operators that have no result yet, and that voted for other
-// files in another release of the same build. It must wait if repeating their dissent would
-// exceed the suite's MaxDissent.
+// awaitsDissenters reports whether the release k, on which enough operators agree, must
+// still wait for earlier dissenters. An earlier dissenter is an operator that has no
+// result yet, and that voted for other files in another release of the same build. The
+// release must wait if it would exceed the suite's MaxDissent should they dissent again.
 //
-// The settle time, the suite's usual wait for further votes, is too short for that. Whoever
-// can start a new attempt could otherwise have the release signed by operators that reuse
-// their results, or that are faster, while the dissenter still builds.
+// The suite's usual wait for further votes, its settle time, is too short to hear them.
+// Without this rule, whoever can start a new attempt could have the release signed while
+// the dissenter still builds, because other operators reuse their results or are faster.
 //
-// Only the coordinator knows the earlier votes, so the signer cannot enforce this rule, and
-// the rule can only delay the end of voting. The wait ends at the deadline, so that an
-// operator cannot block a release by dissenting once and then staying silent.
+// Only the coordinator knows the earlier votes, so the signer cannot enforce this rule,
+// and the rule can only delay the end of voting. The wait ends at the deadline, so that
+// an operator cannot block a release by dissenting once and then staying silent.
 func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
 	if at >= k.Opening.Deadline {
 		return false
@@ -39,6 +39,8 @@ func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
 		return false // the policy agrees to no release of an unknown suite
 	}
 	invited := k.Policy.Invited(suite, k.Request.Architecture)
+	// Start with the dissent in this release. An operator that has equivocated voted for
+	// two different sets of files.
 	dissent := len(verdict.Differ) + len(verdict.Equivocated)
 	for _, operator := range withoutResult(verdict) {
 		if dissentedEarlier(operator, invited, k.Earlier, verdict.Set) {
@@ -48,9 +50,10 @@ func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
 	return dissent > suite.MaxDissent
 }
 
-// foreseeDissenters returns t, unless the release will have to wait for earlier dissenters
-// when it is evaluated again at next. In that case it returns a transition with that reason
-// now, so that the status does not promise a signature at the end of the settle time.
+// foreseeDissenters looks ahead to the time next, when the waiting release k is evaluated
+// again. If k would then be agreed but have to wait for earlier dissenters, it returns a
+// transition that gives this reason already, so that the status does not promise a
+// signature at the end of the settle time. Otherwise it returns t unchanged.
 func foreseeDissenters(t Transition, k Case, next attest.Time) Transition {
 	if len(k.Earlier) == 0 {
 		return t

@@ -31,8 +31,12 @@ func (c *Coordinator) evaluate(ctx context.Context) error {
 	}
 }
 
-// judge returns the next state of a release. The store calls it while it holds the release's lock, so no vote
-// can be counted at the same time.
+// judge returns the next state of the release k. It adds these rules to [Judge]: a
+// release expires if a newer policy exists, the agreed files must meet the suite's rules,
+// and an early failure delays the next attempt.
+//
+// The store calls it while it holds the release's lock, so no vote can be counted at the
+// same time.
 func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	version, known := c.trust.ByDigest(k.Opening.Policy)
 	if !known {
@@ -46,6 +50,8 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 			Reason: supersededReason(version, newest), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther},
 		}
 	}
+	// A release that expires together with its policy uses up none of its request's
+	// retries.
 	t.PolicyEnded = at >= version.Expires
 	// t.Close means that the operators agree on t.Set, and that voting ends.
 	if t.Close {
@@ -83,9 +89,12 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	}
 	t.ReasonCode.Detail = withoutSecrets(t.ReasonCode.Detail, nil)
 	t.ReasonCode.Download = withoutSecrets(t.ReasonCode.Download, nil)
+	// An evaluation that is due after the deadline also waits for late failure reports.
 	if t.Due > k.Opening.Deadline {
 		t.Due = t.Due.Add(ReportTime)
 	}
+	// A view is the status of one rebuilder's vote, such as pending or agrees. t.Views
+	// lists them in the order in which the policy invites the rebuilders.
 	if suite, err := version.Suite(k.Request.Suite); err == nil && verdict.Views != nil {
 		for _, r := range version.Invited(suite, k.Request.Architecture) {
 			t.Views = append(t.Views, verdict.Views[r.Key.Name()])

@@ -36,11 +36,11 @@ func (m MissingFiles) Error() string {
 }
 
 // requestFiles returns the files that rebuilders must download from the coordinator to
-// build r: those that the publisher has declared, and the recipe's non-empty sources
-// without a URL. If there are such sources and declared is empty, the publisher may be
-// repeating a request, so the files of the earlier request are used in its place. The
-// result is nil if there are no such declared or earlier files, and the build needs no
-// uploads.
+// build r, or nil if the build needs none. These are the files that the publisher has
+// declared, and the recipe's non-empty sources without a URL.
+//
+// If there are such sources but declared is empty, the publisher may be repeating a
+// request. The files of the earlier request then take the place of declared.
 func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declared []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
 	if err := checkFiles(declared); err != nil {
 		return nil, err
@@ -53,8 +53,9 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declar
 			return nil, err
 		}
 	}
-	// The build needs uploads if its back-end is one of backendsNeedingUploads. With any
-	// back-end, it also does if the list of packages of its build environment has no URL.
+	// The build needs no uploads if all of these hold: there are no declared or earlier
+	// files, its back-end is not one of backendsNeedingUploads, and the package list of
+	// its build environment is not among the sources without a URL.
 	if len(files) == 0 && !slices.Contains(backendsNeedingUploads, r.Recipe.Backend) && !slices.ContainsFunc(withoutURL, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
 		return nil, nil // the back-end gets its sources elsewhere, such as Go modules from a proxy
 	}

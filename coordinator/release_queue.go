@@ -99,8 +99,9 @@ func (c *Coordinator) storeRequest(ctx context.Context, s Submission, quota int,
 	return nil, waits, err
 }
 
-// openQueued dequeues and opens requests, one at a time, until the queue is empty or no
-// request has room. A request that the policy no longer admits is ended instead of opened.
+// openQueued dequeues requests one at a time and opens attempt 1 of each, until the queue
+// is empty or no request has room. A request that the policy no longer admits is ended
+// instead of opened.
 func (c *Coordinator) openQueued(ctx context.Context) error {
 	for {
 		next, err := c.dequeue(ctx)

@@ -152,8 +152,11 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 	return r.ID, attempt, nil
 }
 
-// newRelease signs the opening, the statement that starts an attempt at s under the policy
-// version, and returns the release, ready to be stored.
+// newRelease signs the opening, the statement that starts an attempt at s under the
+// policy version, and returns the release, ready to be stored.
+//
+// attempt counts all openings of the request, from 1. The attempt number in the signed
+// opening can be lower, because it counts only the attempts that use up a retry.
 func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s Submission, attempt int) (NewRelease, error) {
 	suite, err := version.Suite(s.Request.Suite)
 	if err != nil {
@@ -251,7 +254,9 @@ func (c *Coordinator) openNext(ctx context.Context) error {
 
 // openOrAbandon opens an attempt at a stored request, or ends the request if the policy no longer admits it.
 func (c *Coordinator) openOrAbandon(ctx context.Context, s Submission, attempt int) error {
-	if c.checkStillAdmitted(s) != nil { // another replica may have taken the request under a newer policy
+	// Load new policies before giving up, because another replica may have accepted the
+	// request under a policy that this replica does not have yet.
+	if c.checkStillAdmitted(s) != nil {
 		if err := c.refreshPolicies(ctx); err != nil {
 			return err
 		}

@@ -109,6 +109,7 @@ func (c *Coordinator) lostWithdrawalError(ctx context.Context, sha256 attest.Dig
 				return bus.Errorf(bus.KindConflict, "the file was withdrawn by %s %s: %s", w.Role, w.By, lostnames.Reason(w))
 			}
 		}
+		// The next page starts after the highest ID of this page.
 		ids := page.IDs()
 		attest.SortDigests(ids)
 		after = ids[len(ids)-1]
@@ -186,6 +187,9 @@ func (c *Coordinator) withdrawAgain(ctx context.Context, e *attest.Envelope) err
 	} else {
 		err = c.withdrawFileAgain(ctx, w, e)
 	}
+	// Skip the withdrawal if its release is lost (ErrNotFound), if it would have no new
+	// effect (ErrExists), if the admins have lifted it (ErrTooLate), or if its author may
+	// not withdraw the release (KindDenied).
 	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrTooLate) || bus.KindOf(err) == bus.KindDenied {
 		return nil
 	}

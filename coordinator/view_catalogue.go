@@ -112,6 +112,9 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 		}
 		contents[a.Name][a.SHA256] = true
 	}
+
+	// Collect the built files. Without a decision, agreed is empty and all of them
+	// differ.
 	for _, set := range slices.SortedFunc(maps.Keys(d.Built), func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }) {
 		for _, a := range d.Built[set] {
 			addContent(a)
@@ -120,6 +123,8 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 			}
 		}
 	}
+
+	// Add the publisher's files. claimed holds their digests only if they are public.
 	claimed := map[string]attest.Digest{}
 	for _, a := range d.Claimed.Files() {
 		if !d.Blind {
@@ -134,6 +139,8 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 			addContent(a)
 		}
 	}
+
+	// Make one package of each file name, with the result of its builds.
 	var packages []Package
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
 		p := Package{File: name, Name: outputname.Short(name), Version: d.Version, Architecture: d.Architecture, Result: ResultUnknown, SHA256: claimed[name]}

@@ -139,6 +139,7 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	for i, f := range out.Files {
 		out.Files[i].Comparisons = comparisonsOf(f, comparisons)
 		for j, v := range f.Versions {
+			// f.Versions shares its elements with out.Files[i], so this changes out.
 			stored := explained.version(f.Name, v.SHA256)
 			f.Versions[j].Stored = stored.Stored && stored.Public
 		}
@@ -180,9 +181,11 @@ func differingValue(builds []BuildView, sets map[attest.Digest]attest.Artifacts)
 	return first
 }
 
-// differingFiles compares the builds with each other and with published. It returns the
-// files that have several versions or are missing from a build, sorted by name, and the
-// number of the other files. It returns nothing if no build produced a file.
+// differingFiles compares the builds with each other and with published, the publisher's
+// own files. Each distinct content under one file name is a version of that file. It
+// returns the files that have several versions or are missing from a build, sorted by
+// name, and the number of the other files. It returns nothing if no build produced a
+// file.
 //
 // The versions of a file are ordered with the agreed one first, and then by descending
 // number of rebuilders.
@@ -190,7 +193,7 @@ func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts,
 	differing = []bus.DifferingFile{}
 	agreed := map[attest.Digest]bool{} // files of the agreed set
 	files := map[string]*bus.DifferingFile{}
-	var built []string // rebuilders that gave files
+	var built []string // rebuilders that built at least one file
 	for _, b := range builds {
 		set := sets[b.Rebuild.Set].Files()
 		if len(set) == 0 {
@@ -300,8 +303,9 @@ func excerptHead(text []byte) string {
 	text = text[:min(len(text), headBytes)]
 	var out strings.Builder
 	for line := range strings.Lines(string(text)) {
+		// Stop at an incomplete line that is not the first, or after headLines lines.
 		if out.Len() > 0 && !strings.HasSuffix(line, "\n") || strings.Count(out.String(), "\n") == headLines {
-			break // it was cut
+			break
 		}
 		line = strings.TrimRight(line, "\r\n")
 		if line != "" {

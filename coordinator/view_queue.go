@@ -124,6 +124,8 @@ func (c *Coordinator) searchQueued(ctx context.Context, q search.Query) ([]bus.M
 // A name without a version matches none of them, because such a query means the highest
 // version.
 func (c *Coordinator) searchEnded(ctx context.Context, q search.Query) ([]bus.Match, error) {
+	// A query without a digest prefix needs a version, and a package URL matches no
+	// request.
 	if q.Prefix == "" && (q.Version == "" || q.URL.Type != "") {
 		return nil, nil
 	}

@@ -27,7 +27,7 @@ type checkedMessage struct {
 	size      int
 	incoming  Incoming
 	statement attest.Digest // the digest of the statement, or of the message if it contains no statement
-	rejection error
+	rejection error         // why the message is rejected; nil if it is not
 }
 
 // rejectionError is a reason to reject a statement, with the code that the rebuilder is sent.
@@ -43,12 +43,14 @@ func rejectionf(code attest.RejectionCode, format string, args ...any) error {
 	return &rejectionError{code, fmt.Errorf(format, args...)}
 }
 
-// ingest verifies a batch of messages in parallel, stores the valid statements, and then
-// answers the rebuilders with signed receipts for the accepted statements. It passes the
-// others to [Coordinator.storeAndSendRejections]. After an error, the bus passes the same
-// batch again. An invalid message is not an error: the coordinator records a rejection for
-// it.
+// ingest handles a batch of messages from rebuilders. A valid message holds a statement:
+// a signed vote, or a report that it built nothing. The sender gets a signed receipt if
+// its statement is accepted, and usually a signed rejection otherwise.
+//
+// An invalid message is not an error: the coordinator records a rejection for it. After
+// an error, the bus passes the same batch again.
 func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error {
+	// Verify the messages, and store the valid statements in one transaction.
 	results := checkMessages(c.trust.Newest(), messages)
 	batch := make([]Incoming, 0, len(results))
 	positions := make([]int, 0, len(results)) // the index in results of each statement of batch
@@ -59,17 +61,24 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 		}
 	}
 	dispositions, err := c.store.Ingest(ctx, batch)
+	// If neither an outage nor a shutdown explains the error, one statement may cause it.
 	if err != nil && !errors.Is(err, ErrUnavailable) && ctx.Err() == nil {
 		dispositions, err = c.ingestSingly(ctx, batch, err)
 	}
 	if err != nil {
 		return err
 	}
+
+	// A disposition says what the store did with a statement. The store can still reject
+	// a verified statement, for example after the deadline, and addToReceipt then returns
+	// why.
 	receipts := map[string]*attest.Receipt{}
 	for i, d := range dispositions {
 		result := &results[positions[i]]
 		result.rejection = c.addToReceipt(result, d, receipts)
 	}
+
+	// Answer the rebuilders.
 	now, err := c.store.Now(ctx)
 	if err != nil {
 		return err
@@ -85,8 +94,9 @@ func (c *Coordinator) ingest(ctx context.Context, messages []bus.Message) error 
 // checks, but that caused an error in the store.
 const unstorable Disposition = "unstorable"
 
-// errUnstorable makes the coordinator record a message without sending a rejection. The agent then keeps its
-// statement and resends it, so the vote is stored once the fault is fixed.
+// errUnstorable makes the coordinator record a message without sending a rejection. The
+// rebuilder then keeps its statement and resends it, so the vote is stored once the fault
+// is fixed.
 var errUnstorable = errors.New("statement could not be stored; the coordinator's log has the reason")
 
 // ingestSingly stores the statements of a failed batch one by one, so that a single statement that the store
@@ -159,8 +169,10 @@ func checkMessage(version *policy.Version, m bus.Message) checkedMessage {
 	return out
 }
 
-// checkArtifactList checks the artifact list and the hash states that are sent with a statement. They are not
-// signed themselves, so the list must match the digest in the statement, and the states must match the list.
+// checkArtifactList checks the artifact list and the hash states that are sent with a
+// statement. A hash state lets the signer sign a file without reading it. Neither is
+// signed itself, so the list must match the digest in the statement, and the states must
+// match the list.
 func checkArtifactList(in Incoming) error {
 	r := in.Rebuild
 	if r.Outcome != attest.Built {
@@ -225,9 +237,9 @@ func (c *Coordinator) addToReceipt(r *checkedMessage, d Disposition, receipts ma
 	return nil
 }
 
-// storeAndSendRejections records the refused messages in results, and sends a signed
-// rejection for each. It sends none for a message that was refused with errUnstorable, or
-// whose sender is not a rebuilder of the policy.
+// storeAndSendRejections records the rejected messages in results, and sends a signed
+// rejection for each. It sends none for a message that was rejected with errUnstorable,
+// or whose sender is not a rebuilder of the policy.
 func (c *Coordinator) storeAndSendRejections(ctx context.Context, results []checkedMessage, at attest.Time) error {
 	var rejections []Rejected
 	for _, r := range results {
@@ -291,8 +303,8 @@ func (c *Coordinator) sendReceipts(ctx context.Context, receipts map[string]*att
 	}
 }
 
-// sendAnswers sends receipts or rejections to a rebuilder. It only logs a failure, because the agent asks for
-// any answer that it does not get.
+// sendAnswers sends receipts or rejections to a rebuilder. It only logs a failure,
+// because the rebuilder asks for any answer that it does not get.
 func (c *Coordinator) sendAnswers(ctx context.Context, rebuilder string, sealed ...*attest.Envelope) {
 	if err := c.bus.PublishReceipt(ctx, rebuilder, sealed...); err != nil && ctx.Err() == nil {
 		c.log.WarnContext(ctx, "sending a receipt failed, the rebuilder will request it", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))

@@ -64,11 +64,16 @@ func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus
 	return toBusError(err)
 }
 
-// submitAdminApproval verifies an approval of the admins under the newest policy, and logs
-// it. The approval either lifts withdrawals, so that the files may be signed again in new
-// releases, or exempts files or names from the rules of indexes, or permits an index to be
-// rolled back. [ErrExists] from the store counts as success, so that the admins can
-// resubmit an approval, unless it is a rollback that no longer counts.
+// submitAdminApproval verifies an approval of the admins under the newest policy, and
+// logs it. This is not the approval with which people have a file or a tag signed without
+// a rebuild. It does one of these things:
+//
+//   - It lifts withdrawals, so that the files may be signed again in new releases.
+//   - It exempts files or package names from the rules of indexes.
+//   - It permits an index to be rolled back.
+//
+// [ErrExists] from the store counts as success, so that the admins can resubmit an
+// approval. The exception is a rollback that no longer counts.
 func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelope) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// inFlight limits the concurrent requests. The server replies only when it publishes
-	// its next checkpoint, so this also limits the decisions that are anchored per
-	// checkpoint.
+	// inFlight limits the concurrent requests. The external log's server replies only
+	// when it publishes its next checkpoint (signed tree head), so this also limits the
+	// decisions that are anchored per checkpoint.
 	inFlight = 64
 
 	// lease is how long a claimed decision is reserved for this anchorer. It is longer than
@@ -140,8 +140,12 @@ func (a *Anchorer) selectLog() (changed bool, err error) {
 // Collectors returns the metrics of anchoring.
 func (a *Anchorer) Collectors() []prometheus.Collector { return a.metrics.Collectors() }
 
-// Run anchors decisions as they are logged, until ctx ends. If an attempt fails, Run logs
-// the reason and tries again later.
+// Run anchors decisions as they are logged, until ctx ends. It works in rounds, which a
+// notification from the store or a timer starts. A round anchors all decisions that are
+// due.
+//
+// If a round fails, Run logs the reason and backs off. The next round first probes the
+// server with a single decision. A switch to another external log ends the backoff.
 func (a *Anchorer) Run(ctx context.Context) error {
 	defer func() {
 		if a.server != nil {
@@ -156,7 +160,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 	defer timer.Stop()
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	var backoffEnd time.Time // the end of the backoff; zero if the last round succeeded
-	needsRecall := true
+	needsRecall := true      // [Config].Recall has not succeeded since the start or the last switch
 	for {
 		select {
 		case <-ctx.Done():
@@ -171,6 +175,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 			}
 		case <-timer.C:
 		}
+		// If no log can be selected, keep using the previous one, if there is one.
 		changed, err := a.selectLog()
 		if err != nil {
 			a.log.WarnContext(ctx, "no log accepts anchors, retrying later", slog.Any("reason", err))

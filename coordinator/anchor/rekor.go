@@ -51,7 +51,11 @@ var (
 )
 
 // server is a client for a Rekor v2 server, the external transparency log to which
-// decisions are added. key verifies the checkpoints of its log.
+// decisions are added.
+//
+// That log is a Merkle tree, whose leaves are the entries. It publishes checkpoints
+// (signed tree heads), which key verifies, and tiles, the files that hold the tree's
+// hashes.
 type server struct {
 	http  *http.Client
 	base  string // URL, as it was given
@@ -94,6 +98,7 @@ func newServer(base, tiles string, key attest.VerifierKey) (*server, error) {
 // are public and the responses are signed.
 func checkURL(s string) (*url.URL, error) {
 	u, err := url.Parse(s)
+	// Require an http or https URL with a host, and without a user, query or fragment.
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 		return nil, fmt.Errorf("log server %q is not a URL of the form https://host/path", s)
 	}
