@@ -131,7 +131,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	if err != nil {
 		return nil, err
 	}
-	if err := l.findEffect(ctx, conn, covered, named); err != nil {
+	if err := l.setEffect(ctx, conn, covered, named); err != nil {
 		return nil, err
 	}
 	l.isLimited = slices.ContainsFunc(l.effect.stillWithdrawn(), func(f affectedFile) bool { return !named.has(f.sha256) })
@@ -245,7 +245,7 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.V
 			return nil, err
 		}
 	}
-	return l, l.findEffect(ctx, conn, covered, named)
+	return l, l.setEffect(ctx, conn, covered, named)
 }
 
 // showLifted shows the withdrawal e. The admin signs its digest, so the coordinator cannot

@@ -30,7 +30,7 @@ func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Di
 	if err != nil {
 		return nil, err
 	}
-	if err := l.findEffect(ctx, conn, covered, covered); err != nil {
+	if err := l.setEffect(ctx, conn, covered, covered); err != nil {
 		return nil, err
 	}
 	digests, err := c.withLostStatements(ctx, conn, l, []attest.Digest{id})
@@ -173,10 +173,10 @@ func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (affectedFiles,
 	return covered, nil
 }
 
-// findEffect sets l.effect, which classifies the covered files by what the lift does to
+// setEffect sets l.effect, which classifies the covered files by what the lift does to
 // them. named are the files that the admin means to free. A file does not count as freed if
 // another lost withdrawal still covers it.
-func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named affectedFiles) error {
+func (l *lift) setEffect(ctx context.Context, conn *bus.Conn, covered, named affectedFiles) error {
 	l.effect = effectOf(l.withdrawals, covered, named)
 	var freed affectedFiles
 	for _, f := range l.effect.freed {
@@ -185,7 +185,7 @@ func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named af
 			return err
 		}
 		if slices.ContainsFunc(lost.Withdrawals, func(w attest.LostWithdrawal) bool { return !l.lifts(w) }) {
-			l.effect.covered = append(l.effect.covered, f)
+			l.effect.stillCovered = append(l.effect.stillCovered, f)
 		} else {
 			freed = append(freed, f)
 		}

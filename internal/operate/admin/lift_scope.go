@@ -133,9 +133,9 @@ func withDerived(artifacts []bus.ArtifactStatus, sha256 attest.Digest) []bus.Art
 // liftEffect classifies the files that the lifted withdrawals cover by what happens to
 // them.
 type liftEffect struct {
-	freed   affectedFiles
-	covered affectedFiles // still covered by a withdrawal that is not lifted
-	unnamed affectedFiles // outside the scope, and still without a withdrawal of their own
+	freed        affectedFiles
+	stillCovered affectedFiles // still covered by a withdrawal that is not lifted
+	unnamed      affectedFiles // outside the scope, and still without a withdrawal of their own
 }
 
 // effectOf classifies the covered files by what lifting withdrawals does to them. named are
@@ -150,7 +150,7 @@ func effectOf(withdrawals []*attest.Envelope, covered, named affectedFiles) lift
 		case !named.has(f.sha256) && fileWithdrawalAmong(remaining) == nil:
 			effect.unnamed = append(effect.unnamed, f)
 		case len(remaining) > 0:
-			effect.covered = append(effect.covered, f)
+			effect.stillCovered = append(effect.stillCovered, f)
 		default:
 			effect.freed = append(effect.freed, f)
 		}
@@ -213,7 +213,7 @@ func fileWithdrawalAmong(withdrawals []*attest.Envelope) *attest.Envelope {
 }
 
 // stillWithdrawn returns the files that remain withdrawn after the lift.
-func (e liftEffect) stillWithdrawn() affectedFiles { return slices.Concat(e.covered, e.unnamed) }
+func (e liftEffect) stillWithdrawn() affectedFiles { return slices.Concat(e.stillCovered, e.unnamed) }
 
 func (c Client) showEffect(e liftEffect) {
 	c.showFiles("this frees", e.freed)
@@ -253,9 +253,9 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 		}
 	}
 	// If the command is repeated, the files have their withdrawals already, and are in
-	// e.covered. Resubmit one such withdrawal, because the response reveals whether the
+	// e.stillCovered. Resubmit one such withdrawal, because the response reveals whether the
 	// signer obeys the withdrawals of files.
-	for _, f := range e.covered {
+	for _, f := range e.stillCovered {
 		if stored := fileWithdrawalAmong(f.Withdrawals); stored != nil && !hasStatement(lifted, stored) {
 			return submitFileWithdrawal(ctx, conn, stored)
 		}

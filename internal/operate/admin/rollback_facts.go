@@ -74,8 +74,8 @@ func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexform
 func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.File) error {
 	sources := appendNew(f.sources, names...)
 	var packages []string
-	for known := 0; known < len(sources)+len(packages); {
-		known = len(sources) + len(packages)
+	for previousCount := 0; previousCount < len(sources)+len(packages); {
+		previousCount = len(sources) + len(packages)
 		if err := f.readReleases(ctx, sources); err != nil {
 			return err
 		}

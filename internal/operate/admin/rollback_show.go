@@ -27,11 +27,11 @@ func (r *rollback) showPlan(s *rollbackStatements) {
 		r.Note("this withdraws release %s: %s", release.Release.Short(),
 			titleOf(bus.Holder{Source: release.Source, Version: release.Version, Architecture: release.Architecture, Suite: release.Suite}))
 	}
-	if len(s.withdraw) > 0 {
-		r.Note("this withdraws %s", words.Plain(strings.Join(slices.Sorted(maps.Values(s.withdraw)), ", ")))
+	if len(s.toWithdraw) > 0 {
+		r.Note("this withdraws %s", words.Plain(strings.Join(slices.Sorted(maps.Values(s.toWithdraw)), ", ")))
 	}
 	for _, x := range r.indexes {
-		if files := s.permit[x.index.Name()]; len(files) > 0 {
+		if files := s.toPermit[x.index.Name()]; len(files) > 0 {
 			x.showPermission(files)
 		}
 		x.warnOfMismatches()
@@ -63,11 +63,11 @@ func (r *rollback) warnIfApart() {
 	}
 	first, second := r.indexes[0], r.indexes[1]
 	for _, source := range first.sourcesOf(offersAfter(first.plan.Offers)) {
-		a := first.releasesAfter(source)
-		b := second.releasesAfter(source)
-		if len(a) > 0 && len(b) > 0 && !slices.Equal(a, b) {
+		firstVersions := first.releasesAfter(source)
+		secondVersions := second.releasesAfter(source)
+		if len(firstVersions) > 0 && len(secondVersions) > 0 && !slices.Equal(firstVersions, secondVersions) {
 			r.Warn("%v ends on %s %s, but %v on %s; only a release whose packages both can list takes them to the same version",
-				first.index.Name(), words.Plain(source), words.And(a), second.index.Name(), words.And(b))
+				first.index.Name(), words.Plain(source), words.And(firstVersions), second.index.Name(), words.And(secondVersions))
 		}
 	}
 }

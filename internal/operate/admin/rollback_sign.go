@@ -54,7 +54,7 @@ func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*
 		}
 	}
 	for _, x := range r.indexes {
-		files := s.permit[x.index.Name()]
+		files := s.toPermit[x.index.Name()]
 		approvals, err := x.draftApprovals(ctx, files, signing.reason)
 		if err != nil {
 			return nil, err
@@ -115,7 +115,7 @@ func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
 	for _, release := range s.statements.releases {
 		all = append(all, attest.Withdrawal{Release: release.Release, OnlyRelease: true})
 	}
-	for file := range s.statements.withdraw {
+	for file := range s.statements.toWithdraw {
 		all = append(all, attest.Withdrawal{File: file})
 	}
 	for _, w := range all {

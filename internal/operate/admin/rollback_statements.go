@@ -22,13 +22,13 @@ import (
 // release without its files, and then each of its packages individually.
 type rollbackStatements struct {
 	// releases are the releases to withdraw without their files.
-	releases []*bus.ReleaseStatus
-	withdraw map[attest.Digest]string             // the files to withdraw, with their names
-	permit   map[publisher.IndexName][]offer.File // the files to permit, by index; no list is empty
+	releases   []*bus.ReleaseStatus
+	toWithdraw map[attest.Digest]string             // the files to withdraw, with their names
+	toPermit   map[publisher.IndexName][]offer.File // the files to permit, by index; no list is empty
 }
 
-func (s *rollbackStatements) withdraws() bool { return len(s.releases) > 0 || len(s.withdraw) > 0 }
-func (s *rollbackStatements) isEmpty() bool   { return !s.withdraws() && len(s.permit) == 0 }
+func (s *rollbackStatements) withdraws() bool { return len(s.releases) > 0 || len(s.toWithdraw) > 0 }
+func (s *rollbackStatements) isEmpty() bool   { return !s.withdraws() && len(s.toPermit) == 0 }
 
 func (s *rollbackStatements) hasRelease(id attest.Digest) bool {
 	return slices.ContainsFunc(s.releases, func(release *bus.ReleaseStatus) bool { return release.Release == id })
@@ -41,16 +41,16 @@ func (s *rollbackStatements) includes(other *rollbackStatements) bool {
 			return false
 		}
 	}
-	for index, files := range other.permit {
-		if !containsAll(s.permit[index], files) {
+	for index, files := range other.toPermit {
+		if !containsAll(s.toPermit[index], files) {
 			return false
 		}
 	}
-	return containsAll(slices.Collect(maps.Keys(s.withdraw)), slices.Collect(maps.Keys(other.withdraw)))
+	return containsAll(slices.Collect(maps.Keys(s.toWithdraw)), slices.Collect(maps.Keys(other.toWithdraw)))
 }
 
 func (r *rollback) findMissingStatements(ctx context.Context) (*rollbackStatements, error) {
-	s := &rollbackStatements{withdraw: map[attest.Digest]string{}, permit: map[publisher.IndexName][]offer.File{}}
+	s := &rollbackStatements{toWithdraw: map[attest.Digest]string{}, toPermit: map[publisher.IndexName][]offer.File{}}
 	for _, x := range r.indexes {
 		if err := x.addMissingStatements(ctx, s); err != nil {
 			return nil, err
@@ -72,10 +72,10 @@ func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackSta
 	// Skip only the files that an admin has withdrawn. A publisher's withdrawal does not
 	// let the index go back to a lower version.
 	maps.DeleteFunc(bad, func(file attest.Digest, _ string) bool { return x.facts.Withdrawn[file] == offer.WithdrawnByAdmin })
-	maps.Copy(s.withdraw, bad)
+	maps.Copy(s.toWithdraw, bad)
 	permit, err := x.findUnpermitted(ctx)
 	if len(permit) > 0 {
-		s.permit[x.index.Name()] = permit
+		s.toPermit[x.index.Name()] = permit
 	}
 	return err
 }

@@ -119,15 +119,15 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	if err != nil {
 		return nil, err
 	}
-	w := &withdrawalDraft{Client: c, conn: conn, key: key, target: q.Target, statement: attest.Withdrawal{
+	draft := &withdrawalDraft{Client: c, conn: conn, key: key, target: q.Target, statement: attest.Withdrawal{
 		Role: q.Role, By: key.Name(), Reason: q.Reason, At: attest.At(time.Now()), OnlyRelease: q.OnlyRelease,
 	}}
-	if err := w.withdraw(ctx, q.OnlyFile); err != nil {
+	if err := draft.withdraw(ctx, q.OnlyFile); err != nil {
 		return nil, err
 	}
-	result := w.result()
-	result.Undecided = w.isUndecided(ctx)
-	result.Rollback = w.findRollbackArguments(ctx)
+	result := draft.result()
+	result.Undecided = draft.isUndecided(ctx)
+	result.Rollback = draft.findRollbackArguments(ctx)
 	return result, nil
 }
 

@@ -189,10 +189,10 @@ func (a *Approval) reviewTag(ctx context.Context, repository *gitsource.Local, r
 	return a.describeTag(commit, subject), nil
 }
 
-// approve checks a, gets the user's confirmation, and signs and writes a. from is the file
+// approve checks a, gets the user's confirmation, and signs and writes a. originalPath is the file
 // that a was read from, or empty. review examines the user's copy and returns its
 // description. It may be slow, so it runs after the quick checks.
-func (p Approver) approve(ctx context.Context, a *Approval, from string, review func() ([]string, error)) (*Result, error) {
+func (p Approver) approve(ctx context.Context, a *Approval, originalPath string, review func() ([]string, error)) (*Result, error) {
 	if err := a.Check(); err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
@@ -211,8 +211,8 @@ func (p Approver) approve(ctx context.Context, a *Approval, from string, review 
 	if err := p.Confirm(ctx, append(lines, a.describeTerms(a.tally(team))...)); err != nil {
 		return nil, err
 	}
-	if err := p.store(ctx, a, from, keys); err != nil {
+	if err := p.store(ctx, a, originalPath, keys); err != nil {
 		return nil, err
 	}
-	return &Result{a, cmp.Or(p.Out, from), a.tally(team)}, nil
+	return &Result{a, cmp.Or(p.Out, originalPath), a.tally(team)}, nil
 }

@@ -54,13 +54,13 @@ func (p Approver) checkReplaced(path, approvedPath string) error {
 	return nil
 }
 
-// store signs a with keys, and writes it atomically under a file lock. from is the file
+// store signs a with keys, and writes it atomically under a file lock. originalPath is the file
 // that a was read from, or empty.
-func (p Approver) store(ctx context.Context, a *Approval, from string, keys []attest.SigningKey) error {
+func (p Approver) store(ctx context.Context, a *Approval, originalPath string, keys []attest.SigningKey) error {
 	path := p.Out
-	inPlace := p.Out == "" || p.Out == from
+	inPlace := p.Out == "" || p.Out == originalPath
 	if inPlace {
-		path = from
+		path = originalPath
 	}
 	unlock, err := userfile.Lock(ctx, path)
 	if err != nil {
@@ -72,7 +72,7 @@ func (p Approver) store(ctx context.Context, a *Approval, from string, keys []at
 		case err != nil:
 			return err
 		case current.SigningApproval != a.SigningApproval:
-			return failure.Advise(fmt.Errorf("%s was replaced by another approval while the command ran; nothing was signed", from), "run the command again")
+			return failure.Advise(fmt.Errorf("%s was replaced by another approval while the command ran; nothing was signed", originalPath), "run the command again")
 		default:
 			a.Envelope = current.Envelope
 		}

@@ -167,16 +167,16 @@ type archiveReader struct {
 }
 
 // readArchive reads an archive from source and returns its manifest. It passes the database
-// dump, if there is one, to database, and each other file to file. The callbacks need not
+// dump, if there is one, to onDump, and each other file to onFile. The callbacks need not
 // consume their input. The archive is complete only if the error is nil.
-func readArchive(source io.Reader, database func(dump io.Reader) error, file func(entry) error) (manifest, error) {
+func readArchive(source io.Reader, onDump func(dump io.Reader) error, onFile func(entry) error) (manifest, error) {
 	r := &archiveReader{source: source, hash: sha256.New()}
 	r.tar = tar.NewReader(io.TeeReader(source, r.hash))
 	if err := r.next(); err != nil {
 		return manifest{}, err
 	}
 	if r.header.Name == pieceName(0) {
-		if err := database(r); err != nil {
+		if err := onDump(r); err != nil {
 			return manifest{}, err
 		}
 		if _, err := io.Copy(io.Discard, r); err != nil {
@@ -188,7 +188,7 @@ func readArchive(source io.Reader, database func(dump io.Reader) error, file fun
 		if err != nil || area == databaseArea {
 			return manifest{}, fmt.Errorf("%w: unexpected file %.200q", errDamaged, r.header.Name)
 		}
-		if err := file(entry{area, path, fs.FileMode(r.header.Mode).Perm(), r.header.ModTime, r.tar}); err != nil {
+		if err := onFile(entry{area, path, fs.FileMode(r.header.Mode).Perm(), r.header.ModTime, r.tar}); err != nil {
 			return manifest{}, err
 		}
 		if err := r.next(); err != nil {

@@ -45,7 +45,7 @@ func TestARestoreReplacesNoPrivateDatabaseThatStartsAgain(t *testing.T) {
 func TestABackupWithoutADatabaseReplacesNoDamagedDatabase(t *testing.T) {
 	t.Parallel()
 	r := &restore{replacesDatabase: true}
-	err := r.checkSurvivor(t.Context(), setup.Existing{})
+	err := r.prepareSurvivor(t.Context(), setup.Existing{})
 	if err == nil || !strings.Contains(err.Error(), "contains no database") {
 		t.Errorf("got %v", err)
 	}

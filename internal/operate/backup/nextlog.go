@@ -49,10 +49,10 @@ type NextLog struct {
 	Previous, Signed string
 }
 
-// checkAdminOptions adds the policies in o.Trust to chain. It checks that the newest policy
+// addTrustAndCheckOptions adds the policies in o.Trust to chain. It checks that the newest policy
 // is not issued in the future, that o.Keys belong to its admins, and that the paths in
 // o.Evidence exist.
-func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
+func (o RestoreOptions) addTrustAndCheckOptions(chain *policy.Chain) error {
 	if err := addTrust(chain, o.Trust); err != nil {
 		return err
 	}
@@ -78,11 +78,11 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 // installation stays blocked from starting. A dry run only checks the database and the
 // options.
 //
-// server is usually empty. If the database runs on a separate server and was recovered on
-// another one, server is a file with the admin's connection string for the new server.
-func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server string) (err error) {
+// adminDSNFile is usually empty. If the database runs on a separate server and was recovered on
+// another one, adminDSNFile is a file with the admin's connection string for the new server.
+func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNFile string) (err error) {
 	in := r.Existing
-	db, switchToDB, err := openRecovered(ctx, in, server)
+	db, switchToDB, err := openRecovered(ctx, in, adminDSNFile)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (
 	if r.OwnPolicy == 0 { // No backup was read.
 		r.OwnPolicy = dbPolicySerial
 	}
-	if err := o.checkAdminOptions(chain); err != nil {
+	if err := o.addTrustAndCheckOptions(chain); err != nil {
 		return nil, err
 	}
 	r.Before = chain.Newest()

@@ -67,10 +67,10 @@ func (o RestoreOptions) checkWithoutCoordinator(existing setup.Existing) error {
 	return checkExist(o.Evidence)
 }
 
-// repairParty is [RestoreInPlace] on a machine without a coordinator. If a policy in
+// restorePartyInPlace is [RestoreInPlace] on a machine without a coordinator. If a policy in
 // o.Trust begins a next log, it permits the signer to follow that log. It also unblocks a
 // machine that a failed move or an unfinished restore has blocked from starting.
-func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
+func (o RestoreOptions) restorePartyInPlace(ctx context.Context, r *Restored) error {
 	existing := r.Existing
 	if err := o.checkWithoutCoordinator(existing); err != nil {
 		return err

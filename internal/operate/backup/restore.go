@@ -173,7 +173,7 @@ func (r *restore) check(ctx context.Context) error {
 		return err
 	}
 	if r.result.RunsCoordinator() {
-		err = r.checkPolicies()
+		err = r.loadPolicies()
 	} else {
 		err = r.checkWithoutCoordinator(r.result.Existing)
 	}
@@ -189,23 +189,23 @@ func (r *restore) check(ctx context.Context) error {
 	return r.checkDatabase(ctx)
 }
 
-// checkPolicies builds r.policies from the policies of a coordinator's backup and r.Trust,
+// loadPolicies builds r.policies from the policies of a coordinator's backup and r.Trust,
 // and checks the admins' options against them.
-func (r *restore) checkPolicies() (err error) {
+func (r *restore) loadPolicies() (err error) {
 	if r.policies, err = chainOf(r.manifest.Policies); err != nil {
 		return fmt.Errorf("policies of the backup: %w", err)
 	}
-	own := r.policies.Newest()
-	r.logKey = own.Log.Key
-	r.result.OwnPolicy = own.Serial
-	if err := r.checkAdminOptions(r.policies); err != nil {
+	newestInBackup := r.policies.Newest()
+	r.logKey = newestInBackup.Log.Key
+	r.result.OwnPolicy = newestInBackup.Serial
+	if err := r.addTrustAndCheckOptions(r.policies); err != nil {
 		return err
 	}
 	r.result.Before = r.policies.Newest()
 	// Treat a move as an ordinary restore in two cases. A later policy shows that the move
 	// was abandoned and the old installation continued. And if a database on a separate
 	// server is copied, nothing stops other coordinators from continuing with the original.
-	if r.result.Before != own || r.Database != "" && !r.result.PrivateDatabase() {
+	if r.result.Before != newestInBackup || r.Database != "" && !r.result.PrivateDatabase() {
 		r.result.Moved = false
 	}
 	return nil
@@ -219,7 +219,7 @@ func (r *restore) checkPlace(ctx context.Context, settings []string) error {
 	r.keepsFiles = r.progress.KeepsFiles
 	onlyDatabase := r.replacesDatabase || r.Database != "" && (!begun || r.keepsFiles)
 	if existing, err := setup.ReadExisting(in.Place); err == nil && existing.RunsCoordinator() && onlyDatabase {
-		return r.checkSurvivor(ctx, existing)
+		return r.prepareSurvivor(ctx, existing)
 	}
 	switch {
 	case r.DryRun && !in.FromInit(): // any machine can test a backup
@@ -394,7 +394,7 @@ func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 	if in.RunsCoordinator() {
 		err = o.beginNextLog(ctx, &result, o.Database)
 	} else {
-		err = o.repairParty(ctx, &result)
+		err = o.restorePartyInPlace(ctx, &result)
 	}
 	return result, err
 }

@@ -92,14 +92,14 @@ func checkMajor(who string, major, dumpMajor int) error {
 	return failure.Advise(fmt.Errorf("the backup is of PostgreSQL %d, and %s has version %d", dumpMajor, who, major), "install version %d or a newer one", dumpMajor)
 }
 
-// checkSurvivor prepares r to restore only the database, for a coordinator whose machine
+// prepareSurvivor prepares r to restore only the database, for a coordinator whose machine
 // has survived with the installation here. It returns an error if here has an intact
 // private database that is not being moved, does not fit the backup, or (except in a dry
 // run) is running.
 //
 // It sets r.keepsFiles and r.result.Existing. It clears r.result.Moved if the backup
 // replaces a damaged database, because that is not a planned move.
-func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error {
+func (r *restore) prepareSurvivor(ctx context.Context, here setup.Existing) error {
 	if r.replacesDatabase {
 		r.result.Moved = false
 		if err := r.checkHasDump(here); err != nil {
@@ -180,11 +180,11 @@ func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	return unblock(in)
 }
 
-// openRecovered opens the installation's database. If server is not empty, it is a file
+// openRecovered opens the installation's database. If adminDSNFile is not empty, it is a file
 // with an admin's connection string, and the recovered copy on that server is opened
-// instead. Calling use then points the settings to that copy.
-func openRecovered(ctx context.Context, in setup.Existing, server string) (_ database, use func() error, _ error) {
-	if server == "" {
+// instead. Calling switchToDB then points the settings to that copy.
+func openRecovered(ctx context.Context, in setup.Existing, adminDSNFile string) (_ database, switchToDB func() error, _ error) {
+	if adminDSNFile == "" {
 		db, err := openDatabase(ctx, in)
 		return db, func() error { return nil }, err
 	}
@@ -192,10 +192,10 @@ func openRecovered(ctx context.Context, in setup.Existing, server string) (_ dat
 		return database{}, nil, failure.Advise(failure.Usagef("--in-place --database is for the recovered copy of a separate database"),
 			"to move this installation's own database, begin with reprosign restore --prepare --database")
 	}
-	admin, err := pgserver.ReadAdmin(server)
+	admin, err := pgserver.ReadAdmin(adminDSNFile)
 	if err != nil {
 		return database{}, nil, err
 	}
-	client, use, err := in.FindDatabase(ctx, admin)
-	return separateDatabase(client), use, err
+	client, switchToDB, err := in.FindDatabase(ctx, admin)
+	return separateDatabase(client), switchToDB, err
 }

@@ -89,14 +89,14 @@ func inPlaceCommand(p setup.Place) string {
 }
 
 // unitsToStart returns the systemd units to start after a restore.
-func unitsToStart(in setup.Existing, restore progress) []string {
+func unitsToStart(in setup.Existing, state progress) []string {
 	if !in.System() {
 		return nil
 	}
-	list := append(setup.EnabledUnits(), restore.Units...)
+	list := append(setup.EnabledUnits(), state.Units...)
 	// A backup lists no units if it is of an installation that ran without systemd, or was
 	// made by an earlier version. Then use the units that reprosign init creates.
-	if in.FromInit() && len(restore.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") {
+	if in.FromInit() && len(state.Units) == 0 && !slices.Contains(list, "reprosign-coordinator.service") {
 		list = append(list, in.Units()...)
 	}
 	if osfile.Exists(in.Public(RecipientsFile)) {
