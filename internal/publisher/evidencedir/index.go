@@ -13,7 +13,7 @@ import (
 // directory, and records x in the [inventory], which caches the findings of earlier runs.
 // It then warns about files that clients will refuse, and deletes expired evidence.
 func (u *update) add(ctx context.Context, x Index) error {
-	if err := u.repair(ctx); err != nil {
+	if err := u.reconcileEvidence(ctx); err != nil {
 		return err
 	}
 	// Only the open packages need a lookup: those that are new, have changed, or were left
@@ -56,7 +56,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 	delete(u.lost, x.Name)
 	// The trust file was not updated because a restore from backup had lost an index. That
 	// may have been this index, so try again.
-	if u.holdsTrust {
+	if u.withholdsTrust {
 		if err := u.advanceTrust(ctx); err != nil {
 			return err
 		}
@@ -95,10 +95,10 @@ func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	next := &listing{Index: x.SHA256, LogSize: changes.LogSize, Complete: make(sortedSet, 0, len(complete)), Undecided: make(sortedSet, 0, len(undecided))}
 	// All three sets are sorted, so skipTo can test membership in a single pass.
 	for _, file := range newSortedSet(slices.Clone(x.Packages)) {
-		switch same := !changes.All && !changed[file]; {
-		case same && complete.skipTo(file) && u.dir.present[file]:
+		switch isUnchanged := !changes.All && !changed[file]; {
+		case isUnchanged && complete.skipTo(file) && u.dir.present[file]:
 			next.Complete = append(next.Complete, file)
-		case same && undecided.skipTo(file):
+		case isUnchanged && undecided.skipTo(file):
 			next.Undecided = append(next.Undecided, file)
 		default:
 			next.Open = append(next.Open, file)

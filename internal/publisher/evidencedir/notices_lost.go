@@ -26,14 +26,14 @@ func (u *update) keepServedNotices(ctx context.Context, path string) error {
 
 // keepLifts adds to u.notices the valid lifts in served that the coordinator lacks. Without
 // its lift, a client that has once seen a withdrawal would refuse the file forever.
-func (u *update) keepLifts(served []*attest.Envelope) {
-	current := map[attest.Digest]bool{}
+func (u *update) keepLifts(servedApprovals []*attest.Envelope) {
+	coordinatorHas := map[attest.Digest]bool{}
 	for _, e := range u.notices.Approvals {
-		current[e.Digest()] = true
+		coordinatorHas[e.Digest()] = true
 	}
 	admins := u.chain.Newest().Admins
-	for _, e := range served {
-		if current[e.Digest()] {
+	for _, e := range servedApprovals {
+		if coordinatorHas[e.Digest()] {
 			continue
 		}
 		a, err := attest.OpenApproval(e, admins.Keys, admins.Threshold)
@@ -47,19 +47,19 @@ func (u *update) keepLifts(served []*attest.Envelope) {
 // longer returns, unless the admins have lifted them. After a restore, the log can record a
 // withdrawal as lost, so that signers obey it again. keepWithdrawals warns about each kept
 // withdrawal without such a record.
-func (u *update) keepWithdrawals(ctx context.Context, path string, served []repoevidence.Withdrawal) error {
-	current := map[attest.Digest]bool{}
+func (u *update) keepWithdrawals(ctx context.Context, path string, servedWithdrawals []repoevidence.Withdrawal) error {
+	coordinatorHas := map[attest.Digest]bool{}
 	for _, w := range u.notices.Withdrawals {
 		// The withdrawal of a release has an Opening, and names its files through the
 		// release's decisions. If these are lost too, the coordinator's copy does not count
 		// as current, and the served copy is kept.
-		current[w.Statement.Digest()] = len(w.Decisions) > 0 || w.Opening == nil
+		coordinatorHas[w.Statement.Digest()] = len(w.Decisions) > 0 || w.Opening == nil
 	}
 	lifted := liftedBy(u.notices.Approvals)
 	var kept []repoevidence.Withdrawal
-	for _, w := range served {
+	for _, w := range servedWithdrawals {
 		statement := w.Statement.Digest()
-		if current[statement] {
+		if coordinatorHas[statement] {
 			continue
 		}
 		// Verify w as a client would, which also yields the files that it covers.

@@ -75,15 +75,15 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 // verifies, and prefers a decision with enough operators. If none verifies, the file keeps
 // its current evidence. The reasons why files have no valid evidence are recorded in
 // u.problems.
-func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
-	for file := range all {
+func (u *update) supplyEvidence(ctx context.Context, byFile decisions) error {
+	for file := range byFile {
 		u.problems[file] = errStopped // replaced below, if evidence is stored or fails for another reason
 	}
 	// Try each file's best decision first, then the next one for the files that still lack
 	// acceptable evidence.
 	for rank := range bus.MaxDecisions {
 		releases := map[attest.Digest][]attest.Digest{}
-		for file, d := range all {
+		for file, d := range byFile {
 			lacking := u.problems[file] != nil || !u.hasAcceptableEvidence(file)
 			if lacking && rank < len(d) && d[rank].Evidence == bus.EvidenceReady {
 				releases[d[rank].Release] = append(releases[d[rank].Release], file)
@@ -96,14 +96,14 @@ func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
 			return err
 		}
 	}
-	for file, d := range all {
+	for file, d := range byFile {
 		switch {
 		case u.hasValidEvidence(file), len(d) == 0 && !u.dir.present[file]:
 			delete(u.problems, file)
 			delete(u.inventory.Invalid, file)
 		case len(d) == 0:
 			u.problems[file] = errInvalid
-		case all.isWaiting(file):
+		case byFile.isWaiting(file):
 			u.problems[file] = errWaiting
 		}
 	}
@@ -123,7 +123,7 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 		if err := u.recount(ctx, group); err != nil {
 			return err
 		}
-		if f.Release.Opening.Digest() != release || !u.keepIfValid(group) {
+		if f.Release.Opening.Digest() != release || !u.clearProblemsIfValid(group) {
 			lacking = append(lacking, group...)
 		}
 	}
@@ -150,9 +150,9 @@ func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	return u.reverify(ctx, files)
 }
 
-// keepIfValid reports whether all files have valid evidence. It removes them from
+// clearProblemsIfValid reports whether all files have valid evidence. It removes them from
 // u.problems, and stops at the first file without valid evidence.
-func (u *update) keepIfValid(files []attest.Digest) bool {
+func (u *update) clearProblemsIfValid(files []attest.Digest) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, file := range files {

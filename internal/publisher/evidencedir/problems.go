@@ -30,14 +30,14 @@ var (
 
 // recordFailure records why as the reason that files have no evidence, and returns nil. If
 // the error is temporary, or ctx is done, it returns why instead.
-func (u *update) recordFailure(ctx context.Context, files []attest.Digest, why error) error {
-	if ctx.Err() != nil || bus.KindOf(why) == bus.KindUnavailable || failure.StatusOf(why) == failure.Timeout {
-		return why
+func (u *update) recordFailure(ctx context.Context, files []attest.Digest, cause error) error {
+	if ctx.Err() != nil || bus.KindOf(cause) == bus.KindUnavailable || failure.StatusOf(cause) == failure.Timeout {
+		return cause
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, file := range files {
-		u.problems[file] = why
+		u.problems[file] = cause
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (u *update) checkedIndexes() []string {
 // warnOfRefusedIndex warns if clients will refuse the evidence of an index itself. It is
 // silent while the new trust file is held back, because clients still use the old one.
 func (u *update) warnOfRefusedIndex(index string) {
-	if why := u.problems[u.inventory.Indexes[index].Index]; why != nil && !u.holdsTrust {
+	if why := u.problems[u.inventory.Indexes[index].Index]; why != nil && !u.withholdsTrust {
 		u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
 	}
 }

@@ -29,11 +29,11 @@ type verifiedEvidence struct {
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
 	var found verifiedEvidence
 	var f *evidencefile.File
-	var verified []byte
+	var encoded []byte
 	// Prove runs this check. If the check needs it, Prove adds the proof that the decision
 	// was logged before its policy ended.
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
-		f, verified, err = withShortProof(data)
+		f, encoded, err = withShortProof(data)
 		if err == nil {
 			found, err = u.verify(f, files)
 		}
@@ -48,7 +48,7 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	if found.belowThreshold {
 		toWrite = slices.DeleteFunc(slices.Clone(files), u.hasValidEvidence)
 	}
-	if err := u.writeForClients(f, verified, toWrite, found.files); err != nil {
+	if err := u.writeForClients(f, encoded, toWrite, found.files); err != nil {
 		return err
 	}
 	u.inventory.recordOperators(toWrite, found.belowThreshold)
@@ -144,14 +144,14 @@ func (u *update) verify(f *evidencefile.File, files []attest.Digest) (verifiedEv
 
 // forEachConcurrently calls do for each of items, with at most maxConcurrent calls at a
 // time. It stops at the first error, and reports its progress under the label what.
-func forEachConcurrently[T any](ctx context.Context, u *update, what string, items []T, do func(context.Context, T) error) error {
+func forEachConcurrently[T any](ctx context.Context, u *update, label string, items []T, do func(context.Context, T) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrent)
 	for i, item := range items {
 		if groupCtx.Err() != nil {
 			break
 		}
-		u.reportProgress(what, i, len(items))
+		u.reportProgress(label, i, len(items))
 		group.Go(func() error { return do(groupCtx, item) })
 	}
 	if err := group.Wait(); err != nil {

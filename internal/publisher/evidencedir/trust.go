@@ -37,7 +37,7 @@ func (u *update) followPolicies(ctx context.Context) error {
 // advanceTrust updates the served trust file to u.newest. It first repairs the stored
 // evidence, so that the evidence verifies with the new trust file. It changes neither the
 // evidence nor the trust file if the new file does not follow from the served file, or if
-// [update.mustHoldTrust] holds it back.
+// [update.mustWithholdTrust] holds it back.
 func (u *update) advanceTrust(ctx context.Context) error {
 	path := u.dir.local(repoevidence.TrustPath(u.dir.suite))
 	data, err := u.newest.Encode()
@@ -49,11 +49,11 @@ func (u *update) advanceTrust(ctx context.Context) error {
 			"if the repository has moved to another installation, delete the file, and give users the new trust file", path, u.chain.Newest().Serial)
 		return nil
 	}
-	u.holdsTrust, err = u.mustHoldTrust(ctx, path)
-	if err != nil || u.holdsTrust {
+	u.withholdsTrust, err = u.mustWithholdTrust(ctx, path)
+	if err != nil || u.withholdsTrust {
 		return err
 	}
-	if err := u.repair(ctx); err != nil {
+	if err := u.reconcileEvidence(ctx); err != nil {
 		return err
 	}
 	return writeIfChanged(path, data)
@@ -73,10 +73,10 @@ func (u *update) supersedes(path string) bool {
 	return err == nil && followed.Policy.Digest() == u.newest.Policy.Digest()
 }
 
-// repair loads the [inventory], the record of what earlier runs have verified. If the
+// reconcileEvidence loads the [inventory], the record of what earlier runs have verified. If the
 // policy has changed since the inventory was written, it verifies all evidence again, and
 // tries to replace the evidence that no longer verifies.
-func (u *update) repair(ctx context.Context) error {
+func (u *update) reconcileEvidence(ctx context.Context) error {
 	newest := u.chain.Newest().Digest
 	if err := u.load(); err != nil || u.inventory.Policy == newest {
 		return err
@@ -114,8 +114,8 @@ func (u *update) repair(ctx context.Context) error {
 // whether it is valid and has enough operators. If the evidence of an index is invalid, it
 // tries to replace it at once.
 func (u *update) reverify(ctx context.Context, files []attest.Digest) error {
-	f, unreadable := u.dir.read(files[0])
-	if unreadable == nil {
+	f, readErr := u.dir.read(files[0])
+	if readErr == nil {
 		if found, err := u.verify(f, files); err == nil {
 			u.mu.Lock()
 			defer u.mu.Unlock()

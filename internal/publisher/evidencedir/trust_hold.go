@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// mustHoldTrust reports whether the served trust file at path, from which clients get the
+// mustWithholdTrust reports whether the served trust file at path, from which clients get the
 // policies, must not be updated yet, because the coordinator has lost a published index in
 // a restore from backup. It records the messages for [Writer.WarnOfLostIndexes].
 //
@@ -22,7 +22,7 @@ import (
 // index. With the new trust file, clients would refuse the index, and so all of its
 // packages. The update is only delayed while [update.checkStillSuffices] finds that
 // harmless.
-func (u *update) mustHoldTrust(ctx context.Context, path string) (bool, error) {
+func (u *update) mustWithholdTrust(ctx context.Context, path string) (bool, error) {
 	served, err := verify.ReadTrust(path)
 	if err != nil {
 		return false, nil //nolint:nilerr // Clients have no use for a file that is missing or damaged.
@@ -85,42 +85,42 @@ func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]stri
 
 // checkStillSuffices returns an error if clients cannot safely keep using served, the trust
 // file that the repository currently serves.
-func (u *update) checkStillSuffices(served evidence.Trust) error {
-	chain, err := served.Chain()
+func (u *update) checkStillSuffices(servedTrust evidence.Trust) error {
+	chain, err := servedTrust.Chain()
 	if err != nil {
 		return err
 	}
-	pinned := chain.Newest()
-	for _, later := range u.chain.Since(pinned.Serial) {
-		if !canWait(pinned.Policy, later.Policy) {
+	servedPolicy := chain.Newest()
+	for _, later := range u.chain.Since(servedPolicy.Serial) {
+		if !canWait(servedPolicy.Policy, later.Policy) {
 			return fmt.Errorf("policy %d changes keys or rules", later.Serial)
 		}
 	}
-	if err := u.checkWithdrawalsCount(chain); err != nil {
+	if err := u.checkWithdrawalsApply(chain); err != nil {
 		return err
 	}
-	return u.checkEvidenceVerifies(served)
+	return u.checkEvidenceVerifies(servedTrust)
 }
 
 // canWait reports whether clients can safely keep the policy served for a while, and do
 // without the newer policy later. That is so if later only begins another log, has other
 // dates of issue and expiry, adds rebuilders, or extends their validity. Any other change
 // may revoke trust, for example in a stolen key or a removed admin.
-func canWait(served, later policy.Policy) bool {
-	for _, r := range served.Rebuilders {
-		if !keepsRebuilder(later, r) {
+func canWait(servedPolicy, laterPolicy policy.Policy) bool {
+	for _, r := range servedPolicy.Rebuilders {
+		if !keepsRebuilder(laterPolicy, r) {
 			return false
 		}
 	}
 	// Copy the fields that may change, and compare the rest.
-	served.Rebuilders = later.Rebuilders
-	served.Serial = later.Serial
-	served.Previous = later.Previous
-	served.Issued = later.Issued
-	served.Expires = later.Expires
-	served.Log.Origin = later.Log.Origin
-	served.Log.Key = later.Log.Key
-	return reflect.DeepEqual(served, later)
+	servedPolicy.Rebuilders = laterPolicy.Rebuilders
+	servedPolicy.Serial = laterPolicy.Serial
+	servedPolicy.Previous = laterPolicy.Previous
+	servedPolicy.Issued = laterPolicy.Issued
+	servedPolicy.Expires = laterPolicy.Expires
+	servedPolicy.Log.Origin = laterPolicy.Log.Origin
+	servedPolicy.Log.Key = laterPolicy.Log.Key
+	return reflect.DeepEqual(servedPolicy, laterPolicy)
 }
 
 // keepsRebuilder reports whether p has the rebuilder r, unchanged except for a later end of
@@ -132,10 +132,10 @@ func keepsRebuilder(p policy.Policy, r policy.Rebuilder) bool {
 	})
 }
 
-// checkWithdrawalsCount checks that all withdrawals of published files take effect for
+// checkWithdrawalsApply checks that all withdrawals of published files take effect for
 // clients with the served policies. Such clients ignore the withdrawal of a release that
 // was decided under a later policy.
-func (u *update) checkWithdrawalsCount(served *policy.Chain) error {
+func (u *update) checkWithdrawalsApply(served *policy.Chain) error {
 	var withServed, withNewest repoevidence.Known
 	withServed.Learn(u.notices, served)
 	withNewest.Learn(u.notices, u.chain)

@@ -57,9 +57,9 @@ type Writer struct {
 	// Invocation formats the commands that warnings recommend.
 	Invocation invocation.Invocation
 
-	warned   []string
-	lost     map[string]string // messages for [Writer.WarnOfLostIndexes], by index name
-	repaired map[string]set    // files that [Writer.RepairModes] has handled, by suite
+	warned        []string
+	lost          map[string]string // messages for [Writer.WarnOfLostIndexes], by index name
+	modesRepaired map[string]set    // files that [Writer.RepairModes] has handled, by suite
 }
 
 // Index is a signed index.
@@ -82,7 +82,7 @@ type update struct {
 	batch   *evidence.Batch // verifies releases against newest
 	notices repoevidence.Notices
 
-	holdsTrust bool // the trust file is held back, because a restore from backup has lost an index
+	withholdsTrust bool // the trust file is held back, because a restore from backup has lost an index
 
 	// mu guards inventory, problems and dir while [forEachConcurrently] runs. [update.load]
 	// sets inventory, the record of earlier runs, and problems.
@@ -112,10 +112,10 @@ func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 		if err := u.advanceTrust(ctx); err != nil {
 			return err
 		}
-		if u.holdsTrust {
+		if u.withholdsTrust {
 			return nil // Clients still need the evidence that a repair would replace.
 		}
-		if err := u.repair(ctx); err != nil {
+		if err := u.reconcileEvidence(ctx); err != nil {
 			return err
 		}
 		if err := u.fetchRefusedAgain(ctx); err != nil {
@@ -170,7 +170,7 @@ func (w *Writer) RepairModes(suite string, files []attest.Digest) {
 	hasFailed := false
 	dir.repairModes(files, func(string, ...any) { hasFailed = true })
 	if !hasFailed {
-		w.repaired = map[string]set{suite: setOf(files)}
+		w.modesRepaired = map[string]set{suite: setOf(files)}
 	}
 }
 
@@ -200,7 +200,7 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 	if err := errors.Join(err, u.save()); err != nil {
 		return fmt.Errorf("updating the evidence in %s: %w", dir.path(), err)
 	}
-	isRepaired := func(file attest.Digest) bool { return w.repaired[dir.suite][file] }
+	isRepaired := func(file attest.Digest) bool { return w.modesRepaired[dir.suite][file] }
 	present := slices.Collect(maps.Keys(dir.present)) // empty unless do has scanned the directory
 	dir.repairModes(slices.DeleteFunc(present, isRepaired), w.warnf)
 	return nil

@@ -73,9 +73,9 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 
 // next submits the try that follows last, whose release is r. It returns
 // [archive.ErrLastTry] if r needs no further try, or if none is left.
-func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, deadline time.Time) (publisher.Submitted, error) {
+func (d *driver) next(ctx context.Context, r *query.Release, lastTry archive.Try, deadline time.Time) (publisher.Submitted, error) {
 	// last.Name is empty if the release does not rebuild a published package.
-	if r.State != "conflict" || last.Name == "" {
+	if r.State != "conflict" || lastTry.Name == "" {
 		return publisher.Submitted{}, archive.ErrLastTry
 	}
 	if err := d.awaitCause(ctx, r, deadline); err != nil {
@@ -86,11 +86,11 @@ func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, d
 	}
 	d.requesting.Lock()
 	defer d.requesting.Unlock()
-	plan, err := d.catalogs.Next(ctx, last)
+	plan, err := d.catalogs.Next(ctx, lastTry)
 	if err != nil {
 		return publisher.Submitted{}, err
 	}
-	d.client.Progress.Warnf("%s %s, build %s: release %s did not reproduce the published files; retrying %s", last.Name, last.Version, last.Packages, r.Release.Short(), plan.Try.Way)
+	d.client.Progress.Warnf("%s %s, build %s: release %s did not reproduce the published files; retrying %s", lastTry.Name, lastTry.Version, lastTry.Packages, r.Release.Short(), plan.Try.Way)
 	requests, err := d.client.RequestsFor(ctx, d.template, *plan)
 	if err != nil {
 		return publisher.Submitted{}, err

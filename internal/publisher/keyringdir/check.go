@@ -84,13 +84,13 @@ func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 		}
 		return nil
 	}
-	named, err := ch.verifyNamedKeys(c)
+	verified, err := ch.verifyNamedKeys(c)
 	if err != nil {
 		return err
 	}
 	var bound []string
 	if forRPM {
-		bound = boundKeys(named, c)
+		bound = boundKeys(verified, c)
 	}
 	// c.keys[0] is the primary key, and the others are its subkeys.
 	for _, k := range c.keys[1:] {
@@ -134,32 +134,32 @@ func (ch *checker) checkRevocations(c certificate, forRPM bool) error {
 // subkey, this proves that the subkey has signed its primary key. It returns an error if c
 // has no named key.
 func (ch *checker) verifyNamedKeys(c certificate) (*openpgp.Published, error) {
-	var named *openpgp.Published
+	var verified *openpgp.Published
 	for _, k := range c.keys {
 		fingerprint := k.fingerprint()
 		if !ch.named[fingerprint] {
 			continue
 		}
 		var err error
-		named, err = openpgp.ParsePublishedKey(c.binary, fingerprint)
+		verified, err = openpgp.ParsePublishedKey(c.binary, fingerprint)
 		if err != nil {
 			return nil, fmt.Errorf("the key %s in an invalid certificate with the primary key %s: %w", fingerprint, c.keys[0].fingerprint(), err)
 		}
-		end, expires := named.Certificate().Expires()
+		end, expires := verified.Certificate().Expires()
 		if other, seen := ch.accepted.Expires[fingerprint]; expires && (!seen || end.Before(other)) {
 			ch.accepted.Expires[fingerprint] = end
 		}
 	}
-	if named == nil {
+	if verified == nil {
 		return nil, fmt.Errorf("the key %s, which no policy has named", c.keys[0].fingerprint())
 	}
-	return named, nil
+	return verified, nil
 }
 
 // boundKeys returns the fingerprints of the primary key of named, and of the subkeys in c
 // that this key has signed.
-func boundKeys(named *openpgp.Published, c certificate) []string {
-	joined := openpgp.Join(named)[0]
+func boundKeys(verified *openpgp.Published, c certificate) []string {
+	joined := openpgp.Join(verified)[0]
 	joined.AddSubkeys(c.binary)
 	var fingerprints []string
 	for _, k := range openpgp.ListKeys(joined.Binary()) {

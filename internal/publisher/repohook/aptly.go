@@ -161,11 +161,11 @@ func (a *aptly) publish(dir string) error {
 	if err := a.publishPackages(dir); err != nil {
 		return err
 	}
-	date, err := os.Stat(filepath.Join(dir, "Release"))
+	releaseInfo, err := os.Stat(filepath.Join(dir, "Release"))
 	if err != nil {
 		return err
 	}
-	if err := touch(date.ModTime(), filepath.Join(dir, inRelease), filepath.Join(dir, releaseGPG)); err != nil {
+	if err := touch(releaseInfo.ModTime(), filepath.Join(dir, inRelease), filepath.Join(dir, releaseGPG)); err != nil {
 		return err
 	}
 	if err := a.carryOver(dir); err != nil {
@@ -213,22 +213,22 @@ func (a *aptly) carryOver(dir string) error {
 }
 
 // copyLink creates a relative symlink at to, with the same target as the symlink from.
-func copyLink(from, to string) error {
-	target, err := os.Readlink(from)
+func copyLink(src, dst string) error {
+	target, err := os.Readlink(src)
 	if err != nil {
 		return err
 	}
 	if !filepath.IsAbs(target) {
-		dir, err := filepath.EvalSymlinks(filepath.Dir(from))
+		dir, err := filepath.EvalSymlinks(filepath.Dir(src))
 		if err != nil {
 			return err
 		}
 		target = filepath.Join(dir, target)
 	}
-	if target, err = relativeTo(to, target); err != nil {
+	if target, err = relativeTo(dst, target); err != nil {
 		return err
 	}
-	return durable.ReplaceLink(to, target)
+	return durable.ReplaceLink(dst, target)
 }
 
 // relativeTo returns the path of target relative to the directory of link, and creates that
@@ -259,15 +259,15 @@ func (a *aptly) link() error {
 	}
 	// rename cannot replace a directory with a symlink, but Linux can exchange the two. The
 	// old directory is kept, because the operator may have put files into it.
-	before := a.versions.path("before-" + time.Now().UTC().Format("20060102-150405"))
-	if err := durable.ReplaceLink(before, target); err != nil {
+	backup := a.versions.path("before-" + time.Now().UTC().Format("20060102-150405"))
+	if err := durable.ReplaceLink(backup, target); err != nil {
 		return err
 	}
-	if unix.Renameat2(unix.AT_FDCWD, before, unix.AT_FDCWD, a.served, unix.RENAME_EXCHANGE) == nil {
+	if unix.Renameat2(unix.AT_FDCWD, backup, unix.AT_FDCWD, a.served, unix.RENAME_EXCHANGE) == nil {
 		return durable.SyncDirectory(filepath.Dir(a.served))
 	}
 	// NFS does not support the exchange. There the distribution is missing for a moment.
-	if err := errors.Join(os.Remove(before), os.Rename(a.served, before)); err != nil {
+	if err := errors.Join(os.Remove(backup), os.Rename(a.served, backup)); err != nil {
 		return err
 	}
 	return durable.ReplaceLink(a.served, target)

@@ -90,13 +90,13 @@ func eachMember(database string, visit func(entry, file string, size int64, cont
 // Every member gets date as its time, so that two databases with the same packages still
 // differ. The signer does not sign the same bytes again after another index, but a
 // repository must be able to return to an earlier state.
-func (r *pacman) writeDatabase(ctx context.Context, target, kind string, all entries, uncompressed string, date time.Time) error {
-	if len(all) == 0 {
+func (r *pacman) writeDatabase(ctx context.Context, target, kind string, packages entries, uncompressed string, date time.Time) error {
+	if len(packages) == 0 {
 		return errors.Join(writeFile(target, func(w io.Writer) error { return writeEmpty(w, date) }), touch(date, target))
 	}
 	dated := uncompressed + ".dated"
 	err := writeFile(dated, func(w io.Writer) error {
-		d := database{tar.NewWriter(w), date, maps.Clone(all)}
+		d := database{tar.NewWriter(w), date, maps.Clone(packages)}
 		if kind == filesKind {
 			if err := d.addFileLists(uncompressed); err != nil {
 				return err

@@ -25,7 +25,7 @@ const maxAhead = 5 * time.Minute
 // bytes, and HTTP compares times in whole seconds. A hook requests no signature before the
 // index's time (see [Hook.sleepUntil]), so the current time is also past that of earlier
 // requests that left no file here.
-func nextSecond(served string) time.Time {
+func nextSecond(servedPath string) time.Time {
 	now := time.Now()
 	latest := now
 	consider := func(at time.Time) {
@@ -33,10 +33,10 @@ func nextSecond(served string) time.Time {
 			latest = at
 		}
 	}
-	if info, err := os.Stat(served); err == nil {
+	if info, err := os.Stat(servedPath); err == nil {
 		consider(info.ModTime())
 	}
-	if release, err := readRelease(served); err == nil {
+	if release, err := readRelease(servedPath); err == nil {
 		consider(release.Date)
 	}
 	return latest.UTC().Truncate(time.Second).Add(time.Second)

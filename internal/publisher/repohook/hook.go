@@ -71,13 +71,13 @@ type Hook struct {
 
 // reportUnlisted calls h.Unlisted for each file that the index at served lists and the
 // index at signed does not. Call it before the signed index is published.
-func (h *Hook) reportUnlisted(served, signed string) {
+func (h *Hook) reportUnlisted(servedPath, signedPath string) {
 	if h.Unlisted == nil {
 		return
 	}
 	// Left returns the files that have left the index. It warns if the tool seems to have
 	// worked on a stale copy of the repository.
-	for _, file := range publisher.ReadListed(served).Left(signed, h.Warn) {
+	for _, file := range publisher.ReadListed(servedPath).Left(signedPath, h.Warn) {
 		h.Unlisted(file)
 	}
 }

@@ -65,12 +65,12 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	// Detect whether this call repeats an interrupted repo-remove. If so, and resume makes
 	// that call's version the current one, nothing is left to do. A missing symlink reads
 	// as "".
-	repeated := r.isRepoRemove() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
+	repeatsRemove := r.isRepoRemove() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	pendingVersion, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {
 		return err
 	}
-	if currentVersion, _ := os.Readlink(r.versions.path(current)); repeated && currentVersion == pendingVersion {
+	if currentVersion, _ := os.Readlink(r.versions.path(current)); repeatsRemove && currentVersion == pendingVersion {
 		return nil // repo-remove would fail, because the packages are gone now
 	}
 	if err := r.checkServed(); err != nil {

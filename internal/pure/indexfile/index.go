@@ -124,7 +124,7 @@ const OtherRepository = "another repository needs its own index (reprosign index
 // names. If rules names none, CheckName compares with signed, the last signed index, which
 // is nil if there is none. It returns nil for a format whose index files do not name their
 // repository.
-func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
+func (x *Index) CheckName(rules *policy.Index, lastSigned *Index) error {
 	if x.Format.Unnamed {
 		return nil
 	}
@@ -135,11 +135,11 @@ func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
 		}
 		return nil
 	}
-	if signed == nil || x.hasNameOf(signed) {
+	if lastSigned == nil || x.hasNameOf(lastSigned) {
 		return nil
 	}
 	return fmt.Errorf("the index file belongs to %q, but the previous index file belongs to %q; %s; to rename this index, set its published_as in the policy",
-		name, cmp.Or(signed.Codename, signed.Suite), OtherRepository)
+		name, cmp.Or(lastSigned.Codename, lastSigned.Suite), OtherRepository)
 }
 
 // hasNameOf reports whether the index file belongs to the same repository as an earlier index file.

@@ -48,7 +48,7 @@ func (d Dates) Recorded() (date, validUntil attest.Time) {
 // CheckDates returns an error if rules do not allow the dates d for an index that was
 // decided at the time decided. It covers the rules that a verifier can check from the
 // evidence.
-func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) error {
+func (f *Format) CheckDates(d Dates, rules *policy.Index, decidedAt attest.Time) error {
 	if f.Undated {
 		if !d.Date.IsZero() || !d.ValidUntil.IsZero() {
 			return fmt.Errorf("an index for %s has no dates", f.Name)
@@ -60,8 +60,8 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) e
 	switch {
 	case date <= 0: // a decision cannot record an earlier date
 		return errors.New("the index has no Date after 1970-01-01T00:00:00Z")
-	case date > decided.Add(maxAhead):
-		return fmt.Errorf("its Date is %v, more than %v after the signer's clock (%v); check the clock of the repository's machine", date, maxAhead, decided)
+	case date > decidedAt.Add(maxAhead):
+		return fmt.Errorf("its Date is %v, more than %v after the signer's clock (%v); check the clock of the repository's machine", date, maxAhead, decidedAt)
 	case d.ValidUntil.IsZero() && rules.Validity > 0:
 		return fmt.Errorf("it has no Valid-Until; the policy requires one, at most %v after its Date", rules.Validity)
 	case until > date.Add(longest.Duration()) && rules.Validity == 0:
@@ -76,7 +76,7 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) e
 // CheckNewDates is like [Format.CheckDates], and adds the two rules that only a signer can
 // check: the index has not expired at now, and its Date is after previous. previous is the
 // Date of the previous index, or zero if there is none.
-func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previous attest.Time) error {
+func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previousDate attest.Time) error {
 	if err := f.CheckDates(d, rules, now); err != nil {
 		return err
 	}
@@ -85,8 +85,8 @@ func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previous attes
 	}
 	date, until := d.Recorded()
 	switch {
-	case date <= previous:
-		return fmt.Errorf("its Date is %v, the one before it has %v; %w", date, previous, ErrLaterDate)
+	case date <= previousDate:
+		return fmt.Errorf("its Date is %v, the one before it has %v; %w", date, previousDate, ErrLaterDate)
 	case !d.ValidUntil.IsZero() && until <= now:
 		return fmt.Errorf("it was valid until %v and has expired; write the index again", until)
 	}

@@ -153,16 +153,16 @@ func (c *choice) findFollowers(f File) []Span {
 func (c *choice) findOpenSlots(s Span) []Slot {
 	isNewPackage := len(c.byPackage[s.Name]) == 0
 	return filter(c.slotsOf(s), func(slot Slot) bool {
-		_, isRolledBack := c.targets[slot]
+		_, isAffected := c.targets[slot]
 		hasEnded := c.findLastDiscontinuation(slot) != indexrecord.Unrecorded
-		return isNewPackage || c.offerIn(slot) != nil || c.offerAfter(slot) != nil || isRolledBack && !hasEnded
+		return isNewPackage || c.offerIn(slot) != nil || c.offerAfter(slot) != nil || isAffected && !hasEnded
 	})
 }
 
 // offerAfter returns the target of slot, or its current offer if the rollback does not
 // affect the slot. It returns nil if the slot will be empty.
 func (c *choice) offerAfter(slot Slot) *Span {
-	if target, isRolledBack := c.targets[slot]; isRolledBack {
+	if target, isAffected := c.targets[slot]; isAffected {
 		return target
 	}
 	return c.offerIn(slot)

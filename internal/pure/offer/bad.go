@@ -17,9 +17,9 @@ func (j *jointChoice) findBad(requests []Request) error {
 		}
 	}
 	// A request with a file names a wanted file.
-	named := slices.Clone(j.bad)
-	files := filter(requests, func(q Request) bool { return q.File != nil })
-	for _, q := range files {
+	namedBad := slices.Clone(j.bad)
+	fileRequests := filter(requests, func(q Request) bool { return q.File != nil })
+	for _, q := range fileRequests {
 		c := j.choices[q.Index]
 		if err := c.checkWanted(q, requests); err != nil {
 			return err
@@ -28,14 +28,14 @@ func (j *jointChoice) findBad(requests []Request) error {
 		j.wanted = append(j.wanted, indexFile{*q.File, c})
 	}
 	// A wanted file also implies a bad release: the release that it replaces.
-	for _, q := range files {
-		if err := j.addReplaced(q, j.ofSource(named, *q.File)); err != nil {
+	for _, q := range fileRequests {
+		if err := j.addReplaced(q, j.ofSource(namedBad, *q.File)); err != nil {
 			return err
 		}
 	}
 	// Now that all bad releases are known, refuse a wanted file that belongs to one of
 	// them.
-	for _, q := range files {
+	for _, q := range fileRequests {
 		if c := j.choices[q.Index]; c.isBad[q.File.SHA256] {
 			return c.refuse(q, ErrWithdrawn, *q.File)
 		}
@@ -126,7 +126,7 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 // addReplaced marks as bad the release that the wanted file of q replaces. named are the
 // releases of the same source that the user explicitly named as bad. If there are any,
 // addReplaced only checks q, and marks no further release.
-func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
+func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
 	own := j.choices[q.Index]
 	wanted := own.spanFor(*q.File)
 	// For each index, find the higher version that the wanted release replaces. If there is
@@ -148,8 +148,8 @@ func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	if len(replaced) == 0 {
 		return own.checkNotNewer(q, wanted)
 	}
-	if len(named) > 0 {
-		return j.checkNotOvertaken(q, replaced, named)
+	if len(namedBad) > 0 {
+		return j.checkNotOvertaken(q, replaced, namedBad)
 	}
 	// If an earlier run was interrupted between two indexes, its bad release must stay the
 	// bad release, so the indexes that are already rolled back count too.
@@ -189,7 +189,7 @@ func (c *choice) checkNotNewer(q Request, wanted Span) error {
 // checkNotOvertaken refuses q if one of offers is not bad, and is newer than all releases
 // in named. For example, if the user names 1.2 as bad and passes the file of 1.1 while the
 // index offers 1.3, going back would also take away 1.3.
-func (j *jointChoice) checkNotOvertaken(q Request, offers, named []indexFile) error {
+func (j *jointChoice) checkNotOvertaken(q Request, offers, namedBad []indexFile) error {
 	for _, offered := range offers {
 		overtakes := func(bad indexFile) bool {
 			if highestBad := offered.index.highest(offered.index.signed.releaseOf(bad.File)); highestBad != nil {
@@ -200,7 +200,7 @@ func (j *jointChoice) checkNotOvertaken(q Request, offers, named []indexFile) er
 			isBadLater, _ := j.isLater(bad, offered)
 			return !isBadLater
 		}
-		if !offered.index.isBad[offered.SHA256] && all(named, overtakes) {
+		if !offered.index.isBad[offered.SHA256] && all(namedBad, overtakes) {
 			return offered.index.refuse(q, ErrOvertaken, offered.File)
 		}
 	}

@@ -194,8 +194,8 @@ func (c *choice) findTargets() {
 	// libfoo1 to libfoo2, and the bad release renamed that to libfoo3. Undoing the bad
 	// release affects the slot of libfoo2. The search in that slot undoes the withdrawn
 	// release, which in turn affects the slot of libfoo1.
-	for known := -1; known < c.countUndone(); {
-		known = c.countUndone()
+	for undoneBefore := -1; undoneBefore < c.countUndone(); {
+		undoneBefore = c.countUndone()
 		for _, s := range c.Spans {
 			if !c.isRolledBack(s) && !c.isDepartureUndone(s) {
 				continue

@@ -16,7 +16,7 @@ type CompanionMismatch struct {
 // according to changes: one for each companion whose version the same machines do not get.
 // It reports a companion only once. after are the files that the index lists after the
 // rollback.
-func (r *record) findMismatches(changes []Change, after []Span) []CompanionMismatch {
+func (r *record) findMismatches(changes []Change, listedAfter []Span) []CompanionMismatch {
 	var mismatches []CompanionMismatch
 	for _, change := range filter(changes, func(c Change) bool { return c.Differs() && c.After != nil }) {
 		for _, companion := range r.releaseOf(*change.After) {
@@ -25,7 +25,7 @@ func (r *record) findMismatches(changes []Change, after []Span) []CompanionMisma
 			if isReported || companion.Name == change.Package || !r.fits(companion, slot) {
 				continue
 			}
-			switch instead := r.highest(filter(after, func(s Span) bool { return r.fits(s, slot) })); {
+			switch instead := r.highest(filter(listedAfter, func(s Span) bool { return r.fits(s, slot) })); {
 			case instead == nil:
 				mismatches = append(mismatches, CompanionMismatch{*change.After, companion.File, nil})
 			case r.compare(instead.File, companion.File) != 0:

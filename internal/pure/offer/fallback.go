@@ -13,13 +13,13 @@ type Fallback struct {
 // findFallbacks returns a fallback for each slot in offers for which [choice.findPreferred]
 // picks a file of another architecture. after are the files that the index lists after the
 // rollback.
-func (c *choice) findFallbacks(offers []Change, after []Span) []Fallback {
+func (c *choice) findFallbacks(offers []Change, listedAfter []Span) []Fallback {
 	if c.Format.ArchitectureFamily == nil {
 		return nil
 	}
 	var fallbacks []Fallback
 	for _, change := range offers {
-		installed := c.findPreferred(change.Slot, after)
+		installed := c.findPreferred(change.Slot, listedAfter)
 		if installed != nil && installed.Architecture != change.Architecture {
 			fallbacks = append(fallbacks, Fallback{change, installed.File})
 		}
@@ -52,8 +52,8 @@ func (c *choice) findPreferred(slot Slot, spans []Span) *Span {
 // version that clients got from earlier indexes. So a fallback needs a permission if the
 // machines' own slot has ever had a higher version, unless an admin has withdrawn that
 // version or is about to.
-func (c *choice) findPermittedFallbacks(fallbacks []Fallback, after []Span) []Span {
-	return filter(after, func(s Span) bool {
+func (c *choice) findPermittedFallbacks(fallbacks []Fallback, listedAfter []Span) []Span {
+	return filter(listedAfter, func(s Span) bool {
 		return slices.ContainsFunc(fallbacks, func(f Fallback) bool {
 			holdsBack := func(other Span) bool { return c.compare(other.File, f.File) > 0 && !c.isDropped(other) }
 			return f.File.SHA256 == s.SHA256 && slices.ContainsFunc(c.signed.spansIn(f.Slot), holdsBack)

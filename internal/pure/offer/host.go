@@ -118,31 +118,31 @@ func (c *choice) servesRelease(f File) bool {
 //
 // The check passes without a host. It also passes if an admin has withdrawn last, because
 // its rollback is then under way or finished, and repeating it does no harm.
-func (c *choice) checkUnambiguousOnHost(q Request, last File) error {
-	if c.Host == nil || c.Withdrawn[last.SHA256] == WithdrawnByAdmin {
+func (c *choice) checkUnambiguousOnHost(q Request, candidate File) error {
+	if c.Host == nil || c.Withdrawn[candidate.SHA256] == WithdrawnByAdmin {
 		return nil
 	}
-	if c.servesRelease(last) {
-		return c.checkNotAfterRollback(q, last)
+	if c.servesRelease(candidate) {
+		return c.checkNotAfterRollback(q, candidate)
 	}
 	served := c.highest(filter(c.spansNamed(q.Name), func(s Span) bool { return c.isServed[s.SHA256] }))
 	if served == nil {
 		return nil
 	}
-	return c.refuseBetween(q, ErrNotServed, last, served.File)
+	return c.refuseBetween(q, ErrNotServed, candidate, served.File)
 }
 
 // checkNotAfterRollback refuses q if last has replaced a lower version that an admin has
 // withdrawn. This happens if a rollback delivers the fix from an interrupted publishing
 // job, or if a publishing job completes an interrupted rollback. In both cases the user may
 // be repeating the command for the lower version, and does not mean last.
-func (c *choice) checkNotAfterRollback(q Request, last File) error {
-	entered, isRecorded := c.signed.firstListed[last.SHA256]
-	replaced := c.highest(filter(c.signed.byPackage[last.Name], func(s Span) bool {
-		return c.Withdrawn[s.SHA256] == WithdrawnByAdmin && c.compare(s.File, last) < 0 && s.End() >= entered
+func (c *choice) checkNotAfterRollback(q Request, candidate File) error {
+	entered, isRecorded := c.signed.firstListed[candidate.SHA256]
+	replaced := c.highest(filter(c.signed.byPackage[candidate.Name], func(s Span) bool {
+		return c.Withdrawn[s.SHA256] == WithdrawnByAdmin && c.compare(s.File, candidate) < 0 && s.End() >= entered
 	}))
 	if !isRecorded || replaced == nil {
 		return nil
 	}
-	return c.refuseBetween(q, ErrMayBeFix, last, replaced.File)
+	return c.refuseBetween(q, ErrMayBeFix, candidate, replaced.File)
 }

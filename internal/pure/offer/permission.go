@@ -14,22 +14,22 @@ import (
 // The signer refuses to go below a package's floor, the version that clients got from
 // earlier indexes, unless the admins permit it. It compares the next index with the last
 // signed index, whether or not that was ever served.
-func (c *choice) findPermitted(returning, after []Span) []Span {
-	stays := digestsOf(after)
-	signed := filter(c.signed.Spans, Span.IsListed)
-	isSigned := digestsOf(signed)
-	leaving := filter(signed, func(s Span) bool { return !stays[s.SHA256] })
-	return filter(after, func(s Span) bool {
+func (c *choice) findPermitted(returning, listedAfter []Span) []Span {
+	stays := digestsOf(listedAfter)
+	lastSigned := filter(c.signed.Spans, Span.IsListed)
+	isInLastSigned := digestsOf(lastSigned)
+	leaving := filter(lastSigned, func(s Span) bool { return !stays[s.SHA256] })
+	return filter(listedAfter, func(s Span) bool {
 		isHigherAndGone := func(other Span) bool { return !stays[other.SHA256] && c.compare(other.File, s.File) > 0 }
 		// isBelowEarlier is true if a signed index has listed a higher version that the
 		// next index lacks.
 		isBelowEarlier := slices.ContainsFunc(c.signed.byPackage[s.Name], isHigherAndGone)
 		switch {
 		// The file stays listed, but may become the newest version.
-		case isSigned[s.SHA256]:
-			return c.isExposedBelowFloor(s, leaving, after)
+		case isInLastSigned[s.SHA256]:
+			return c.isExposedBelowFloor(s, leaving, listedAfter)
 		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
-			return isBelowEarlier && c.isHighestOfItsKind(s, after)
+			return isBelowEarlier && c.isHighestOfItsKind(s, listedAfter)
 		// The index has never listed the file, and offers it to match another index of the
 		// repository. This may be a plain upgrade.
 		case c.followers[s.SHA256] && !c.signed.hasEverListed(s.File):
@@ -56,11 +56,11 @@ func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
 //
 // For example, suppose that the index lists 1.0, 1.1 and the bad 1.2. Going back to 1.1
 // needs no permission. Going back to 1.0 does, because 1.1 leaves without being withdrawn.
-func (c *choice) isExposedBelowFloor(s Span, leaving, after []Span) bool {
+func (c *choice) isExposedBelowFloor(s Span, leaving, listedAfter []Span) bool {
 	isHigher := func(other Span) bool { return other.Name == s.Name && c.compare(other.File, s.File) > 0 }
 	// isHiddenFor reports whether a version higher than s stays listed for architecture.
 	isHiddenFor := func(architecture string) bool {
-		return slices.ContainsFunc(after, func(other Span) bool {
+		return slices.ContainsFunc(listedAfter, func(other Span) bool {
 			return isHigher(other) && other.Component == s.Component && other.Architecture == architecture
 		})
 	}

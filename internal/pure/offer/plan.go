@@ -105,7 +105,7 @@ func (c *choice) hidesTarget(s Span) bool {
 // concerns. moved are the files that leave or return, and after the files that are listed
 // afterwards. The slots of all moved files are included, because an
 // architecture-independent file can also reach machines that had no bad file.
-func (c *choice) compareOffers(moved, after []Span) []Change {
+func (c *choice) compareOffers(moved, listedAfter []Span) []Change {
 	slots := map[Slot]bool{}
 	for slot := range c.targets {
 		slots[slot] = true
@@ -114,7 +114,7 @@ func (c *choice) compareOffers(moved, after []Span) []Change {
 	// where the served files may differ from the last signed index, and if there are no
 	// targets, so that the plan still shows what is offered.
 	if c.Host != nil || len(c.targets) == 0 {
-		moved = append(moved, filter(after, func(s Span) bool { return c.joint.concerns(s.File) })...)
+		moved = append(moved, filter(listedAfter, func(s Span) bool { return c.joint.concerns(s.File) })...)
 	}
 	for _, s := range moved {
 		for _, slot := range c.slotsOf(s) {
@@ -127,7 +127,7 @@ func (c *choice) compareOffers(moved, after []Span) []Change {
 		if before := c.servedIn(slot); before != nil {
 			change.Before = &before.File
 		}
-		if next := c.highest(filter(after, func(s Span) bool { return c.fits(s, slot) })); next != nil {
+		if next := c.highest(filter(listedAfter, func(s Span) bool { return c.fits(s, slot) })); next != nil {
 			change.After = &next.File
 		}
 		changes = append(changes, change)

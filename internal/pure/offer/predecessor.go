@@ -52,9 +52,9 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 // far, or nil. It ignores the files that had left when the slot was last discontinued.
 func (c *choice) findBest(slot Slot) *Span {
 	discontinuedAt := c.findLastDiscontinuation(slot)
-	newestFirst := c.spansIn(slot)
-	slices.SortFunc(newestFirst, func(a, b Span) int { return c.compareSpans(b, a) })
-	for _, s := range newestFirst {
+	highestFirst := c.spansIn(slot)
+	slices.SortFunc(highestFirst, func(a, b Span) int { return c.compareSpans(b, a) })
+	for _, s := range highestFirst {
 		if s.End() > discontinuedAt && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot) {
 			return &s
 		}
@@ -87,9 +87,9 @@ func (c *choice) undoArrival(s Span) {
 		c.undo(s.Entered, s.File)
 		return
 	}
-	for _, bad := range filter(c.Spans, c.isVoid) {
-		if bad.Left == s.Entered && c.isSameSource(s.File, bad.File) {
-			c.undo(c.firstListed[bad.SHA256], bad.File)
+	for _, void := range filter(c.Spans, c.isVoid) {
+		if void.Left == s.Entered && c.isSameSource(s.File, void.File) {
+			c.undo(c.firstListed[void.SHA256], void.File)
 		}
 	}
 }

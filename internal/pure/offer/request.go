@@ -130,8 +130,8 @@ func (r *record) findUpstreamVersion(q Request) *Span {
 //     [Slot], which is one package on one architecture.
 //   - No file of the release lowered an offer at that time, which would indicate a
 //     rollback.
-func (r *record) beginsRelease(s Span, among []Span) bool {
-	for _, other := range among {
+func (r *record) beginsRelease(s Span, spans []Span) bool {
+	for _, other := range spans {
 		if !r.isSameRelease(s.File, other.File) {
 			continue
 		}
