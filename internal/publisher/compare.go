@@ -55,59 +55,59 @@ func (e *SignedOtherwiseError) Error() string {
 	return fmt.Sprintf("this commit is signed already, as release %v, and %v", e.Release.Release, e.difference)
 }
 
-// CompareClaim compares the local files paths, which are part of a claim, with the
-// rebuilders' files of the release d. The release is signed, or is in conflict with the
-// claim. The result omits the files that are equal or have no counterpart. In a conflict, a
+// CompareClaim compares the local files at paths, which are part of a claim, with the
+// rebuilders' files of release. The release is signed, or is in conflict with the claim.
+// The result omits the files that are equal or have no counterpart. In a conflict, a
 // counterpart must have the same name.
-func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
-	return c.compareClaim(ctx, d, paths, false)
+func (c *Client) CompareClaim(ctx context.Context, release *query.Release, paths []string) ([]Comparison, error) {
+	return c.compareClaim(ctx, release, paths, false)
 }
 
 // CompareWholeClaim is like [Client.CompareClaim], but paths must be all files of the
 // claim. It can then tell that a rebuilt file is missing from the claim, so in a conflict
 // it also pairs files whose names differ.
-func (c *Client) CompareWholeClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
-	return c.compareClaim(ctx, d, paths, true)
+func (c *Client) CompareWholeClaim(ctx context.Context, release *query.Release, paths []string) ([]Comparison, error) {
+	return c.compareClaim(ctx, release, paths, true)
 }
 
-func (c *Client) compareClaim(ctx context.Context, d *query.Release, paths []string, whole bool) (all []Comparison, err error) {
+func (c *Client) compareClaim(ctx context.Context, release *query.Release, paths []string, isWholeClaim bool) (comparisons []Comparison, err error) {
 	defer c.Progress.Idle()
 	var rebuilt []bus.RebuiltFile
-	if d.State == "conflict" {
-		rebuilt, err = c.awaitRebuilt(ctx, d)
+	if release.State == "conflict" {
+		rebuilt, err = c.awaitRebuilt(ctx, release)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if !whole {
+	if !isWholeClaim {
 		rebuilt = slices.DeleteFunc(rebuilt, func(f bus.RebuiltFile) bool { return indexByName(paths, outputname.Short(f.Name)) < 0 })
 	}
 	counterparts, unpaired := pairRebuilt(rebuilt, paths)
 	for _, path := range paths {
 		digest, err := userfile.Digest(path)
 		if err != nil {
-			return all, err
+			return comparisons, err
 		}
-		file := Comparison{Path: path}
-		if signed := signedCounterpart(d, path, paths); signed != nil {
-			file.OtherName = differingName(path, signed.Name)
+		comparison := Comparison{Path: path}
+		if signed := signedCounterpart(release, path, paths); signed != nil {
+			comparison.OtherName = differingName(path, signed.Name)
 			if signed.SHA256 != digest {
-				file.Difference, file.Err = c.CompareWithSigned(ctx, d.Release, *signed, path)
+				comparison.Difference, comparison.Err = c.CompareWithSigned(ctx, release.Release, *signed, path)
 			}
 		} else if f, found := counterparts[path]; found {
-			file.OtherName = differingName(path, outputname.Short(f.Name))
+			comparison.OtherName = differingName(path, outputname.Short(f.Name))
 			if f.File.SHA256 != digest {
-				file.Difference, file.Err = c.compareWithRebuilt(ctx, d.Release, f, path)
+				comparison.Difference, comparison.Err = c.compareWithRebuilt(ctx, release.Release, f, path)
 			}
 		}
-		if file.OtherName != "" || file.Difference != nil || file.Err != nil {
-			all = append(all, file)
+		if comparison.OtherName != "" || comparison.Difference != nil || comparison.Err != nil {
+			comparisons = append(comparisons, comparison)
 		}
 	}
 	if len(unpaired) > 0 {
-		return all, fmt.Errorf("the rebuilders built %q, and none of your files has that name", unpaired[0])
+		return comparisons, fmt.Errorf("the rebuilders built %q, and none of your files has that name", unpaired[0])
 	}
-	return all, nil
+	return comparisons, nil
 }
 
 // differingName returns built, the name of a rebuilders' file, if it differs from the name
@@ -151,21 +151,21 @@ func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]b
 	return byPath, unpaired
 }
 
-// signedCounterpart returns the artifact of d that corresponds to path, which is one of
-// paths. It returns nil if there is none, or if d is not signed.
-func signedCounterpart(d *query.Release, path string, paths []string) *query.Artifact {
-	if d.State != "signed" {
+// signedCounterpart returns the artifact of release that corresponds to path, which is one
+// of paths. It returns nil if there is none, or if release is not signed.
+func signedCounterpart(release *query.Release, path string, paths []string) *query.Artifact {
+	if release.State != "signed" {
 		return nil
 	}
 	var signed []string
-	for _, a := range d.Artifacts {
+	for _, a := range release.Artifacts {
 		signed = append(signed, a.Name)
 	}
 	at := archivediff.Counterpart(filepath.Base(path), baseNames(paths), signed)
 	if at < 0 {
 		return nil
 	}
-	return &d.Artifacts[at]
+	return &release.Artifacts[at]
 }
 
 func baseNames(paths []string) (names []string) {
@@ -177,11 +177,11 @@ func baseNames(paths []string) (names []string) {
 
 // awaitRebuilt lists the files that contradict a claim. It waits for their upload for at most
 // [query.ComparisonWait], and not beyond the client's deadline.
-func (c *Client) awaitRebuilt(ctx context.Context, d *query.Release) ([]bus.RebuiltFile, error) {
+func (c *Client) awaitRebuilt(ctx context.Context, release *query.Release) ([]bus.RebuiltFile, error) {
 	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: time.Second}
 	until := time.Now().Add(min(query.ComparisonWait, time.Until(c.Deadline)))
 	for {
-		files, err := c.Conn.RebuiltFiles(ctx, c.Name, d.Release)
+		files, err := c.Conn.RebuiltFiles(ctx, c.Name, release.Release)
 		if bus.KindOf(err) == bus.KindInvalid {
 			return nil, errors.New("the coordinators are too old to hand out the rebuilt files")
 		}
@@ -189,7 +189,7 @@ func (c *Client) awaitRebuilt(ctx context.Context, d *query.Release) ([]bus.Rebu
 		if err != nil || !pending || time.Now().After(until) {
 			return files, err
 		}
-		c.Progress.WaitOn(d.Title(), "it will not be signed; waiting for a rebuilder to upload the files that differ from yours")
+		c.Progress.WaitOn(release.Title(), "it will not be signed; waiting for a rebuilder to upload the files that differ from yours")
 		if err := pauses.Wait(ctx); err != nil {
 			return nil, err
 		}
@@ -208,11 +208,11 @@ func (c *Client) compareWithRebuilt(ctx context.Context, release attest.Digest, 
 	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+outputname.Short(f.Name), f.File.Size, from))
 }
 
-// CompareWithSigned downloads the artifact signed of release, and compares the local file
-// at path with it. It trusts the coordinator about which file is signed.
-func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, signed query.Artifact, path string) (*archivediff.Difference, error) {
+// CompareWithSigned downloads artifact, a signed file of release, and compares the local
+// file at path with it. It trusts the coordinator about which file is signed.
+func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, artifact query.Artifact, path string) (*archivediff.Difference, error) {
 	defer c.Progress.Idle()
-	a := attest.Artifact{Name: cmp.Or(signed.Qualified, signed.Name), Size: signed.Size, SHA256: signed.SHA256}
+	a := attest.Artifact{Name: cmp.Or(artifact.Qualified, artifact.Name), Size: artifact.Size, SHA256: artifact.SHA256}
 	if a.Size == 0 {
 		return nil, errors.New("the signed file is empty")
 	}
@@ -224,7 +224,7 @@ func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, s
 		return nil, fmt.Errorf("downloading the signed file: %w", err)
 	}
 	defer from.Close()
-	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+signed.Name, a.Size, from))
+	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+artifact.Name, a.Size, from))
 }
 
 // compareWithDownload compares the file at path with the data read from download. It stores
@@ -251,19 +251,19 @@ func (c *Client) awaitUpload(ctx context.Context, release attest.Digest, a attes
 	var uploaded int64
 	lastProgress := time.Now()
 	for {
-		d, err := c.Conn.RequestArtifacts(ctx, c.Name, bus.DeliveryRequest{Release: release, Names: []string{a.Name}})
-		if err != nil || slices.Contains(d.Stored, a.Name) {
+		delivery, err := c.Conn.RequestArtifacts(ctx, c.Name, bus.DeliveryRequest{Release: release, Names: []string{a.Name}})
+		if err != nil || slices.Contains(delivery.Stored, a.Name) {
 			return err
 		}
 		// Count only a whole piece as progress.
-		if d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= a.Size {
-			uploaded = d.Uploaded
+		if delivery.Uploaded >= uploaded+bus.MaxPiece && delivery.Uploaded <= a.Size {
+			uploaded = delivery.Uploaded
 			lastProgress = time.Now()
 		}
 		stalled := time.Since(lastProgress)
-		// d.Asked lists the rebuilders that may have the file. It is empty during an
+		// delivery.Asked lists the rebuilders that may have the file. It is empty during an
 		// upload.
-		if stalled > bus.PieceTimeout || stalled > startTimeout && len(d.Asked) > 0 {
+		if stalled > bus.PieceTimeout || stalled > startTimeout && len(delivery.Asked) > 0 {
 			return errors.New("no rebuilder uploads it; try again when a rebuilder that built it is running")
 		}
 		c.Progress.Transfer("a rebuilder uploads the signed file", uploaded, a.Size)

@@ -103,12 +103,12 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
 	var uploaded int64
 	for lastProgress := time.Now(); len(missing) > 0; {
-		d, err := c.requestArtifacts(ctx, out, missing)
+		delivery, err := c.requestArtifacts(ctx, out, missing)
 		if err != nil {
 			return err
 		}
 		before := len(missing)
-		if missing, err = c.downloadStored(ctx, out, missing, d.Stored); err != nil {
+		if missing, err = c.downloadStored(ctx, out, missing, delivery.Stored); err != nil {
 			return err
 		}
 		switch {
@@ -119,15 +119,15 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 			continue
 		// The upload has advanced by at least one piece. The upper bound keeps a
 		// coordinator from postponing the deadline forever.
-		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing):
+		case delivery.Uploaded >= uploaded+bus.MaxPiece && delivery.Uploaded <= sizeOf(missing):
 			lastProgress = time.Now()
-			uploaded = d.Uploaded
+			uploaded = delivery.Uploaded
 			fallthrough
-		// An empty d.Asked means that a rebuilder is uploading.
-		case len(d.Asked) == 0 && time.Since(lastProgress) < bus.PieceTimeout:
+		// An empty delivery.Asked means that a rebuilder is uploading.
+		case len(delivery.Asked) == 0 && time.Since(lastProgress) < bus.PieceTimeout:
 			c.Progress.Transfer("a rebuilder uploads the files", uploaded, sizeOf(missing))
 		case time.Since(lastProgress) > offerTimeout:
-			if err := c.reportStall(out, d, deadline); err != nil {
+			if err := c.reportStall(out, delivery, deadline); err != nil {
 				return err
 			}
 		}

@@ -36,11 +36,11 @@ func (s Source) gitTarget() (*gitsource.Target, error) {
 	return &t, failure.New(failure.Usage, err)
 }
 
-// submitGit requests the release of the tag t, or returns an earlier release of the same
-// commit that can be reused. It first checks the policy and the tag's signature, so that
-// nothing is uploaded for a request that rebuilders would refuse for these reasons. The
-// request may include a claim, the digests of the publisher's own build.
-func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (Submitted, error) {
+// submitGit requests the release of tag, or returns an earlier release of the same commit
+// that can be reused. It first checks the policy and the tag's signature, so that nothing
+// is uploaded for a request that rebuilders would refuse for these reasons. The request may
+// include a claim, the digests of the publisher's own build.
+func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) (Submitted, error) {
 	suite, err := c.gitSuite(s.Statement.Suite)
 	if err != nil {
 		return Submitted{}, err
@@ -50,62 +50,62 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 		return Submitted{}, fmt.Errorf("creating a directory for the packs: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	g, err := c.planGit(ctx, s, suite, t, dir)
+	plan, err := c.planGit(ctx, s, suite, tag, dir)
 	if err != nil {
 		return Submitted{}, err
 	}
-	defer g.Close()
+	defer plan.Close()
 
-	r := Request{Statement: s.Statement, again: s.Again}
-	q := &r.Statement
-	q.Source = g.Source
-	q.Version = g.Version
-	q.Architecture = g.Architecture
-	q.Recipe = g.Recipe
-	if err := c.admitGit(ctx, *q, suite, g, s); err != nil {
+	request := Request{Statement: s.Statement, again: s.Again}
+	statement := &request.Statement
+	statement.Source = plan.Source
+	statement.Version = plan.Version
+	statement.Architecture = plan.Architecture
+	statement.Recipe = plan.Recipe
+	if err := c.admitGit(ctx, *statement, suite, plan, s); err != nil {
 		return Submitted{}, err
 	}
-	if err := c.addInputsAndClaim(&r, s); err != nil {
+	if err := c.addInputsAndClaim(&request, s); err != nil {
 		return Submitted{}, err
 	}
-	warnings, err := c.checkClaimed(ctx, *q, s.Claim)
+	warnings, err := c.checkClaimed(ctx, *statement, s.Claim)
 	if err != nil {
 		return Submitted{}, err
 	}
-	if err := c.repeatClaim(ctx, s, q); err != nil {
+	if err := c.repeatClaim(ctx, s, statement); err != nil {
 		return Submitted{}, err
 	}
 	// addDerivations may change the claim, so it must precede continueGit, which searches
 	// for an earlier release.
-	if err := c.addDerivations(&r); err != nil {
+	if err := c.addDerivations(&request); err != nil {
 		return Submitted{}, err
 	}
 	// Without a container image, the build runs in packages pinned from the suite's
 	// archives.
-	withEnvironment := g.Image == "" && !s.NoEnvironment
-	switch existing, err := c.continueGit(ctx, &r, withEnvironment); {
+	withEnvironment := plan.Image == "" && !s.NoEnvironment
+	switch existing, err := c.continueGit(ctx, &request, withEnvironment); {
 	case err != nil:
 		return Submitted{}, err
 	case existing != nil:
 		return *existing, nil
 	}
-	if err := c.checkKeyring(ctx, *q, g.Checked.Project()); err != nil {
+	if err := c.checkKeyring(ctx, *statement, plan.Checked.Project()); err != nil {
 		return Submitted{}, err
 	}
-	if err := c.reviewGit(ctx, s, t, g, warnings); err != nil {
+	if err := c.reviewGit(ctx, s, tag, plan, warnings); err != nil {
 		return Submitted{}, err
 	}
 	if withEnvironment {
-		if err := c.pinEnvironment(ctx, s, *q, g); err != nil {
+		if err := c.pinEnvironment(ctx, s, *statement, plan); err != nil {
 			return Submitted{}, err
 		}
 	}
-	// pinEnvironment adds to g's recipe, so copy it again.
-	q.Recipe = g.Recipe
-	r.Files = uploadsOf(g.Files)
+	// pinEnvironment adds to plan.Recipe, so copy it again.
+	statement.Recipe = plan.Recipe
+	request.Files = uploadsOf(plan.Files)
 	defer c.Progress.Idle()
 	c.Progress.Activityf("sending the request and its files")
-	submitted, err := c.Submit(ctx, r)
+	submitted, err := c.Submit(ctx, request)
 	if refusal, ok := errors.AsType[*bus.Error](err); ok && refusal.Kind == bus.KindConflict { // this version has another commit
 		err = failure.Newf(failure.Refused, "%s", refusal.Message)
 	}
@@ -165,8 +165,8 @@ func (w waitingWriter) Write(text []byte) (int, error) {
 // not allow the request q. If the suite has tag keys for the source (the maintainers' keys,
 // one of which must have signed the tag), it verifies the tag's signature. It also checks
 // the size of the upload.
-func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, g *recipe.Git, s Source) error {
-	source := g.Checked
+func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, plan *recipe.Git, s Source) error {
+	source := plan.Checked
 	c.Progress.Notef("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
 	if source.Subdirectory != "" {
 		c.Progress.Notef("the project is the subdirectory %s", source.Subdirectory)
@@ -177,7 +177,7 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 	if source.Dirty {
 		c.Progress.Warnf("the checkout has changes that are not committed; they are not part of the release")
 	}
-	for _, warning := range g.Warnings() {
+	for _, warning := range plan.Warnings() {
 		c.Progress.Warnf("%s", warning)
 	}
 	// Set a placeholder claim, so that Admit does not refuse q for lacking one. The real
@@ -210,13 +210,13 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 				"git tag --sign --force --message %[2]s %[2]s %[3]s && git push --force origin tag %[2]s", describeTagKeys(keys), words.Shell(source.Tag), source.Commit)
 		}
 		c.Progress.Notef("the tag is signed by %v", key)
-		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: s.NoEnvironment && g.Image == ""}
-		if err := c.checkChoices(ctx, suite, g, chosen); err != nil {
+		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: s.NoEnvironment && plan.Image == ""}
+		if err := c.checkChoices(ctx, suite, plan, chosen); err != nil {
 			return failure.Newf(failure.Denied, "suite %s has tag keys for %s: %w", suite.Name, q.Source, err)
 		}
 	}
 	if len(s.Claim) == 0 { // A user who claims files already knows what the tag builds.
-		c.Progress.Notef("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
+		c.Progress.Notef("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, plan.Builds)
 	}
 	return checkUploadSize(source.Packs)
 }

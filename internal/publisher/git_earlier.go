@@ -54,20 +54,20 @@ func (e earlierRelease) isSignedWith(key attest.SigningKey) bool {
 // makes it differ by changing r.Statement.Inputs, an optional digest that describes the
 // build inputs.
 func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bool) (*Submitted, error) {
-	all, err := c.earlierReleases(ctx, r.Statement)
+	earlier, err := c.earlierReleases(ctx, r.Statement)
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(e earlierRelease) bool {
+	earlier = slices.DeleteFunc(earlier, func(e earlierRelease) bool {
 		return packaging.Architecture(e.request.Architecture) != packaging.Architecture(r.Statement.Architecture)
 	})
-	if err := c.checkOpenRules(all, project.RulesOf(r.Statement.Recipe)); err != nil {
+	if err := c.checkOpenRules(earlier, project.RulesOf(r.Statement.Recipe)); err != nil {
 		return nil, err
 	}
 	if r.again {
-		return c.againGit(ctx, r, withEnvironment, all)
+		return c.againGit(ctx, r, withEnvironment, earlier)
 	}
-	all, outdated, err := c.splitOutdated(ctx, all)
+	earlier, outdated, err := c.splitOutdated(ctx, earlier)
 	if err != nil {
 		return nil, err
 	}
@@ -75,12 +75,12 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 	if r.Claim != nil {
 		claim = r.Claim.Digest()
 	}
-	given := r.Statement.Inputs
-	retryInputs := inputsOfTries(given, len(all)+len(outdated)+1)
+	userInputs := r.Statement.Inputs
+	retryInputs := inputsOfTries(userInputs, len(earlier)+len(outdated)+1)
 	hasAgreement := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
 	isEquivalent := func(e earlierRelease) bool {
 		// A user who passes different inputs wants a different release.
-		otherInputs := !given.IsZero() && !slices.Contains(retryInputs, e.request.Inputs)
+		otherInputs := !userInputs.IsZero() && !slices.Contains(retryInputs, e.request.Inputs)
 		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasEnvironment() == withEnvironment && !otherInputs
 	}
 	// Look for a release to reuse. The conditions are in order of preference.
@@ -95,12 +95,12 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 			return e.status.State == "withdrawn" && (isEquivalent(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
 		},
 	} {
-		if at := slices.IndexFunc(all, isReusable); at >= 0 {
-			c.warnOfChangedTag(all[at].request, r.Statement)
-			return c.resume(ctx, all[at], r.Claim)
+		if at := slices.IndexFunc(earlier, isReusable); at >= 0 {
+			c.warnOfChangedTag(earlier[at].request, r.Statement)
+			return c.resume(ctx, earlier[at], r.Claim)
 		}
 	}
-	failed := slices.DeleteFunc(all, func(e earlierRelease) bool { return !query.Describe(e.status).EndedUnsigned() })
+	failed := slices.DeleteFunc(earlier, func(e earlierRelease) bool { return !query.Describe(e.status).EndedUnsigned() })
 	if len(failed) > 0 && failed[0].status.State == "stolen" {
 		c.Progress.Notef("release %v of this commit depends on a stolen key; requesting a new release", failed[0].status.Release)
 	} else if len(failed) > 0 {

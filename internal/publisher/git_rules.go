@@ -63,12 +63,12 @@ func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Ru
 	return project.RulesOf(q.Recipe), nil
 }
 
-// checkOpenRules returns an error if all contains an unfinished release of this publisher
-// on which the rebuilders have not agreed yet, and that uses rules other than wanted.
-// Continuing that release would ignore --rules, and a second release would compete with it
-// for the file names.
-func (c *Client) checkOpenRules(all []earlierRelease, wanted project.Rules) error {
-	for _, e := range all {
+// checkOpenRules returns an error if releases contains an unfinished release of this
+// publisher on which the rebuilders have not agreed yet, and that uses rules other than
+// wanted. Continuing that release would ignore --rules, and a second release would compete
+// with it for the file names.
+func (c *Client) checkOpenRules(releases []earlierRelease, wanted project.Rules) error {
+	for _, e := range releases {
 		s := e.status
 		if rules := project.RulesOf(e.request.Recipe); rules != wanted && e.request.Publisher == c.Name && !s.Final && !bus.Reached(s.State, "agreed") {
 			return failure.Advise(failure.Newf(failure.Refused, "this commit has an open release with version %v of the built-in rules", rules),

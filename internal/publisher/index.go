@@ -76,17 +76,17 @@ func ReadIndex(path string) (*Index, error) {
 // findLists adds to x.files the package lists that the index names and that exist on disk,
 // compressed or not. It adds lists with equal content once.
 func (x *Index) findLists() error {
-	known := map[bus.RepositoryFile]string{} // path by content
+	pathByContent := map[bus.RepositoryFile]string{}
 	for _, f := range x.parsed.Lists {
 		content := bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}
-		path, err := x.findList(f, known[content])
+		path, err := x.findList(f, pathByContent[content])
 		if err != nil {
 			return err
 		}
-		if path == "" || known[content] != "" { // lists of several architectures are often equal
+		if path == "" || pathByContent[content] != "" { // lists of several architectures are often equal
 			continue
 		}
-		known[content] = path
+		pathByContent[content] = path
 		x.files = append(x.files, File{RepositoryFile: content, Path: path})
 	}
 	if n := len(x.files); n > bus.MaxRepositoryFiles {
@@ -100,16 +100,16 @@ func (x *Index) findLists() error {
 // index is signed. It returns an error if a file exists under either name, but none matches
 // f.
 //
-// checked is empty, or the path of a file that is known to match f. A link to that file is
-// not hashed again.
-func (x *Index) findList(f repoindex.File, checked string) (string, error) {
+// checkedPath is empty, or the path of a file that is known to match f. A link to that file
+// is not hashed again.
+func (x *Index) findList(f repoindex.File, checkedPath string) (string, error) {
 	if f.Size == 0 {
 		return "", nil
 	}
 	mismatch := ""
 	for _, ending := range []string{".new", ""} {
 		path := filepath.Join(filepath.Dir(x.path), filepath.FromSlash(f.Name)) + ending
-		if sameFile(checked, path) {
+		if sameFile(checkedPath, path) {
 			return path, nil
 		}
 		same, err := fileMatches(path, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})

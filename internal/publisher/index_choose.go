@@ -100,10 +100,10 @@ func (ts indexTargets) describeExpected() string {
 }
 
 // single returns the only index in ts, which must not be empty. If there are several, it
-// returns a usage error in which what names the file or directory.
-func (ts indexTargets) single(what string) (IndexTarget, error) {
+// returns a usage error that begins with subject, which describes the file or directory.
+func (ts indexTargets) single(subject string) (IndexTarget, error) {
 	if len(ts) > 1 {
-		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "choose one: %s", ts.describeFlags())
+		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", subject, len(ts)), "choose one: %s", ts.describeFlags())
 	}
 	return ts[0], nil
 }
@@ -165,34 +165,34 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	return chooseForRelease(x, all)
 }
 
-// chooseForRelease selects from all the index for the apt Release file x, by its Codename
-// and Suite.
-func chooseForRelease(x *Index, all indexTargets) (IndexTarget, error) {
+// chooseForRelease selects from candidates the index for the apt Release file x, by its
+// Codename and Suite.
+func chooseForRelease(x *Index, candidates indexTargets) (IndexTarget, error) {
 	codename := x.parsed.Codename
 	suite := x.parsed.Suite
 	isCalled := x.parsed.IsCalled
-	found := all.filter(func(t IndexTarget) bool { return isCalled(t.Index.PublishedAs) }).
+	found := candidates.filter(func(t IndexTarget) bool { return isCalled(t.Index.PublishedAs) }).
 		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })
 	if len(found) == 0 {
 		// Fall back to the indexes without published_as, even if their names do not match.
 		// The signer catches a wrong guess if the index was signed before, because it
 		// refuses a Release file whose name differs from that of its predecessor.
-		found = all.filter(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
+		found = candidates.filter(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
 			prefer(func(t IndexTarget) bool { return isCalled(t.Suite.Name) }).
 			prefer(func(t IndexTarget) bool { return isCalled(t.Index.Name) }).
 			prefer(func(t IndexTarget) bool { return t.Suite.Name == codename || t.Index.Name == codename })
 	}
 	if len(found) == 0 {
-		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is for %q, but %s", cmp.Or(codename, suite), all.describeExpected()),
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is for %q, but %s", cmp.Or(codename, suite), candidates.describeExpected()),
 			ownIndexAdvice, "distribution")
 	}
 	return found.prefer(x.wasSignedAs()).single(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
 }
 
-// chooseForDatabase selects from all the index for the pacman database x. It does not
-// guess, because the signer cannot see the name of a database and would not detect a
-// mistake. named is true if the user has passed the name of the index.
-func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, error) {
+// chooseForDatabase selects from candidates the index for the pacman database x. It does
+// not guess, because the signer cannot see the name of a database and would not detect a
+// mistake. isNamedByUser is true if the user has passed the name of the index.
+func chooseForDatabase(x *Index, candidates indexTargets, isNamedByUser bool) (IndexTarget, error) {
 	listing, err := x.readDatabase()
 	if err != nil {
 		return IndexTarget{}, err
@@ -200,16 +200,16 @@ func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, err
 	_, name, _ := splitName(x.path, packagesKind)
 	architectures := listing.Architectures()
 	// Exclude the indexes whose published name or architecture, if set, contradicts x.
-	possible := all.filter(func(t IndexTarget) bool {
+	possible := candidates.filter(func(t IndexTarget) bool {
 		architecture := t.Index.Architecture
 		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(architecture, a) })
 	})
 	description := strings.Join(append([]string{"database " + name}, architectures...), " for ")
 	if len(possible) == 0 {
-		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", description, all.describeExpected()), ownIndexAdvice, "database")
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", description, candidates.describeExpected()), ownIndexAdvice, "database")
 	}
 	wasSignedAs := x.wasSignedAs()
-	found := possible.filter(func(t IndexTarget) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
+	found := possible.filter(func(t IndexTarget) bool { return isNamedByUser || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
 	if len(found) == 0 {
 		found = possible.filter(wasSignedAs)
 	}

@@ -26,7 +26,7 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 	if q.index.format.SignerReadsPackages {
 		return nil // The signer refuses an entry that clients cannot read.
 	}
-	found, err := q.index.findFaults()
+	findings, err := q.index.findFaults()
 	if err != nil {
 		// Check whether the signer's parser fails on the index too.
 		if _, parseErr := q.index.readListing(); parseErr != nil {
@@ -34,25 +34,25 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 		}
 		return fmt.Errorf("%s: %w", q.index.path, err)
 	}
-	if len(found) == 0 {
+	if len(findings) == 0 {
 		return nil
 	}
-	added, err := q.selectNew(ctx, found)
+	newFindings, err := q.selectNew(ctx, findings)
 	if errors.Is(err, ErrIndexUnavailable) {
-		return failure.Advise(q.refuseUnreadable(found), "%v, so every entry counts as new", err)
+		return failure.Advise(q.refuseUnreadable(findings), "%v, so every entry counts as new", err)
 	}
 	if err != nil {
 		return err
 	}
-	if len(added) > 0 {
-		return q.refuseUnreadable(added)
+	if len(newFindings) > 0 {
+		return q.refuseUnreadable(newFindings)
 	}
-	return q.warnOfUnreadable(found)
+	return q.warnOfUnreadable(findings)
 }
 
-// selectNew returns the findings in found that the last signed index did not have. It
-// returns none if this index is already signed, or if [Client.Publish] wrote it.
-func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) ([]readable.Finding, error) {
+// selectNew returns those of findings that the last signed index did not have. It returns
+// none if this index is already signed, or if [Client.Publish] wrote it.
+func (q *indexRequest) selectNew(ctx context.Context, findings []readable.Finding) ([]readable.Finding, error) {
 	if q.publication != nil {
 		return nil, nil // Publish has checked each file that it added.
 	}
@@ -71,7 +71,7 @@ func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) 
 	for _, f := range signed {
 		isSigned[key(f)] = true
 	}
-	return slices.DeleteFunc(slices.Clone(found), func(f readable.Finding) bool { return isSigned[key(f)] }), nil
+	return slices.DeleteFunc(slices.Clone(findings), func(f readable.Finding) bool { return isSigned[key(f)] }), nil
 }
 
 // findSignedFaults returns the findings for the last signed index. It does not verify that

@@ -45,14 +45,14 @@ func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 }
 
 // requireSuite returns a usage error if ts are the repositories of several suites, and the
-// user should choose one with --suite (see [indexTargets.suitesOfPairs]). what names the
-// repository in the message.
-func (ts indexTargets) requireSuite(what string) error {
+// user should choose one with --suite (see [indexTargets.suitesOfPairs]). subject describes
+// the repository in the message.
+func (ts indexTargets) requireSuite(subject string) error {
 	suites := ts.suitesOfPairs()
 	if len(suites) < 2 {
 		return nil
 	}
-	return failure.Advise(failure.Usagef("%s could be that of %s", what, words.Count(len(suites), "suite")),
+	return failure.Advise(failure.Usagef("%s could be that of %s", subject, words.Count(len(suites), "suite")),
 		"choose one: --suite %s", strings.Join(suites, ", or --suite "))
 }
 

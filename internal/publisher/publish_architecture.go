@@ -24,7 +24,7 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 	if run.target.Index.Architecture != "" {
 		served = []string{run.clientArchitecture(run.target.Index.Architecture)}
 	}
-	for _, file := range run.given {
+	for _, file := range run.inspected {
 		architecture := run.clientArchitecture(file.Architecture)
 		if architecture == run.format.AnyArchitecture {
 			continue
@@ -92,7 +92,7 @@ func (run *publishRun) adviseOwnIndex(architecture string) string {
 // architecture as index, in another directory.
 func (run *publishRun) adviseOwnDirectory(architecture, index string) string {
 	args := []string{"publish", "OTHER_DIR"}
-	for _, file := range run.given {
+	for _, file := range run.inspected {
 		if own := run.clientArchitecture(file.Architecture); own == architecture || own == run.format.AnyArchitecture {
 			args = append(args, file.Path)
 		}

@@ -52,9 +52,9 @@ func (s *scratchDirectory) remove() {
 type attacher struct {
 	*publishRun
 
-	scratch *scratchDirectory
-	current []string                          // fingerprints of the certificates that sign files under the newest policy
-	listed  map[attest.Digest]repoindex.Entry // entries of the last signed index, by digest of the built file
+	scratch     *scratchDirectory
+	currentKeys []string                          // fingerprints of the certificates that sign files under the newest policy
+	listed      map[attest.Digest]repoindex.Entry // entries of the last signed index, by digest of the built file
 
 	signedByOthers []string // the new files that another program has signed
 	signedLong     []string // the new files whose signature old versions of rpm cannot read
@@ -73,7 +73,7 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 	if err != nil {
 		return err
 	}
-	a := &attacher{publishRun: run, scratch: scratch, current: artifactCertificates(&run.Policy.Policy), listed: map[attest.Digest]repoindex.Entry{}}
+	a := &attacher{publishRun: run, scratch: scratch, currentKeys: artifactCertificates(&run.Policy.Policy), listed: map[attest.Digest]repoindex.Entry{}}
 	for _, e := range last {
 		a.listed[e.SHA256] = e
 	}
@@ -104,14 +104,15 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 	return nil
 }
 
-// prepare returns the path of the file to add to the repository for the package at given.
-// That is given itself, a file that the repository already stores, or a new signed copy.
-func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
-	scanned, err := scanRPM(given)
+// prepare returns the path of the file to add to the repository for the package at
+// givenPath. That is givenPath itself, a file that the repository already stores, or a new
+// signed copy.
+func (a *attacher) prepare(ctx context.Context, givenPath string) (string, error) {
+	scanned, err := scanRPM(givenPath)
 	if err != nil {
 		return "", err
 	}
-	if ready, isListed := a.findListed(given, scanned); isListed {
+	if ready, isListed := a.findListed(givenPath, scanned); isListed {
 		a.isListed[ready] = true
 		return ready, nil
 	}
@@ -121,18 +122,18 @@ func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 	// Path.Certificate is set only if the signature has the form that reprosign makes.
 	isSignedByOther := scanned.IsSigned && scanned.Path.Certificate == ""
 	if isSignedByOther {
-		a.signedByOthers = append(a.signedByOthers, given)
-		return given, nil
+		a.signedByOthers = append(a.signedByOthers, givenPath)
+		return givenPath, nil
 	}
-	signatures, err := a.awaitSignatures(ctx, given, scanned)
+	signatures, err := a.awaitSignatures(ctx, givenPath, scanned)
 	if err != nil {
 		return "", err
 	}
 	if len(signatures) == 0 && scanned.IsSigned {
-		return given, nil // The signer reports why no decision covers the package.
+		return givenPath, nil // The signer reports why no decision covers the package.
 	}
 	if len(signatures) == 0 {
-		return "", a.explainUnsigned(ctx, given, scanned.Path.Built)
+		return "", a.explainUnsigned(ctx, givenPath, scanned.Path.Built)
 	}
 	chosen := a.choose(signatures)
 	if !evidence.IsShort(chosen.Data) {
@@ -141,14 +142,14 @@ func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 	if stored, err := a.findStored(ctx, scanned.Path, chosen); err != nil || stored != "" {
 		return stored, err
 	}
-	if chosen.Certificate == scanned.Path.Certificate && chosen.fileName == filepath.Base(given) {
-		return given, nil
+	if chosen.Certificate == scanned.Path.Certificate && chosen.fileName == filepath.Base(givenPath) {
+		return givenPath, nil
 	}
 	dir, err := a.scratch.newSubdirectory()
 	if err != nil {
 		return "", err
 	}
-	return writeSigned(given, chosen, dir)
+	return writeSigned(givenPath, chosen, dir)
 }
 
 // scanRPM reads the rpm package at file. It fails if no index entry can be written for the
@@ -172,17 +173,17 @@ func scanRPM(file string) (*rpmfile.Scanned, error) {
 // package, and true. It returns false if the package is not listed, if its listed signature
 // is by a key that the policy no longer has, or if no intact copy is at hand. This shortcut
 // spares a job that passes all its packages every time from downloading their evidence.
-func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, bool) {
+func (a *attacher) findListed(givenPath string, scanned *rpmfile.Scanned) (string, bool) {
 	e, isListed := a.listed[scanned.Path.Built]
 	if !isListed {
 		return "", false
 	}
 	repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
-	if repoPath.Certificate != "" && !slices.Contains(a.current, repoPath.Certificate) {
+	if repoPath.Certificate != "" && !slices.Contains(a.currentKeys, repoPath.Certificate) {
 		return "", false
 	}
-	if scanned.SHA256 == e.Served && (repoPath.Certificate == "" || filepath.Base(given) == repoPath.FileName) {
-		return given, true
+	if scanned.SHA256 == e.Served && (repoPath.Certificate == "" || filepath.Base(givenPath) == repoPath.FileName) {
+		return givenPath, true
 	}
 	stored := filepath.Join(a.request.Dir, filepath.FromSlash(e.File))
 	isIntact, _ := fileMatches(stored, bus.RepositoryFile{SHA256: e.Served, Size: e.Size})
@@ -224,7 +225,7 @@ type headerSignature struct {
 // that is the key that clients are most likely to have. If no current certificate has
 // signed, it returns the first signature and records the file in a.signedRetired.
 func (a *attacher) choose(signatures []headerSignature) headerSignature {
-	for _, fingerprint := range a.current {
+	for _, fingerprint := range a.currentKeys {
 		if i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == fingerprint }); i >= 0 {
 			return signatures[i]
 		}

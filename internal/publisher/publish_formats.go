@@ -247,10 +247,10 @@ func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun)
 	return nil
 }
 
-// copyKeepFrom copies the number of versions to keep from the index file at the path index,
+// copyKeepFrom copies the number of versions to keep from the index file at indexPath,
 // unless the user has passed --keep.
-func (run *publishRun) copyKeepFrom(index string) {
-	content, _ := os.ReadFile(index) // The run for that index reports its faults.
+func (run *publishRun) copyKeepFrom(indexPath string) {
+	content, _ := os.ReadFile(indexPath) // The run for that index reports its faults.
 	fields, _ := repository.ParseFields(content)
 	if keep, err := repository.ParseKeep(fields.Get(indexrecord.KeepField)); err == nil && run.request.Keep == "" {
 		run.request.fields = append(run.request.fields, keep)

@@ -11,11 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
-// chooseVariants returns the files of given to publish. If several are variants of one
-// package, it keeps the one that runs on more machines; see [repository.ChooseVariants]. It
-// prints a note for each choice.
-func (c *Client) chooseVariants(given []string) []string {
-	kept, choices := repository.ChooseVariants(given)
+// chooseVariants returns those of files that are to be published. If several are variants
+// of one package, it keeps the one that runs on more machines; see
+// [repository.ChooseVariants]. It prints a note for each choice.
+func (c *Client) chooseVariants(files []string) []string {
+	kept, choices := repository.ChooseVariants(files)
 	for _, choice := range choices {
 		c.Progress.Notef("%v", choice)
 	}
@@ -23,7 +23,7 @@ func (c *Client) chooseVariants(given []string) []string {
 }
 
 // reviewGiven inspects the files that the user wants to add, and stores their descriptions
-// in run.given. It warns about likely mistakes, such as a misleading file name or an
+// in run.inspected. It warns about likely mistakes, such as a misleading file name or an
 // unexpected architecture, and can refuse a second architecture in a pacman database. It
 // runs before the index changes, and does nothing in a rollback.
 func (run *publishRun) reviewGiven(start *startingPoint) error {
@@ -35,7 +35,7 @@ func (run *publishRun) reviewGiven(start *startingPoint) error {
 		if err != nil {
 			continue // The run reports this error when it adds the file.
 		}
-		run.given = append(run.given, file)
+		run.inspected = append(run.inspected, file)
 		name := cmp.Or(run.request.originals[path], path) // An rpm is added from a signed copy.
 		run.warnOfFileName(file, name)
 		if warning := file.ArchitectureWarning(run.format.Name, name); warning != "" {
@@ -59,7 +59,7 @@ func (run *publishRun) warnOfFileName(file repository.PackageFile, name string) 
 // warnOfDistributions warns if the index would have rpms of one version for several distributions.
 func (run *publishRun) warnOfDistributions(start *startingPoint) {
 	var added []packaging.Description
-	for _, file := range run.given {
+	for _, file := range run.inspected {
 		if file.Kind == packaging.RPM && repository.DistributionOf(file.Version) != "" {
 			added = append(added, file.Description)
 		}
@@ -95,7 +95,7 @@ func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 // to go back to the older version. It is called if the run needs no new index.
 func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
 	given := map[string][]repository.PackageFile{}
-	for _, file := range run.given {
+	for _, file := range run.inspected {
 		given[file.Name] = append(given[file.Name], file)
 	}
 	var older, preferred []string

@@ -37,11 +37,11 @@ func (t IndexTarget) publishedAs(format *indexformat.Format) string {
 func (run *publishRun) open(ctx context.Context) (*repository.Repository, *IndexResult, error) {
 	dir := run.request.Dir
 	name := run.target.publishedAs(run.format)
-	var earlier []string
+	var earlierNames []string
 	for _, found := range repository.Find(dir, run.format.Name) {
 		switch owner := ownerOf(found, run.format); {
 		case found.Name != name && owner == run.target.Name():
-			earlier = append(earlier, found.Name)
+			earlierNames = append(earlierNames, found.Name)
 		case found.Name == name && owner != run.target.Name() && run.isPublishedAs(owner, name):
 			return nil, nil, run.errOtherOwner(name, owner)
 		}
@@ -50,8 +50,8 @@ func (run *publishRun) open(ctx context.Context) (*repository.Repository, *Index
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, name := range earlier {
-		other, _, err := run.openNamed(ctx, name)
+	for _, earlierName := range earlierNames {
+		other, _, err := run.openNamed(ctx, earlierName)
 		if err == nil {
 			r.Continue(other)
 			err = other.Close()

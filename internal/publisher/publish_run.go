@@ -63,9 +63,9 @@ type publishRun struct {
 	evidenceWriter *evidencedir.Writer
 	repo           *repository.Repository
 	resumed        *IndexResult // result of an interrupted run that this run has finished; usually nil
-	// given describes the files that the user wants to add, for warnings about them.
-	given   []repository.PackageFile
-	changes []offer.Update // what has changed for clients; nil until recordChanges has recorded an index
+	// inspected describes the files that the user wants to add, for warnings about them.
+	inspected []repository.PackageFile
+	changes   []offer.Update // what has changed for clients; nil until recordChanges has recorded an index
 }
 
 // startingPoint is the state from which each attempt of a run begins. A refusal discards

@@ -19,13 +19,13 @@ import (
 // none.
 func (x *SignedIndex) TwinOfMain() string { return repository.TwinOfMain(x.content) }
 
-// twinIn returns the twin of main in the index file at the path index, or "" if there is
-// none or the file cannot be read.
-func twinIn(format policy.IndexFormat, index string) string {
+// twinIn returns the twin of main in the index file at indexPath, or "" if there is none or
+// the file cannot be read.
+func twinIn(format policy.IndexFormat, indexPath string) string {
 	if format != policy.IndexApt {
 		return ""
 	}
-	content, _ := os.ReadFile(index) // The code that reads the entries reports this error.
+	content, _ := os.ReadFile(indexPath) // The code that reads the entries reports this error.
 	return repository.TwinOfMain(content)
 }
 

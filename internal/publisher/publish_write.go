@@ -117,15 +117,15 @@ func (run *publishRun) changeListing() error {
 // [publishRun.splitIntoRounds]), and on a remote, where the job still has to make its
 // release.
 func (run *publishRun) dropOldVersions(tooOld []string) error {
-	passedOver := append(tooOld, run.repo.DropOldVersions()...)
-	if len(passedOver) == 0 {
+	notListed := append(tooOld, run.repo.DropOldVersions()...)
+	if len(notListed) == 0 {
 		return nil
 	}
-	// run.given feeds the warning that clients stay on a higher version. These files need
+	// run.inspected feeds the warning that clients stay on a higher version. These files need
 	// no second warning.
-	run.given = slices.DeleteFunc(run.given, func(f repository.PackageFile) bool { return slices.Contains(passedOver, filepath.Base(f.Path)) })
-	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), abbreviateList(passedOver))
-	if len(passedOver) < len(run.request.Add) || run.request.isLaterRound || run.request.site.isRemote() {
+	run.inspected = slices.DeleteFunc(run.inspected, func(f repository.PackageFile) bool { return slices.Contains(notListed, filepath.Base(f.Path)) })
+	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), abbreviateList(notListed))
+	if len(notListed) < len(run.request.Add) || run.request.isLaterRound || run.request.site.isRemote() {
 		run.Progress.Warnf("%v", err)
 		return nil
 	}

@@ -68,7 +68,7 @@ func (s *Site) findContinuations(ctx context.Context, runs []*publishRun) error 
 // index. If no index was ever signed, it turns off --restore for the run.
 func (run *publishRun) findContinuation(ctx context.Context) error {
 	run.continuation = &continuation{}
-	served, err := run.readServed(ctx)
+	servedPath, err := run.readServed(ctx)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (run *publishRun) findContinuation(ctx context.Context) error {
 		return nil
 	}
 	if run.continuation.isServed {
-		err := run.newBase(served).checkHasLast(ctx, last)
+		err := run.newBase(servedPath).checkHasLast(ctx, last)
 		// A nil error means that the remote serves the last signed index, so nothing needs
 		// to be carried over.
 		if !errors.Is(err, ErrStale) {

@@ -95,23 +95,23 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	p := &Prepared{source: s}
 	// A directory with a PKGBUILD counts as a published package even if it is a checkout
 	// too, unless the name begins with git+.
-	published := formats.IsTarget(s.Name) && !strings.HasPrefix(s.Name, "git+")
-	tag := !published && gitsource.IsTarget(s.Name)
+	isPublished := formats.IsTarget(s.Name) && !strings.HasPrefix(s.Name, "git+")
+	isTag := !isPublished && gitsource.IsTarget(s.Name)
 	var err error
-	if !published {
+	if !isPublished {
 		if p.Claimed, err = ExpandFiles("claim", s.Claim); err != nil {
 			return nil, err
 		}
 		p.source.Claim = p.Claimed
 	}
 	switch {
-	case tag:
+	case isTag:
 		p.tag, err = s.gitTarget()
 	case s.Commit != "":
 		err = failure.Usagef("--commit is for a Git tag; %s is not git+URL@TAG or a checkout", s.Name)
 	case s.Rules != 0:
 		err = failure.Usagef("--rules is for a Git tag; %s is not git+URL@TAG or a checkout", s.Name)
-	case published:
+	case isPublished:
 		if s.Inputs != "" { // This is not an error, because released versions accept the flag.
 			c.Progress.Warnf("--inputs is ignored for %s; it is for a .dsc or a recipe", s.Name)
 		}

@@ -23,10 +23,10 @@ import (
 const maxUploads = 1 << 30
 
 // sourcesBeside returns the files to upload for the sources of r that have no URL. It looks
-// for them in the directory of the file recipe. A missing file is returned too, because the
-// coordinators may already have it. If a source is the list of the build environment's
-// packages, it adds the archive indexes that the list names, from the directory cache.
-func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error) {
+// for them in the directory of the file at recipePath. A missing file is returned too,
+// because the coordinators may already have it. If a source is the list of the build
+// environment's packages, it adds the archive indexes that the list names, from cacheDir.
+func sourcesBeside(recipePath string, r attest.Recipe, cacheDir string) ([]File, error) {
 	if r.Backend == "golang" { // rebuilders download the module from their proxy
 		return nil, nil
 	}
@@ -36,7 +36,7 @@ func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error)
 	}
 	var files []File
 	for _, s := range sources {
-		f, err := sourceIn(directoryOf(recipe), s.Name, s)
+		f, err := sourceIn(directoryOf(recipePath), s.Name, s)
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error)
 		// pacman packages have their own signatures, so their build environment names no
 		// index.
 		if s.Name == buildenv.SourceName && r.Backend != "archlinux" {
-			indexes, err := indexesOf(f, cache)
+			indexes, err := indexesOf(f, cacheDir)
 			if err != nil {
 				return nil, err
 			}
@@ -74,19 +74,19 @@ func checkUploadSize(sources []attest.Source) error {
 	return nil
 }
 
-// sourceIn returns the file name in dir as the upload for s, after checking its size and
-// digest. If the file does not exist, sourceIn succeeds, and File.absent holds the error to
-// report if the upload turns out to be needed.
+// sourceIn returns the file called fileName in dir as the upload for s, after checking its
+// size and digest. If the file does not exist, sourceIn succeeds, and File.absent holds the
+// error to report if the upload turns out to be needed.
 //
 // The recipe may come from an untrusted party, and may name a secret file. So symlinks
 // cannot lead out of dir, and errors do not reveal the file's real size and digest, with
 // which a recipe could get it uploaded.
-func sourceIn(dir, name string, s attest.Source) (File, error) {
-	f := File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: filepath.Join(dir, name), isSource: true}
+func sourceIn(dir, fileName string, s attest.Source) (File, error) {
+	f := File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: filepath.Join(dir, fileName), isSource: true}
 	if s.Size == 0 && s.SHA256 != attest.SHA256(nil) {
 		return f, failure.Usagef("source %q has the size 0, but not the SHA-256 of an empty file", s.Name)
 	}
-	same, err := hasFile(dir, name, f.RepositoryFile)
+	same, err := hasFile(dir, fileName, f.RepositoryFile)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		f.absent = failure.Advise(failure.Usagef("source %q has no URL, there is no file %s, and the coordinators do not have it", s.Name, f.Path),
@@ -121,9 +121,9 @@ func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
 }
 
 // indexesOf returns the signed archive indexes that the build environment in list names,
-// because rebuilders need them too. It looks for them in the directory cache, which has
-// them if the environment was made on this machine.
-func indexesOf(list File, cache string) ([]File, error) {
+// because rebuilders need them too. It looks for them in cacheDir, which has them if the
+// environment was made on this machine.
+func indexesOf(list File, cacheDir string) ([]File, error) {
 	if list.absent != nil {
 		return nil, failure.Advise(failure.Usagef("source %q has no URL, and there is no file %s", buildenv.SourceName, list.Path),
 			"put the file there; it lists other files that the rebuilders need")
@@ -143,7 +143,7 @@ func indexesOf(list File, cache string) ([]File, error) {
 				continue
 			}
 			s := attest.Source{Name: x.Archive + "/" + named.Name, SHA256: named.SHA256, Size: named.Size}
-			f, err := sourceIn(cache, s.SHA256.String(), s)
+			f, err := sourceIn(cacheDir, s.SHA256.String(), s)
 			if err != nil {
 				return nil, err
 			}

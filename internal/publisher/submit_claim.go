@@ -98,11 +98,11 @@ func saltOf(key attest.SigningKey, r attest.Request, set attest.Digest) (attest.
 // ExpandFiles returns the files that patterns name, which may be paths, glob patterns or
 // directories. A directory yields the files directly in it, except hidden files, which no
 // release has. Signatures and evidence from an earlier run are skipped, unless they are
-// named literally. what is the prefix of error messages.
-func ExpandFiles(what string, patterns []string) ([]string, error) {
+// named literally. Error messages begin with errorPrefix.
+func ExpandFiles(errorPrefix string, patterns []string) ([]string, error) {
 	named, err := userfile.Expand(patterns)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", what, err)
+		return nil, fmt.Errorf("%s: %w", errorPrefix, err)
 	}
 	var paths []string
 	for _, path := range named {
@@ -114,7 +114,7 @@ func ExpandFiles(what string, patterns []string) ([]string, error) {
 		}
 		entries, err := os.ReadDir(path)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", what, err)
+			return nil, fmt.Errorf("%s: %w", errorPrefix, err)
 		}
 		before := len(paths)
 		for _, e := range entries {
@@ -123,11 +123,11 @@ func ExpandFiles(what string, patterns []string) ([]string, error) {
 			}
 		}
 		if len(paths) == before {
-			return nil, failure.Usagef("%s: the directory %s contains no files", what, path)
+			return nil, failure.Usagef("%s: the directory %s contains no files", errorPrefix, path)
 		}
 	}
 	if len(named) > 0 && paths == nil {
-		return nil, failure.Usagef("%s: only signatures and evidence match %s", what, strings.Join(patterns, ", "))
+		return nil, failure.Usagef("%s: only signatures and evidence match %s", errorPrefix, strings.Join(patterns, ", "))
 	}
 	return paths, nil
 }

@@ -37,12 +37,12 @@ func (c *Client) addDerivations(r *Request) (err error) {
 	return err
 }
 
-// splitOutdated splits all into current and outdated releases. An outdated release is not
+// splitOutdated splits releases into current and outdated ones. An outdated release is not
 // withdrawn, and lacks a derived value that the policy now needs, or a signature over one.
 // Only a new release can add that. The new release yields the same files, or ends in
 // conflict.
-func (c *Client) splitOutdated(ctx context.Context, all []earlierRelease) (current, outdated []earlierRelease, err error) {
-	for _, e := range all {
+func (c *Client) splitOutdated(ctx context.Context, releases []earlierRelease) (current, outdated []earlierRelease, err error) {
+	for _, e := range releases {
 		lacks, err := c.lacksSignature(ctx, e)
 		switch {
 		case err != nil:

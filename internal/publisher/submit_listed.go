@@ -23,7 +23,7 @@ type listedVersion struct {
 
 func (v listedVersion) String() string { return v.source + " " + v.version + " " + v.architecture }
 
-func compareVersions(a, b listedVersion) int { return cmp.Compare(a.String(), b.String()) }
+func compareByString(a, b listedVersion) int { return cmp.Compare(a.String(), b.String()) }
 
 // SubmitListed requests a new release of each version of a Git project that a signed index
 // lists, so that new operators build it too. s.Name is the project, without a tag. Unless
@@ -44,7 +44,7 @@ func (c *Client) SubmitListed(ctx context.Context, s Source) (batch Batch, failu
 	if err != nil {
 		return Batch{}, []error{err}
 	}
-	for _, v := range slices.SortedFunc(maps.Keys(versions), compareVersions) {
+	for _, v := range slices.SortedFunc(maps.Keys(versions), compareByString) {
 		reports, err := c.verifyListed(ctx, versions[v])
 		if ctx.Err() != nil {
 			return Batch{}, []error{ctx.Err()}

@@ -201,25 +201,25 @@ func (e earlierRelease) fitsClaimOf(r *Request) bool {
 	return r.Statement.Claim.IsZero() || e.request.Claim == r.Statement.Claim
 }
 
-// againGit implements [Client.continueGit] if Source.Again is set. all holds the earlier
-// releases of the commit, newest first, and withPackages is true if r will get pinned
-// packages as its build environment.
+// againGit implements [Client.continueGit] if Source.Again is set. earlier holds the
+// releases of the commit, in the order of [Client.earlierReleases]. withEnvironment is true
+// if r will get pinned packages as its build environment.
 //
 // againGit reuses only a matching release that is still open. Otherwise, if the newest
 // release matches and was signed, and the user has given no inputs, it requests that
 // release again with the same pinned packages, because today's packages might produce
 // different files. It returns nil if the caller must submit r, with today's packages.
-func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlierRelease) (*Submitted, error) {
+func (c *Client) againGit(ctx context.Context, r *Request, withEnvironment bool, earlier []earlierRelease) (*Submitted, error) {
 	isAlike := func(e earlierRelease) bool {
-		return e.request.Publisher == c.Name && e.hasEnvironment() == withPackages && e.fitsClaimOf(r)
+		return e.request.Publisher == c.Name && e.hasEnvironment() == withEnvironment && e.fitsClaimOf(r)
 	}
-	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return isAlike(e) && e.mayProceed(c.Key) }); at >= 0 {
-		return c.resume(ctx, all[at], r.Claim)
+	if at := slices.IndexFunc(earlier, func(e earlierRelease) bool { return isAlike(e) && e.mayProceed(c.Key) }); at >= 0 {
+		return c.resume(ctx, earlier[at], r.Claim)
 	}
-	if len(all) == 0 || !withPackages || !r.Statement.Inputs.IsZero() {
+	if len(earlier) == 0 || !withEnvironment || !r.Statement.Inputs.IsZero() {
 		return nil, nil
 	}
-	newest := all[0]
+	newest := earlier[0]
 	// In the state "stolen", the release depends on a key that has been declared stolen.
 	wasSigned := newest.status.State == "signed" || newest.status.State == "stolen"
 	if !wasSigned || !isAlike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {

@@ -183,13 +183,13 @@ func (r WaitResult) Caveats() []string {
 	if r.Report == nil {
 		return []string{"nothing was verified: this is only what the coordinator reports"}
 	}
-	c := append(r.Report.Caveats(), r.revocations...)
+	caveats := append(r.Report.Caveats(), r.revocations...)
 	// The target names neither this release, nor its request, nor one of its files. Only
 	// the coordinator's word links the two.
 	if t := r.Target; t.File == "" && t.Request.IsZero() && t.Digest != r.Report.Release && t.Digest != r.Report.Decision.Request && !hasArtifact(r.Report, t.Digest) {
-		c = append(c, fmt.Sprintf("the coordinator reports this as the next attempt at release %v; that was not verified", t.Digest))
+		caveats = append(caveats, fmt.Sprintf("the coordinator reports this as the next attempt at release %v; that was not verified", t.Digest))
 	}
-	return c
+	return caveats
 }
 
 // NeedsNewerTrust reports whether the result is marked as insecure or unwitnessed although

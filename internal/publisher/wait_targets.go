@@ -35,9 +35,9 @@ type Targets struct {
 //
 //   - a glob pattern;
 //   - a repository index, which stands for the packages that it lists;
-//   - a directory, which stands for the packages and programs below it or, if all is true,
-//     for all files except signatures and evidence.
-func ExpandTargets(args []string, all bool) (Targets, error) {
+//   - a directory, which stands for the packages and programs below it or, if allFiles is
+//     true, for all files except signatures and evidence.
+func ExpandTargets(args []string, allFiles bool) (Targets, error) {
 	var t Targets
 	args, err := expandPatterns(args)
 	if err != nil {
@@ -49,7 +49,7 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 		info, err := os.Stat(arg)
 		switch {
 		case err == nil && info.IsDir():
-			more, err = t.addDirectory(arg, all)
+			more, err = t.addDirectory(arg, allFiles)
 		case err == nil && isIndexName(filepath.Base(arg)):
 			more, err = listedIn(arg)
 		default:
@@ -86,10 +86,10 @@ func expandPatterns(args []string) (expanded []string, err error) {
 }
 
 // addDirectory records dir in t, and returns a target for each regular file below it whose
-// content is a package or a program. It adds the other files to t.Skipped. If all is true,
-// it returns a target for every file, and fails for one that is not regular. In both cases
-// it ignores signatures and evidence.
-func (t *Targets) addDirectory(dir string, all bool) ([]query.Target, error) {
+// content is a package or a program. It adds the other files to t.Skipped. If allFiles is
+// true, it returns a target for every file, and fails for one that is not regular. In both
+// cases it ignores signatures and evidence.
+func (t *Targets) addDirectory(dir string, allFiles bool) ([]query.Target, error) {
 	t.Directories = append(t.Directories, dir)
 	var targets []query.Target
 	// The trailing separator makes WalkDir enter dir even if it is a symlink.
@@ -97,11 +97,11 @@ func (t *Targets) addDirectory(dir string, all bool) ([]query.Target, error) {
 		if err != nil || entry.IsDir() || isSidecar(path) {
 			return err
 		}
-		wanted := all
+		wanted := allFiles
 		switch regular := entry.Type().IsRegular(); {
-		case all && !regular:
+		case allFiles && !regular:
 			return failure.Advise(failure.Usagef("%s is not a regular file", path), "remove it, or replace it by a file")
-		case !all && regular:
+		case !allFiles && regular:
 			if wanted, err = isPackageOrProgram(path); err != nil {
 				return err
 			}
