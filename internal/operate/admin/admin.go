@@ -1,6 +1,7 @@
-// Package admin sends an admin's statements to the coordinator: withdrawals, approvals that
-// lift them or exempt files, and signed policies. It also rolls repositories back, and
-// lists what depends on a key.
+// Package admin sends an admin's statements to the coordinator: withdrawals, lifts,
+// exemptions and signed policies. A lift cancels withdrawals. An exemption lets indexes
+// list files that were not rebuilt. The package also rolls repositories back, and lists
+// what depends on a key.
 //
 // One admin may stop a release or a file, but permitting something takes as many admins as
 // a new policy. So [Client.Withdraw] acts at once, while [Client.Lift] and [Client.Exempt]

@@ -13,8 +13,14 @@ import (
 )
 
 // Approval is a statement that several admins sign, together with the signatures collected
-// so far. It lifts withdrawals, exempts files or package names from the rule that an index
-// lists only rebuilt files, or permits an index to roll back to older versions.
+// so far. The statement is one of these:
+//   - A lift, which cancels withdrawals. It is in the embedded Approval.
+//   - An exemption of files, which lets indexes list them without a rebuild. It is in the
+//     embedded Approval too.
+//   - An exemption by name, which does the same for all versions of some packages. It is
+//     in Names.
+//   - A rollback permission, which lets an index return to older versions. It is in
+//     Rollback.
 type Approval struct {
 	attest.Approval
 
@@ -108,7 +114,8 @@ func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {
 }
 
 // approve signs a with the admins' keys in the files keys, and submits it if it then has
-// enough signatures.
+// enough signatures. Missing signatures are not an error; the caller finds their number in
+// a.Tally.Missing.
 func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.Version, keys []string) error {
 	if err := a.sign(newest, keys); err != nil {
 		return err
@@ -135,6 +142,8 @@ func (a *Approval) sign(p *policy.Version, keys []string) error {
 	return nil
 }
 
+// addSignature signs a with key, unless that key has signed already. The first signature
+// creates a.Envelope.
 func (a *Approval) addSignature(key attest.SigningKey) (err error) {
 	switch {
 	case a.Envelope == nil:

@@ -66,6 +66,7 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 		if err := query.WarnIfContradicted(ctx, conn, file, name, c.Warn); err != nil {
 			return nil, nil, err
 		}
+		// This may change a.Effect and a.At.
 		if err := c.supersede(ctx, conn, a, file, name); err != nil {
 			return nil, nil, err
 		}
@@ -76,11 +77,13 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 	return a, listable, a.approve(ctx, conn, newest, keys)
 }
 
-// supersede shows the earlier exemption of file, if there is one. If a is still unsigned,
-// it moves a.At after the time of that exemption, so that a replaces it.
+// supersede prepares a to replace the earlier exemption of file, if there is one. It shows
+// that exemption, and sets a.Effect to "changed" if it has not ended yet. Of several
+// exemptions of a file, the newest counts. So if a is still unsigned, supersede also moves
+// a.At after the time of the earlier exemption.
 func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file attest.Digest, name string) error {
 	earlier, err := fetchExemption(ctx, conn, file)
-	if earlier == nil {
+	if earlier == nil { // There is no earlier exemption, or the query has failed.
 		return err
 	}
 	if earlier.Until <= attest.At(time.Now()) {

@@ -136,8 +136,9 @@ func approvalOfNames(x attest.NameExemption) *Approval {
 	return &Approval{Approval: attest.Approval{Kind: kindNames, Reason: x.Reason, Until: x.Until}, Names: &x, Effect: "exempt"}
 }
 
-// approveNames shows what the exemption by name a changes, and signs it after confirmation.
-// It submits a if that then has enough signatures.
+// approveNames shows what a, an exemption by name, changes, and signs it after
+// confirmation. It submits a if that then has enough signatures. If a is still unsigned,
+// it may first move a.Names.At forward.
 func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy.Version, a *Approval, keys []string) error {
 	x := a.Names
 	if err := newest.AdmitNameExemption(*x); err != nil {
@@ -150,6 +151,7 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 	now := attest.At(time.Now())
 	var added, changed []string
 	for _, name := range x.Packages {
+		// For a name without an earlier exemption, this is the zero period.
 		before := earlier[name]
 		if before.Until > now {
 			changed = append(changed, name)

@@ -95,6 +95,7 @@ func allPolicies(ctx context.Context, conn *bus.Conn) ([]*policy.Version, error)
 	return policies, nil
 }
 
+// warnOfSignedPolicies warns if key has signed any of policies.
 func (c Client) warnOfSignedPolicies(key attest.VerifierKey, policies []*policy.Version) {
 	var serials []string
 	for _, v := range policies {

@@ -38,6 +38,8 @@ func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*A
 	if err != nil {
 		return nil, err
 	}
+	// a is nil if arg is not an approval. The user is then the first admin, and arg names
+	// the target of a new lift.
 	a, err := readApproval(arg, attest.ApprovalLift)
 	var l *lift
 	switch {
@@ -56,6 +58,7 @@ func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*A
 	if err := c.confirm(ctx, "Sign this lift?"); err != nil {
 		return nil, err
 	}
+	// The files outside the scope get their own withdrawals before the lift can free them.
 	if l.isLimited {
 		if err := withdrawUnnamed(ctx, conn, l.effect, l.withdrawals, keys[0], newest); err != nil {
 			return nil, err
@@ -66,6 +69,10 @@ func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*A
 }
 
 // lift is an approval that lifts withdrawals, together with its effect.
+//
+// The files that the first admin has named are the lift's scope. If the withdrawals cover
+// other files too, the lift is limited: it frees only the files in its scope, and the
+// scope is appended to its reason (see [scopeFormat]).
 //
 // A lift can also name lost items ([attest.Lost]). These are withdrawals, and bindings of
 // file names to their content, whose log entries were lost in a restore from a backup. The
@@ -90,12 +97,14 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	if err != nil {
 		return nil, err
 	}
+	// Try the two special kinds of target. Each call returns nil if t is not of its kind.
 	if l, err := c.liftOfLostItem(ctx, conn, t.Digest, reason); l != nil || err != nil {
 		return l, err
 	}
 	if l, err := c.newRenewal(ctx, conn, newest, t.Digest, reason); l != nil || err != nil {
 		return l, err
 	}
+
 	// Find the files that the admin named, and the withdrawals that cover them.
 	liftScope, named, err := scopeOfTarget(ctx, conn, t)
 	if err != nil {
@@ -111,6 +120,9 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	if len(l.withdrawals) == 0 && len(l.lost) == 0 {
 		return nil, c.errNothingToLift(ctx, conn, t)
 	}
+
+	// Show each withdrawal, and name it in the approval: a logged withdrawal by its digest,
+	// and a lost withdrawal by its ID.
 	a := attest.Approval{Kind: attest.ApprovalLift, Reason: reason, At: attest.At(time.Now())}
 	for _, e := range l.withdrawals {
 		if err := c.showLifted(e); err != nil {
@@ -122,9 +134,12 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 		c.showLost(w)
 		a.Digests = append(a.Digests, w.ID())
 	}
+	// Also name the original statements of the lost withdrawals, because a repository's
+	// clients do not know the IDs.
 	if a.Digests, err = c.withLostStatements(ctx, conn, l, a.Digests); err != nil {
 		return nil, err
 	}
+
 	// These withdrawals may cover other files too. If so, record the scope in the reason,
 	// so that the other admins keep these files withdrawn as well.
 	covered, err := l.coveredFiles(ctx, conn)
@@ -176,6 +191,7 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named af
 		return nil, err
 	}
 	all := found.Withdrawals
+	// named includes t.Digest itself if t is a file, but not if t is a release.
 	isRelease := !named.has(t.Digest)
 	// The derived values of a file can have withdrawals of their own.
 	for _, f := range named {
@@ -196,10 +212,13 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named af
 // reviewLift shows the withdrawals that the approval a would lift, and computes its effect.
 // The approval was read from file, and other admins have signed it.
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, file string, a *Approval) (*lift, error) {
+	// A renewal repeats a lift of earlier admins. The call returns nil for any other lift.
 	if l, err := c.reviewRenewal(ctx, conn, newest, file, a); l != nil || err != nil {
 		return l, err
 	}
 	l := &lift{approval: a}
+	// Each of a.Digests is the ID of a lost item, or the digest of a withdrawal's statement.
+	// Handle the lost items first, because a statement may belong to one of them.
 	var statements []attest.Digest
 	for _, d := range a.Digests {
 		isLost, err := c.addLostItem(ctx, conn, l, d)
@@ -215,6 +234,8 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.V
 		if err != nil {
 			return nil, err
 		}
+		// The statement is not in force as a logged withdrawal, but is the original of a lost
+		// withdrawal that a also names.
 		if lost := l.lostStatement(d); lost != nil && len(found.Withdrawals) == 0 {
 			if err := c.showLifted(lost); err != nil {
 				return nil, err
@@ -230,6 +251,9 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.V
 		l.withdrawals = append(l.withdrawals, found.Withdrawals[0])
 	}
 	c.Note("the reason that others signed: %s", a.Reason)
+
+	// The lift is limited if the first admin's program has appended a scope to the reason.
+	// Otherwise all covered files count as named.
 	liftScope, err := scopeOf(a.Reason)
 	if err != nil {
 		return nil, err

@@ -30,6 +30,7 @@ func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Di
 	if err != nil {
 		return nil, err
 	}
+	// All covered files count as named by the admin.
 	if err := l.setEffect(ctx, conn, covered, covered); err != nil {
 		return nil, err
 	}
@@ -41,10 +42,13 @@ func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Di
 	return l, err
 }
 
-// withLostStatements shows the original statements of the lost withdrawals that l ends, and
-// appends their digests to digests. It skips statements of which no copy survived, and
-// stops at [attest.MaxApproved] digests. The digests are needed because a repository's
-// clients know a withdrawal by its statement, not by the ID of the lost item.
+// withLostStatements shows the original statements of the lost withdrawals that l ends,
+// and returns digests with the digests of these statements appended. They are needed
+// because a repository's clients know a withdrawal by its statement, not by the ID of the
+// lost item.
+//
+// It skips statements of which no copy survived, and stops at [attest.MaxApproved]
+// digests.
 func (c Client) withLostStatements(ctx context.Context, conn *bus.Conn, l *lift, digests []attest.Digest) ([]attest.Digest, error) {
 	for _, w := range l.lost {
 		// The admin signs a digest only if its statement can be shown.
@@ -173,10 +177,13 @@ func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (affectedFiles,
 	return covered, nil
 }
 
-// setEffect sets l.effect, which classifies the covered files by what the lift does to
-// them. named are the files that the admin means to free. A file does not count as freed if
-// another lost withdrawal still covers it.
+// setEffect sets l.effect, which classifies the files by what the lift does to them.
+// covered are all files of the withdrawals that l lifts, and named are the files that the
+// admin means to free. A file does not count as freed if another lost withdrawal still
+// covers it.
 func (l *lift) setEffect(ctx context.Context, conn *bus.Conn, covered, named affectedFiles) error {
+	// effectOf considers only logged withdrawals, so the loop corrects its result for the
+	// lost ones.
 	l.effect = effectOf(l.withdrawals, covered, named)
 	var freed affectedFiles
 	for _, f := range l.effect.freed {
@@ -268,6 +275,8 @@ func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Diges
 // has lost names, the advice explains how to free them.
 func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
 	s, err := statusOf(ctx, conn, t.Digest)
+	// t may be a release that was stopped by a withdrawn file. If the query has failed, for
+	// example because t is a file, the general advice below applies.
 	if err == nil && blockingFile(s) != "" {
 		return failure.Advise(fmt.Errorf("%s: the release has no decided files: %s", t.Given, words.Plain(s.Reason)),
 			"name that file or its withdrawn release; if the withdrawal is lifted already, use submit --again")

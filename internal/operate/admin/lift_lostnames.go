@@ -113,6 +113,7 @@ func derivedValueOf(path string) (attest.Digest, error) {
 	if !ok {
 		return attest.Digest{}, nil
 	}
+	// A file from which the value cannot be derived is not an error.
 	value, errDerive := derive.Value(derivation, f, file)
 	if errDerive == nil && value != nil {
 		digest, _, err := osfile.ReadDigest(value)

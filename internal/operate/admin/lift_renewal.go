@@ -63,7 +63,9 @@ func (c Client) showRenewed(outdated *query.OutdatedLift) error {
 	return c.showLifted(outdated.Withdrawal)
 }
 
-// findOutdatedLift returns the outdated lift of a withdrawal, or nil, and the logged approvals that it has searched.
+// findOutdatedLift returns the lift of withdrawal if it is outdated, which means that only
+// the admins of an earlier policy have signed it. Otherwise it returns nil. It also
+// returns the logged approvals that it has searched.
 func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest) (*query.OutdatedLift, []*attest.Envelope, error) {
 	inForce, err := fetchWithdrawable(ctx, conn, query.Target{Digest: withdrawal})
 	// A withdrawal that is still in force has no lift to renew.
@@ -79,6 +81,8 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 	if err != nil {
 		return nil, nil, err
 	}
+	// Extend the trusted policy backwards by its predecessors, which name the earlier
+	// admins.
 	chain := policy.ChainOf(newest)
 	if err := chain.Trace(policy.Among(reply.Policies)); err != nil {
 		return nil, nil, err

@@ -75,6 +75,7 @@ func scopeOf(reason string) (s scope, err error) {
 // files of a release, or one file with the values that were derived from it.
 func namedFiles(ctx context.Context, conn *bus.Conn, target attest.Digest) (files affectedFiles, err error) {
 	attempts, err := attemptsAt(ctx, conn, target)
+	// target is not a release, so it is the digest of a file.
 	if errors.Is(err, query.ErrUnknown) {
 		return fileWithDerived(ctx, conn, target)
 	}
@@ -84,6 +85,7 @@ func namedFiles(ctx context.Context, conn *bus.Conn, target attest.Digest) (file
 	if err := files.addAttempts(ctx, conn, attempts); err != nil {
 		return nil, err
 	}
+	// A restore from a backup may have lost the decision that listed the release's files.
 	err = files.addLostFilesOf(ctx, conn, target)
 	return files, err
 }
@@ -94,7 +96,8 @@ func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) 
 	if err != nil {
 		return nil, err
 	}
-	// Only the first release counts: a later one can have the same derived value for other bytes.
+	// The holders are the decided releases that contain the file, oldest first. Only the
+	// first counts: a later release can have the same derived value for other bytes.
 	if len(found.Holders) > 0 {
 		first, err := statusOf(ctx, conn, found.Holders[0].Release)
 		if err != nil {
@@ -106,11 +109,14 @@ func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) 
 			}
 		}
 	}
+	// No decided release has the file, but a restore from a backup may have lost its
+	// decision.
 	if len(found.Holders) == 0 {
 		if err := files.addByLostNames(ctx, conn, sha256); err != nil {
 			return nil, err
 		}
 	}
+	// Add the file without a name, unless it was found above.
 	err = files.add(ctx, conn, "", sha256)
 	return files, err
 }
@@ -138,15 +144,15 @@ type liftEffect struct {
 	unnamed      affectedFiles // outside the scope, and still without a withdrawal of their own
 }
 
-// effectOf classifies the covered files by what lifting withdrawals does to them. named are
-// the files that are meant to be freed.
+// effectOf classifies files by what lifting withdrawals does to them. covered are all
+// files that these withdrawals cover, and named are the files that are meant to be freed.
 func effectOf(withdrawals []*attest.Envelope, covered, named affectedFiles) liftEffect {
 	var effect liftEffect
 	for _, f := range covered {
 		remaining := slices.DeleteFunc(slices.Clone(f.Withdrawals), func(e *attest.Envelope) bool { return hasStatement(withdrawals, e) })
 		switch {
-		// A file outside the scope needs a withdrawal of its own. That of another release
-		// is not enough: it may be a publisher's, or be lifted next.
+		// A file outside the scope needs a withdrawal of its own. The withdrawal of another
+		// release with this file is not enough: it may be a publisher's, or be lifted next.
 		case !named.has(f.sha256) && fileWithdrawalAmong(remaining) == nil:
 			effect.unnamed = append(effect.unnamed, f)
 		case len(remaining) > 0:
@@ -225,8 +231,9 @@ func (c Client) showEffect(e liftEffect) {
 }
 
 // withdrawUnnamed withdraws each file in e.unnamed individually, with the admin key in
-// keyFile. It returns nil only if the coordinator has stored all these withdrawals, so that
-// they precede the lift in the log.
+// keyFile. lifted are the withdrawals that the lift is about to end. It returns nil only
+// if the coordinator has stored all new withdrawals, so that they precede the lift in the
+// log.
 func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*attest.Envelope, keyFile string, newest *policy.Version) error {
 	key, err := loadKey(keyFile, newest, attest.RoleAdmin)
 	if err != nil {

@@ -111,6 +111,7 @@ func attemptsAt(ctx context.Context, conn *bus.Conn, release attest.Digest) ([]a
 			if other.Request == s.Request && other.Release != release {
 				attempts = append(attempts, other.Release)
 			}
+			// The next page continues after the last listed release.
 			q.Opened = other.Opened
 			q.Release = other.Release
 		}

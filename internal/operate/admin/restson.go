@@ -25,6 +25,8 @@ type Reliance struct {
 	SinceEntry int64
 }
 
+// isRecentEnough reports whether item passes the filters q.Since and q.SinceEntry. An
+// undecided item has no LogIndex, and always passes.
 func (q Reliance) isRecentEnough(item bus.Item) bool {
 	return item.LogIndex == nil || *item.LogIndex >= q.SinceEntry && item.At >= q.Since
 }
@@ -53,6 +55,7 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Also find the files that these keys have brought into an index without a rebuild.
 	files, err := filesWith(ctx, conn, keys, q, items)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -86,6 +89,7 @@ func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys
 	var found []bus.Item
 	for _, kind := range bus.ItemKinds() {
 		items, err := allPages(ctx, conn, bus.ItemsRequest{Keys: &keys, Kind: kind})
+		// A coordinator that is too old for a query rejects it with KindInvalid.
 		if kind == bus.ItemRollback && bus.KindOf(err) == bus.KindInvalid {
 			continue // an older coordinator cannot have any rollback permissions
 		}

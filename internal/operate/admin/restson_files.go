@@ -19,6 +19,8 @@ import (
 // The keys of signers, logs and certificates also take part in indexes, but they do not
 // select files.
 func filesWith(ctx context.Context, conn *bus.Conn, keys foundKeys, q Reliance, items []bus.Item) ([]bus.Item, error) {
+	// ids are the items that may have brought files in: the exemptions by name, and the
+	// indexes that the publishers have requested.
 	var ids []attest.Digest
 	for _, item := range items {
 		if isExemptionByName(item) {

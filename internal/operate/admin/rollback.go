@@ -50,6 +50,7 @@ func (c Client) RollBack(ctx context.Context, pub *publisher.Client, q Rollback,
 	r := &rollback{Client: c, Rollback: q, publisher: pub, conn: pub.Conn, report: report, downloads: downloads}
 	switch {
 	case q.Remote != "":
+		// OnRemote calls run again if another job changes the remote meanwhile.
 		return pub.OnRemote(ctx, q.Remote, func(site *publisher.Site) error { return r.run(ctx, site) })
 	case q.Dir != "":
 		return r.run(ctx, pub.InDirectory(q.Dir))
@@ -59,6 +60,10 @@ func (c Client) RollBack(ctx context.Context, pub *publisher.Client, q Rollback,
 
 // rollback is the state of one call of [Client.RollBack]. Package offer chooses the plan;
 // this type collects the facts for that choice, checks the plan, and carries it out.
+//
+// The embedded Rollback has the user's arguments. They and the fields declared here last
+// for the whole call. The embedded rollbackAttempt is reset by each call of
+// [rollback.run].
 type rollback struct {
 	Client
 	Rollback
@@ -83,14 +88,14 @@ type rollbackAttempt struct {
 	indexes []*indexRollback // the indexes that go back
 	// bystanders are the indexes that do not go back, for example because --index excludes
 	// them, but for which the user has passed a package file. They take part only in the
-	// choice of the plan, so that the file's release becomes the target of the other index
-	// too.
+	// choice of the plan, so that the other index goes back to the release of that file.
 	bystanders []*indexRollback
 
-	requests []offer.Request
-	given    []string // the paths of the files among the arguments
-	// unlisted are the bad releases that are not in the server's record of any index. They
-	// need no plan, but are withdrawn so that a repeated job cannot publish them.
+	requests []offer.Request // the parsed arguments
+	given    []string        // the paths of the files among the arguments
+	// unlisted are the bad releases that no index has listed, as far as the server's history
+	// of the indexes shows. They need no plan, but are withdrawn so that a repeated job
+	// cannot publish them.
 	unlisted []offer.Release
 }
 
@@ -101,8 +106,8 @@ type indexRollback struct {
 	index  publisher.IndexTarget
 	format *indexformat.Format
 	copies map[attest.Digest]repository.Package // the package files on this machine
-	facts  *rollbackFacts
-	plan   *offer.Plan
+	facts  *rollbackFacts                       // the history of the index, from which the plan is chosen
+	plan   *offer.Plan                          // set by [rollback.choose]
 }
 
 // run makes one attempt at the rollback: it chooses a plan, checks it, gets the user's
@@ -117,6 +122,7 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 		return err
 	}
 
+	// Find the withdrawals and permissions that the admins have yet to sign.
 	statements, err := r.findMissingStatements(ctx)
 	if err != nil {
 		return err
@@ -133,11 +139,14 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	if err := r.confirmOnce(ctx, statements); err != nil {
 		return err
 	}
+	// Upload the older packages that the indexes are to list again.
 	if err := r.uploadReturning(ctx); err != nil {
 		return err
 	}
 
 	defer r.warnOfOtherIndexes(ctx)
+	// This submits the withdrawals. If other admins still have to sign a permission, it
+	// returns an error that tells the user how to finish.
 	if err := signing.sign(ctx); err != nil {
 		return err
 	}

@@ -100,6 +100,7 @@ func (x *indexRollback) errNoEarlierVersion(bad offer.File) error {
 	err := fmt.Errorf("found no earlier version of %s that %v would offer without this release; nothing was changed",
 		words.Plain(bad.Source), x.index.Name())
 	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
+	// Collect the files of the bad source that would leave any of the indexes.
 	var listed, notWithdrawn []offer.File
 	for _, other := range x.indexes {
 		for _, f := range other.ofSource(x.facts.ReleaseOf(bad).Source, other.plan.Leaving) {
@@ -163,6 +164,8 @@ func (r *rollback) errMissingSignatures(pending []savedApproval) error {
 // permission.
 func (x *indexRollback) findRemovable() []offer.File {
 	withdrawn := slices.DeleteFunc(slices.Clone(x.plan.Leaving), func(f offer.File) bool {
+		// Drop a good file. What remains is withdrawn by this rollback, or was withdrawn
+		// earlier.
 		return !slices.Contains(x.plan.Bad, f) && x.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
 	})
 	// With the index setting keep_exempted, a version that an admin has withdrawn does not
@@ -227,6 +230,7 @@ func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
 // of the plan. The command for all indexes is printed first, and then any for the indexes
 // that would pass alone.
 func (r *rollback) adviseOnRefusal(ctx context.Context, err error, refused []*publisher.IndexResult) error {
+	// others are further packages that must be rolled back too for the indexes to pass.
 	var others []string
 	for _, result := range refused {
 		others = appendNew(others, result.ToRollBack...)

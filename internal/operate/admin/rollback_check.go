@@ -31,6 +31,8 @@ func (r *rollback) check(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
 	}
+	// Site.Check also finishes a publication that was interrupted in the directory, and
+	// finds the new packages that uploadReturning uploads later.
 	var refused []*publisher.IndexResult
 	err := r.site.Check(ctx, publicationsOf(r.indexes), func(result *publisher.IndexResult) error {
 		refused = append(refused, result)

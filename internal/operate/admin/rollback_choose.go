@@ -31,9 +31,13 @@ func (r *rollback) choose(ctx context.Context) error {
 	if err := r.readFacts(ctx); err != nil {
 		return err
 	}
-	// Trial runs of offer.Choose reveal which facts are still missing: files that left an
-	// index before the server began to record its history, and packages that one index
-	// needs in order to go back to the same release as the other.
+
+	// The next three steps use trial runs of offer.Choose to find out what is still missing:
+	//   - Releases that the server's history lacks are moved out of r.requests.
+	//   - Files that left an index before the server began to record its history are added to
+	//     the facts.
+	//   - So are the packages that one index needs in order to go back to the same release as
+	//     the other.
 	r.setAsideUnlisted()
 	for _, x := range r.indexes {
 		if err := x.readUnrecorded(ctx); err != nil {
@@ -43,6 +47,8 @@ func (r *rollback) choose(ctx context.Context) error {
 	if err := r.readLacking(ctx); err != nil {
 		return err
 	}
+
+	// This is the final choice.
 	err := r.updatePlans()
 	if refusal, isRefusal := errors.AsType[*offer.Refusal](err); isRefusal {
 		return r.participants()[refusal.Index].explainRefusal(refusal)
@@ -78,14 +84,16 @@ func (r *rollback) updatePlans() error {
 }
 
 // dropUnconcerned removes from r.indexes an index that the rollback does not affect, so
-// that it cannot hold up another index that is affected. On a remote (a bucket or a Git
-// branch), all indexes stay, because the rollback also delivers the packages of an
-// interrupted publishing job.
+// that it cannot hold up another index that is affected. If no index is affected, all
+// stay. They also stay on a remote (a bucket or a Git branch), because the rollback also
+// delivers the packages of an interrupted publishing job.
 func (r *rollback) dropUnconcerned() {
 	if r.Remote != "" {
 		return
 	}
 	concerned := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool {
+		// The index is unaffected if the plan concerns none of its packages, and the releases
+		// in r.unlisted have no package for it.
 		return len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0 && len(x.facts.attemptsAt(r.unlisted...)) == 0
 	})
 	if len(concerned) > 0 {
@@ -93,7 +101,8 @@ func (r *rollback) dropUnconcerned() {
 	}
 }
 
-// openIndexes finds the indexes of the repository, and leaves out an index that was never signed.
+// openIndexes sets r.indexes to the indexes of the repository. It leaves out an index that
+// was never signed, and fails if none remains.
 func (r *rollback) openIndexes(ctx context.Context) error {
 	targets, err := r.publisher.FindIndexes(r.Index, r.siteDir())
 	if err != nil {
@@ -232,6 +241,7 @@ func (r *rollback) readFacts(ctx context.Context) error {
 			isIncomplete = true
 		}
 	}
+	// For a remote repository, also read which files its clients really get.
 	for _, x := range r.indexes {
 		if err := x.readHost(ctx); err != nil {
 			return err

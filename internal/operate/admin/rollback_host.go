@@ -63,6 +63,7 @@ func (r *rollback) namesOnlyUnservedVersions() bool {
 		return false
 	}
 	plans, err := offer.Choose(r.histories(), r.requests...)
+	// A refusal counts as false here. The final choice of the plan reports it.
 	return err == nil && !slices.ContainsFunc(plans, (*offer.Plan).ChangesIndex)
 }
 

@@ -62,6 +62,7 @@ func (x *indexRollback) hintDowngrades() {
 		if len(architecturesOf[line]) == len(architectures) {
 			x.Hint("users downgrade with %s", line)
 		} else {
+			// The argument true prints AnyArchitecture as "other architectures".
 			x.Hint("users of %s downgrade with %s", x.describeArchitectures(architecturesOf[line], true), line)
 		}
 	}
@@ -79,8 +80,10 @@ func (x *indexRollback) findUsersArchitectures() []string {
 		}
 	}
 	isForAll := func(f offer.File) bool { return f.Architecture == x.format.AnyArchitecture }
-	// plan.Releases has one file for each bad release. That can be its keyring package,
-	// which says nothing about where the program runs.
+	// Keep AnyArchitecture if it is the only entry, or if the program itself seems to be
+	// built for all architectures. plan.Releases has one file for each bad release, but that
+	// can be its keyring package, which says nothing about where the program runs. So some
+	// bad file other than a keyring must be for all architectures too.
 	hasMoreThanKeyring := slices.ContainsFunc(x.plan.Bad, func(f offer.File) bool { return isForAll(f) && !isKeyring(f.Name) })
 	if len(architectures) == 1 || hasMoreThanKeyring && slices.ContainsFunc(x.plan.Releases, isForAll) {
 		return architectures
@@ -149,8 +152,9 @@ func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
 }
 
 // mayBeInstalled reports whether machines may have installed f. It assumes so unless the
-// repository is on a remote (a bucket or a Git branch). A remote must either serve f now,
-// or f must be a bad file whose evidence it still has, which shows that it has served f.
+// repository is on a remote (a bucket or a Git branch). On a remote, f counts if it is
+// served now. A bad file also counts if the remote still has its evidence, which shows
+// that it was served earlier.
 func (x *indexRollback) mayBeInstalled(f offer.File) bool {
 	host := x.facts.Host
 	return host == nil || slices.Contains(host.Served, f) || host.Evidence[f.SHA256] && slices.Contains(x.plan.Bad, f)
@@ -166,6 +170,8 @@ func (x *indexRollback) findDowngrades(stuck []offer.Change, architecture string
 		hasOwnSlot := slices.ContainsFunc(x.plan.Offers, func(other offer.Change) bool {
 			return other.Package == c.Package && other.Architecture == architecture
 		})
+		// A change for AnyArchitecture applies too, unless the package has a separate slot for
+		// this architecture.
 		applies := c.Architecture == architecture || c.Architecture == x.format.AnyArchitecture && !hasOwnSlot
 		if applies && c.After != nil {
 			versions = appendNew(versions, words.Plain(c.Package+"="+c.After.Version))

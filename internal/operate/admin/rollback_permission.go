@@ -11,19 +11,20 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
+// The signer lets an index go back to a lower version only if the admins have signed a
+// permission or an exemption. A permission ([attest.Rollback]) is for one index and for
+// specific versions. An exemption lets any index list a file, even without a rebuild.
+
 const (
 	// publishingTime is how long a permission or an exemption must remain valid for a
 	// rollback to rely on it.
-	//
-	// The signer lets an index go back to a lower version only if the admins have signed
-	// one of the two. A permission ([attest.Rollback]) is for one index and for specific
-	// versions. An exemption lets any index list a file, even without a rebuild.
 	publishingTime = time.Hour
 	// renewalTime replaces publishingTime for an exemption if the index lacks the setting
 	// keep_exempted, and so cannot keep the files after the exemption ends.
 	renewalTime = 14 * 24 * time.Hour
 )
 
+// lastsFor reports whether until is more than d in the future.
 func lastsFor(until attest.Time, d time.Duration) bool { return until > attest.At(time.Now().Add(d)) }
 
 // findUnpermitted returns the files for which the admins must sign a rollback permission,
@@ -78,6 +79,8 @@ func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error
 		if err != nil {
 			return nil, err
 		}
+		// A file without an exemption needs a permission only if the plan says so. A file
+		// whose exemption has ended or ends too soon always needs one.
 		isMissing := exemption == nil && slices.Contains(x.plan.Permitted, f)
 		isEnding := exemption != nil && !lastsFor(exemption.Until, needed)
 		if isMissing || isEnding {
@@ -144,17 +147,21 @@ func (x *indexRollback) exemptionTime() time.Duration {
 }
 
 // canStandInFor reports whether a, an approval from an earlier run, can be used instead of
-// next. The user has seen only next, so a must name the same files, and must not end later.
+// next. The user has seen only next, so a must name the same files, and must not end
+// later. It must also remain valid for publishingTime.
 func (a *Approval) canStandInFor(next *Approval) bool {
 	if a.Kind != next.Kind || a.Until > next.Until {
 		return false
 	}
 	if next.Rollback == nil {
-		isRecent := a.At.Add(attest.MaxRollback) > next.At // An older exemption is the one that is being renewed.
+		// Both are exemptions. If a is more than MaxRollback older than next, it is the
+		// exemption that next is meant to renew, and so cannot replace next.
+		isRecent := a.At.Add(attest.MaxRollback) > next.At
 		return isRecent && slices.Equal(a.Digests, next.Digests) && lastsFor(a.Until, publishingTime)
 	}
 	earlier, wanted := *a.Rollback, *next.Rollback
 	isSameIndex := earlier.Log == wanted.Log && earlier.Suite == wanted.Suite && earlier.Index == wanted.Index
+	// permitsAll in both directions means that both permissions name the same files.
 	return isSameIndex && earlier.At <= wanted.At && permitsAll(earlier, wanted) && permitsAll(wanted, earlier)
 }
 

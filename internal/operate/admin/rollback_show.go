@@ -128,13 +128,16 @@ func (x *indexRollback) showOffers() {
 	}
 	for _, c := range x.plan.Offers {
 		if c.After == nil && slices.Contains(x.plan.Unrecorded, c.Slot) {
+			// The record is the server's history of the index.
 			x.Warn("the server's record begins too late for %s, and no older file of it was found; if there was an earlier version, add its file to the command",
 				x.describeSlots(c.Slot))
 		}
 	}
 }
 
-// sortedOffers returns the offers of the plan, with the "other architectures" of each package after the named ones.
+// sortedOffers returns the offers of the plan, sorted by package and component. Within
+// each, the offer for AnyArchitecture comes last, because it is shown as "other
+// architectures".
 func (x *indexRollback) sortedOffers() []offer.Change {
 	rank := func(c offer.Change) int {
 		if c.Architecture == x.format.AnyArchitecture {

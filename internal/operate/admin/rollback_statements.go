@@ -49,6 +49,8 @@ func (s *rollbackStatements) includes(other *rollbackStatements) bool {
 	return containsAll(slices.Collect(maps.Keys(s.toWithdraw)), slices.Collect(maps.Keys(other.toWithdraw)))
 }
 
+// findMissingStatements returns the statements that the plans of all indexes require,
+// without those that are in force already.
 func (r *rollback) findMissingStatements(ctx context.Context) (*rollbackStatements, error) {
 	s := &rollbackStatements{toWithdraw: map[attest.Digest]string{}, toPermit: map[publisher.IndexName][]offer.File{}}
 	for _, x := range r.indexes {
@@ -59,6 +61,8 @@ func (r *rollback) findMissingStatements(ctx context.Context) (*rollbackStatemen
 	return s, nil
 }
 
+// addMissingStatements adds to s what this index requires: the withdrawals of the bad
+// releases, the withdrawals of their packages, and the permissions for the older files.
 func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackStatements) error {
 	for _, release := range x.facts.attemptsAt(x.badReleases()...) {
 		if release.State != "withdrawn" && !s.hasRelease(release.Release) {

@@ -67,6 +67,8 @@ func (x *indexRollback) findReleasesOfListedPackages(q offer.Request) []offer.Re
 	for _, release := range x.facts.releases[q.Name] {
 		for _, a := range x.facts.packagesOf(release) {
 			p := x.readFileName(outputname.Short(a.Name), release.Version)
+			// q may have the release's version, with or without the "v" of a tag, or the
+			// package's version.
 			isNamed := slices.Contains([]string{release.Version, "v" + release.Version, p.Version}, q.Version)
 			isListed := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.IsListed() && s.Name == p.Name })
 			if isNamed && isListed {
@@ -97,8 +99,8 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 		if err != nil || at == notFound {
 			return err
 		}
-		// Add every file that left in this decision, even from another slot, because the
-		// next release may have renamed a package.
+		// Add every file that left in this decision, even from another slot, because the next
+		// release may have renamed a package. The other files remain for the next round.
 		var others []olderFile
 		for _, f := range files {
 			if !f.leavesIn(history.decisions[at]) {
@@ -125,7 +127,8 @@ func (x *indexRollback) findUnresolvedSlots() []offer.Slot {
 	})
 }
 
-// findOlderFiles returns the files of the releases and of the repository that are neither recorded nor withdrawn.
+// findOlderFiles returns the package files that are neither in the record nor withdrawn.
+// It takes them from the known releases, the repository, and the user's arguments.
 func (x *indexRollback) findOlderFiles(ctx context.Context) ([]olderFile, error) {
 	var packages []string
 	for _, s := range x.facts.Spans {
@@ -140,6 +143,7 @@ func (x *indexRollback) findOlderFiles(ctx context.Context) ([]olderFile, error)
 	}
 	for _, release := range x.facts.allReleases() {
 		for _, a := range x.facts.packagesOf(release) {
+			// Keep the entry of a local copy, whose since is zero, or of an earlier release.
 			if known, isKnown := byDigest[a.SHA256]; isKnown && known.since < release.Opened {
 				continue
 			}
@@ -177,6 +181,8 @@ func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHis
 		fits := func(slot offer.Slot) bool {
 			return f.name == slot.Package && x.format.ServesAllOf(f.architecture, slot.Architecture)
 		}
+		// Drop the files that are known to be for other slots. A file whose package name is
+		// unknown may fit any slot.
 		return f.name != "" && !slices.ContainsFunc(slots, fits)
 	})
 	if len(fitting) == 0 {

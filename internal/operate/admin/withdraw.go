@@ -76,11 +76,13 @@ func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, note func(str
 	switch t := q.Target; {
 	case t.IsRelease() && q.OnlyFile:
 		return failure.Usagef("%s names a release; --only-file requires a file or its SHA-256", t.Given)
+	// A release, or a file or digest that the coordinator has not identified as an item.
 	case t.IsRelease(), t.Item == nil:
 		return nil
 	case t.Item.Kind == bus.ItemIndex:
 		return errIndex(t, *t.Item)
 	}
+	// Any other item, such as an approval, is withdrawn like a file.
 	q.OnlyFile = true
 	return q.checkFile("names the " + query.Title(*q.Target.Item))
 }
@@ -154,12 +156,11 @@ type withdrawalDraft struct {
 	target    query.Target
 	statement attest.Withdrawal
 
-	// These fields describe the target as it was before the withdrawal: the coordinator's
-	// items with its digest, the releases that contain it as a file (its holders), and
-	// whether it has ever had an exemption from rebuilds.
-	items    []bus.Item
-	holders  []bus.Holder
-	exempt   bool
+	// items, holders and exempt describe the target as it was before the withdrawal.
+	items   []bus.Item   // the coordinator's items with its digest, or with the chosen release's ID
+	holders []bus.Holder // the decided releases that contain it as a file, oldest first
+	exempt  bool         // it has ever had an exemption, which lets indexes list it without a rebuild
+
 	others   []sharer // the other releases that the withdrawal of a release stops
 	unopened bool     // the request was still queued
 }
@@ -179,6 +180,9 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	if slices.ContainsFunc(d.items, isRollbackItem) {
 		return failure.Usagef("%s names a rollback, which cannot be withdrawn; name the file that must not return", t.Given)
 	}
+
+	// Try the target as a release. Success and all errors end the call, except for "not
+	// found", which means that the digest is not a release.
 	if t.MayBeRelease() && !onlyFile {
 		if err := d.withdrawRelease(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
 			return err
@@ -188,6 +192,8 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 		return failure.Advise(fmt.Errorf("%s: the coordinator has no release %v", t.Given, t.Digest),
 			"nothing was withdrawn; if it belongs to another installation, or was lost in a restore, name each of its files")
 	}
+
+	// Try it as a file of a release.
 	found, err := fetchWithdrawable(ctx, d.conn, t)
 	if err != nil {
 		return err
@@ -196,6 +202,8 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	if len(d.holders) > 0 && !onlyFile {
 		return d.withdrawHolder(ctx)
 	}
+
+	// Withdraw the file by itself.
 	exemption, err := fetchExemption(ctx, d.conn, t.Digest)
 	if err != nil {
 		return err
@@ -281,6 +289,8 @@ func titleOf(h bus.Holder) string {
 func (d *withdrawalDraft) result() *Withdrawn {
 	r := &Withdrawn{Withdrawal: d.statement, Unopened: d.unopened}
 	items := d.items
+	// If the target's digest has no items, use the item that identify has found, such as an
+	// approval.
 	if len(items) == 0 && d.target.Item != nil && !d.target.IsRelease() {
 		items = []bus.Item{*d.target.Item}
 	}
@@ -292,6 +302,7 @@ func (d *withdrawalDraft) result() *Withdrawn {
 			r.Stopped = append(r.Stopped, fmt.Sprintf("%s, which %s", query.Title(item), describeFormerState(item.State)))
 		}
 	}
+	// A release was withdrawn.
 	if r.File.IsZero() {
 		if r.Stopped == nil { // an older coordinator lists no items
 			r.Stopped = []string{"release " + r.Release.Short()}
@@ -301,6 +312,7 @@ func (d *withdrawalDraft) result() *Withdrawn {
 		}
 		return r
 	}
+	// Only a file was withdrawn.
 	for _, h := range d.holders {
 		r.Stopped = append(r.Stopped, "a file of "+titleOf(h))
 	}
@@ -326,8 +338,11 @@ func describeFormerState(state string) string {
 	}
 }
 
+// withdrawRelease shows what the withdrawal of the release id stops, and submits it. If
+// the coordinator does not know id, the error has the kind [bus.KindNotFound].
 func (d *withdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest) error {
-	// id may be the digest of a request instead of a release.
+	// id may be the digest of a request instead of a release. If the query fails, id is
+	// treated as a release.
 	if s, err := statusOf(ctx, d.conn, id); err == nil && s.Request == id {
 		return d.withdrawRequest(ctx, s)
 	}
@@ -360,6 +375,7 @@ func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseSta
 	if err != nil {
 		return failure.Advise(err, "the withdrawal is not in the log; run the command again")
 	}
+	// The coordinator has not opened a release for the request.
 	if current.Release == current.Request {
 		d.Warn("the request is stopped, but the log does not show that, because the policy does not allow opening it")
 		return nil
@@ -417,6 +433,8 @@ func (d *withdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) e
 		return failure.Advise(unknown, byID)
 	case d.statement.Role != attest.RoleAdmin:
 		return failure.Advise(unknown, byID+"; an admin can withdraw any file")
+	// The digest may be a release ID, and nothing shows that it is a file: it has no
+	// exemption, no item, and no earlier withdrawal as a file.
 	case t.MayBeRelease() && !d.exempt && len(d.items) == 0 && !slices.ContainsFunc(withdrawals, namesFile):
 		return failure.Advise(unknown, "nothing was withdrawn; check the release id, or add --only-file if this is the SHA-256 of a file")
 	}

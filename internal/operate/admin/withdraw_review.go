@@ -34,6 +34,8 @@ func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Dige
 	if err != nil {
 		d.Warn("this may stop more files and releases than are listed: %v", err)
 	}
+	// Record the other releases that are stopped too, for the result. Leave out the attempts
+	// at this release's own request, and the releases that a publisher cannot stop.
 	d.others = slices.DeleteFunc(files.sharers(), func(s sharer) bool {
 		isSpared := d.statement.Role == attest.RolePublisher && s.Publisher != d.statement.By
 		return isSpared || slices.Contains(attempts, s.Release)

@@ -189,13 +189,17 @@ func (a *Approval) reviewTag(ctx context.Context, repository *gitsource.Local, r
 	return a.describeTag(commit, subject), nil
 }
 
-// approve checks a, gets the user's confirmation, and signs and writes a. originalPath is the file
-// that a was read from, or empty. review examines the user's copy and returns its
-// description. It may be slow, so it runs after the quick checks.
+// approve checks a, gets the user's confirmation, and signs and writes a. originalPath is
+// the file that a was read from. It is empty for a new approval.
+//
+// review examines the user's file or tag, and returns the lines that describe it to the
+// user. It may be slow, so it runs after the quick checks. For a new approval of a file,
+// it also fills in the size and the digests of a.
 func (p Approver) approve(ctx context.Context, a *Approval, originalPath string, review func() ([]string, error)) (*Result, error) {
 	if err := a.Check(); err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
+	// team is the group of people who may approve. It is nil if that is unknown.
 	team, err := p.team(a)
 	if err != nil {
 		return nil, err

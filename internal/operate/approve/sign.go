@@ -66,7 +66,7 @@ type request struct {
 	Signing
 
 	approval *Approval
-	id       attest.Digest
+	id       attest.Digest // the approval's digest, by which the coordinator knows it
 }
 
 // precheck checks a new approval against the policy, so that a refusal comes before a large
@@ -104,7 +104,8 @@ func (q *request) signFile(ctx context.Context) (*Signed, error) {
 	if err := out.check(); err != nil {
 		return nil, err
 	}
-	// Hash the file, and compare its size and digests with the approval.
+	// Hash the file, and compare its size and digests with the approval. The nil skips the
+	// inspection of the content, which the approvers' commands have made.
 	state, err := f.compare(ctx, q.approval, nil, q.Progress)
 	if err != nil {
 		return nil, err
@@ -113,6 +114,8 @@ func (q *request) signFile(ctx context.Context) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Before anything is written, check that the evidence fits the file's content and name,
+	// and that the file has not changed during the wait.
 	if _, err := e.report.CheckState(state); err != nil {
 		return nil, err
 	}
@@ -180,7 +183,7 @@ type verifiedEvidence struct {
 // is the file's unfinished SHA-512 hash, from which the signer computes the signature
 // without having the file. It is nil for a tag.
 func (q *request) obtain(ctx context.Context, state attest.State) (e verifiedEvidence, err error) {
-	q.SetTimeout(q.Timeout)
+	q.SetTimeout(q.Timeout) // This sets q.Deadline.
 	err = q.Conn.SubmitApproved(ctx, bus.ApprovedSubmission{Approval: q.approval.Envelope, State: state})
 	if publisher.IsRefusal(err) {
 		return e, q.refused(err)

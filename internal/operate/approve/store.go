@@ -28,6 +28,7 @@ func (p Approver) checkOut(approvedPath string) error {
 	if err != nil {
 		return failure.New(failure.Usage, err)
 	}
+	// If approvedPath is empty or cannot be read, approvedInfo is nil and matches no file.
 	switch approvedInfo, _ := os.Stat(approvedPath); {
 	case os.SameFile(existing, approvedInfo):
 		return failure.Usagef("--out names %s, the file that is approved", approvedPath)
@@ -54,8 +55,11 @@ func (p Approver) checkReplaced(path, approvedPath string) error {
 	return nil
 }
 
-// store signs a with keys, and writes it atomically under a file lock. originalPath is the file
-// that a was read from, or empty.
+// store signs a with keys, and writes it atomically under a file lock. originalPath is the
+// file that a was read from. It is empty for a new approval.
+//
+// If p.Out is empty or equal to originalPath, store replaces that file, and keeps the
+// signatures that others have added to it meanwhile. Otherwise it writes to p.Out.
 func (p Approver) store(ctx context.Context, a *Approval, originalPath string, keys []attest.SigningKey) error {
 	path := p.Out
 	inPlace := p.Out == "" || p.Out == originalPath
@@ -76,7 +80,7 @@ func (p Approver) store(ctx context.Context, a *Approval, originalPath string, k
 		default:
 			a.Envelope = current.Envelope
 		}
-	} else if err := p.checkOut(""); err != nil {
+	} else if err := p.checkOut(""); err != nil { // check again, now under the lock
 		return err
 	}
 	if err := a.sign(keys); err != nil {

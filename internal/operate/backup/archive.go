@@ -146,6 +146,8 @@ func splitName(name string) (area, path string, err error) {
 		return "", name, nil
 	}
 	area, path, _ = strings.Cut(name, "/")
+	// Reject a malformed path, an unknown area, a systemd file that is not reprosign's, and
+	// a file in the settings directory that backups leave out.
 	if len(name) > maxName || !fs.ValidPath(path) || path == "." || strings.ContainsRune(path, 0) ||
 		!slices.Contains([]string{databaseArea, settingsArea, hsmArea, deviceArea, signerArea, spoolArea, witnessArea, monitorArea, unitsArea}, area) ||
 		area == unitsArea && !setup.IsUnitFile(path) ||
@@ -161,7 +163,7 @@ type archiveReader struct {
 	source io.Reader
 	hash   hash.Hash // hashes the bytes that tar has read; tar never reads ahead
 	tar    *tar.Reader
-	header *tar.Header // of the current file
+	header *tar.Header // of the current file; nil if Read could not advance to the next file
 	// pieces counts the pieces of the dump that have been read completely.
 	pieces int
 }
@@ -179,6 +181,7 @@ func readArchive(source io.Reader, onDump func(dump io.Reader) error, onFile fun
 		if err := onDump(r); err != nil {
 			return manifest{}, err
 		}
+		// Skip what onDump has not read. That leaves r at the first file after the dump.
 		if _, err := io.Copy(io.Discard, r); err != nil {
 			return manifest{}, err
 		}
@@ -225,6 +228,7 @@ func (r *archiveReader) Read(data []byte) (int, error) {
 		case !errors.Is(err, io.EOF):
 			return 0, fmt.Errorf("%w: %w", errDamaged, err)
 		}
+		// This piece has ended, so go on to the next file.
 		r.pieces++
 		if err := r.next(); err != nil {
 			r.header = nil
@@ -247,7 +251,8 @@ func (r *archiveReader) manifest() (m manifest, err error) {
 		return m, fmt.Errorf("the backup has format %.50q, expected %s; install the version of reprosign that wrote it, or a newer one", m.Schema, schema)
 	}
 	hasForeignUnit := slices.ContainsFunc(m.Units, func(unit string) bool { return !setup.IsUnit(unit) })
-	// A PostgreSQL version must be recorded exactly if the archive has a dump.
+	// The manifest must name only reprosign's units, have a PostgreSQL version exactly if
+	// the archive has a dump, and have an empty or absolute Dir.
 	if hasForeignUnit || (m.Postgres > 0) != (r.pieces > 0) || m.Dir != "" && !filepath.IsAbs(m.Dir) {
 		return m, fmt.Errorf("%w: %s does not match its content", errDamaged, manifestName)
 	}

@@ -223,6 +223,7 @@ func (b *writer) addDatabase(ctx context.Context, archive archiveWriter) (err er
 	if b.manifest.Postgres, err = b.database.major(ctx); err != nil {
 		return err
 	}
+	// The version is zero if a private database was never created.
 	if b.manifest.Postgres > 0 {
 		dump := &pieceWriter{archiveWriter: archive}
 		// If the disk is full, pg_dump only sees a closed pipe. The flush then has the cause.
@@ -255,19 +256,22 @@ func (b *writer) areas() []area {
 	list := []area{
 		{settingsArea, b.in.Public(""), isOmittedSetting},
 		{hsmArea, b.in.Data.HSM, func(string) bool { return false }},
-		// Leave out the signer's files about ended logs, which a later log has replaced.
-		// With a private database, the dump has the current log, so the signer's copy of
-		// that is needed only for a move.
+		// Leave out the signer's files about ended logs, which a later log has replaced. With
+		// a private database, also leave out the signer's copy of the current log
+		// (ledgerFiles), because the dump has that log. A move keeps the copy.
 		{signerArea, b.in.Data.Signer, func(name string) bool {
 			return strings.HasSuffix(name, endedSuffix) || hasPrivateDatabase && !isMove && slices.Contains(ledgerFiles, name)
 		}},
-		// The rebuilder's tasks are safe to restore only with a private database, or in a
-		// move. Its outputs, logs and other working files are not needed.
+		// Leave out the whole spool unless the database is private or this is a move, because
+		// only then are the rebuilder's tasks safe to restore. Always leave out its outputs,
+		// logs and other working files.
 		{spoolArea, b.in.Data.Spool, func(name string) bool {
 			return !hasPrivateDatabase && !isMove || slices.Contains([]string{"lock", "spare", "out", "evidence", "log"}, path.Base(name))
 		}},
+		// Leave out the state of the witness and the monitor, except in a move.
 		{witnessArea, b.in.Data.Witness, func(string) bool { return !isMove }},
 		{monitorArea, b.in.Data.Monitor, func(string) bool { return !isMove }},
+		// Of the HSM's own backups, leave out all but the newest intact one, b.device.
 		{deviceArea, string(b.in.Data.HSMBackups), func(name string) bool {
 			return name != "." && !slices.Contains(b.device.Files(), filepath.Join(string(b.in.Data.HSMBackups), name))
 		}},
@@ -302,7 +306,7 @@ func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) err
 		case e.IsDir() && a.omit(name):
 			return fs.SkipDir
 		case e.IsDir(), a.omit(name), durable.IsPartial(e.Name()):
-			return ctx.Err()
+			return ctx.Err() // Nothing to copy; go on unless ctx has ended.
 		case !e.Type().IsRegular():
 			b.Warn("%s is not in the backup, because it is not a regular file", filepath.Join(a.dir, name))
 			return nil

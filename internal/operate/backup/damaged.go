@@ -21,7 +21,8 @@ const damagedSuffix = ".damaged"
 
 // findDamaged sets r.replacesDatabase if the restore should replace only the private
 // database of the installation at place. That requires a database that does not start,
-// because a working database may be newer than the backup.
+// because a working database may be newer than the backup. In that case it also adds the
+// machine's own policy files to r.Trust.
 func (r *restore) findDamaged(ctx context.Context, place setup.Place) error {
 	// r.Database names a separate database server to restore to.
 	if r.DryRun || r.Database != "" {
@@ -31,7 +32,7 @@ func (r *restore) findDamaged(ctx context.Context, place setup.Place) error {
 	if err != nil || !here.PrivateDatabase() {
 		return nil //nolint:nilerr // The place has no such installation, and checkEmpty judges it.
 	}
-	if r.progress.Backup.IsZero() {
+	if r.progress.Backup.IsZero() { // No restore has begun here.
 		r.replacesDatabase, err = failsToStart(ctx, here)
 	} else {
 		// An interrupted restore continues. It was replacing the private database if it

@@ -96,6 +96,7 @@ func checkExist(paths []string) error {
 // can span several logs, for example if the same backup was restored before.
 func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db database, policies []*policy.Version) (lost Lost, err error) {
 	newest := policies[len(policies)-1]
+	// Ask the witnesses how large the log was.
 	for _, w := range newest.Witnesses.Keys {
 		name := w.Key.Name()
 		if c, err := fetchWitnessCheckpoint(ctx, newest, cmp.Or(in.Witnesses[name], w.URL)); err != nil {
@@ -105,6 +106,8 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 		}
 	}
 	o.warnOfNewerPolicy(newest)
+
+	// Read the evidence files. decisions[i] is the digest of the decision in files[i].
 	lost.Titles = map[string]string{}
 	var files []string
 	var decisions []attest.Digest
@@ -123,6 +126,8 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			indexes[file] = index
 		}
 	}
+
+	// A decision is lost if the restored log lacks it.
 	logged, err := db.loggedBodies(ctx, decisions)
 	if err != nil {
 		return lost, err
@@ -136,6 +141,8 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			lost.Evidence = append(lost.Evidence, file)
 		}
 	}
+
+	// The releases that were decided but not yet signed are lost too.
 	unsigned, err := db.unsignedReleases(ctx)
 	for _, row := range unsigned {
 		id, title, _ := strings.Cut(row, " ")
@@ -160,7 +167,9 @@ func isReplacedIndex(file string, indexes map[string]attest.IndexDecision) bool 
 }
 
 // carryOver stores the lost names, withdrawals and revocations that this machine can find,
-// so that the coordinator begins the next log with them.
+// so that the coordinator begins the next log with them. r.Lost must have the result of
+// findLost. carryOver sets r.Revocations, and Withdrawn, Withdrawals and CarriedOver in
+// r.Lost.
 func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database, chain *policy.Chain) (err error) {
 	if r.Revocations, err = o.carryRevocations(r.Existing, fingerprintsIn(chain)); err != nil {
 		return err

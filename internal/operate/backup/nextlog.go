@@ -49,9 +49,9 @@ type NextLog struct {
 	Previous, Signed string
 }
 
-// addTrustAndCheckOptions adds the policies in o.Trust to chain. It checks that the newest policy
-// is not issued in the future, that o.Keys belong to its admins, and that the paths in
-// o.Evidence exist.
+// addTrustAndCheckOptions adds the policies in o.Trust to chain. It then checks that the
+// newest policy is not issued in the future, that o.Keys belong to its admins, and that
+// the paths in o.Evidence exist.
 func (o RestoreOptions) addTrustAndCheckOptions(chain *policy.Chain) error {
 	if err := addTrust(chain, o.Trust); err != nil {
 		return err
@@ -72,14 +72,14 @@ func (o RestoreOptions) addTrustAndCheckOptions(chain *policy.Chain) error {
 	return checkExist(o.Evidence)
 }
 
-// beginNextLog ends the log on a coordinator's machine, prepares the next log, and fills in
-// r. It determines what was lost, stores the lost names of signed files, withdrawals and
-// revocations for the next log, and signs the next policy. If signatures are missing, the
-// installation stays blocked from starting. A dry run only checks the database and the
-// options.
+// beginNextLog ends the log on a coordinator's machine, prepares the next log, and fills
+// in r. It determines what was lost, stores the lost names of signed files, withdrawals
+// and revocations for the next log, and signs the next policy. If signatures are missing,
+// the installation stays blocked from starting, and a later call finishes the work. A dry
+// run only checks the database and the options.
 //
-// adminDSNFile is usually empty. If the database runs on a separate server and was recovered on
-// another one, adminDSNFile is a file with the admin's connection string for the new server.
+// adminDSNFile is usually empty. It is set if a separate database was recovered on another
+// server, and has the admin's connection string for that server.
 func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNFile string) (err error) {
 	in := r.Existing
 	db, switchToDB, err := openRecovered(ctx, in, adminDSNFile)
@@ -87,6 +87,8 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 		return err
 	}
 	defer func() { err = errors.Join(err, db.close()) }()
+	// Nothing may continue the old log: neither a process of this machine, nor another
+	// coordinator that is connected to the database.
 	if err := checkStopped(ctx, in, db); err != nil {
 		return err
 	}
@@ -96,6 +98,8 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 	if db.isMissing() { // The pinned policy may be much older than the lost database's newest policy.
 		o.Trust = append(policyFiles(in), o.Trust...)
 	}
+
+	// Find out what is lost, including what an earlier call has found.
 	lossOfEarlierCall, err := readKnownLoss(in.Place)
 	if err != nil {
 		return err
@@ -107,9 +111,13 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 	}
 	lossOfEarlierCall.addTo(&r.Lost)
 	if o.DryRun {
+		// Check that the admin keys can be loaded, and report their owners.
 		_, err = o.loadKeys(in.Place, policyedit.Draft{Policy: r.Before.Policy})
 		return err
 	}
+
+	// The changes begin here. An unfinished move becomes an ordinary restore, and so can no
+	// longer continue the old log.
 	if err := errors.Join(giveUpMove(in.Place), makeWorkDir(in.Place)); err != nil {
 		return err
 	}
@@ -126,6 +134,7 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 			return err
 		}
 	}
+	// signNextPolicy unblocks the installation if the policy gets enough signatures.
 	if err := in.Block("this installation waits for the policy of its next log; run " + inPlaceCommand(in.Place)); err != nil {
 		return err
 	}
@@ -138,8 +147,9 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 	return err
 }
 
-// examine fills in r's policies, log size and, except in a dry run, known losses from db.
-// It returns the chain of known policies.
+// examine sets r.Before and r.Entries from db, and r.OwnPolicy if that is still zero.
+// Except in a dry run, it also sets r.Lost. It returns the chain of known policies,
+// including those in o.Trust.
 func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (*policy.Chain, error) {
 	chain, dbPolicySerial, err := knownPolicies(ctx, r.Existing, db)
 	if err != nil {
@@ -164,8 +174,12 @@ func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (
 	return chain, err
 }
 
-// signNextPolicy signs the next policy with the available admin keys, and brings it into
-// force if it has enough signatures.
+// signNextPolicy signs the next policy with the available admin keys.
+//
+// If the policy then has enough signatures, signNextPolicy adds it to chain, and brings it
+// into force with [commitNextLog]. Otherwise it sets next.Missing, and leaves the draft
+// and the previous policy in files for the other admins. Missing signatures are not an
+// error.
 func (o RestoreOptions) signNextPolicy(ctx context.Context, in setup.Existing, chain *policy.Chain) (next NextLog, err error) {
 	before := policyedit.Draft{Policy: chain.Newest().Policy, Envelope: chain.Newest().Envelope}
 	draft, err := nextDraft(ctx, in.Place, chain.Newest())
@@ -176,6 +190,7 @@ func (o RestoreOptions) signNextPolicy(ctx context.Context, in setup.Existing, c
 	if err != nil {
 		return next, err
 	}
+	// The empty callback ignores a key that has signed the draft already.
 	if err := draft.Sign(keys, func(string) {}); err != nil {
 		return next, err
 	}
@@ -236,6 +251,8 @@ func nextDraft(ctx context.Context, p setup.Place, before *policy.Version) (poli
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return d, err
 			}
+			// A draft is usable if it follows the newest policy, names the stored key for the
+			// next log, and has not expired.
 			if err == nil && d.Previous == before.Digest && d.Log.Key.Fingerprint() == key.Fingerprint() && attest.At(time.Now()) < d.Expires {
 				return d, nil
 			}
@@ -249,6 +266,8 @@ func nextDraft(ctx context.Context, p setup.Place, before *policy.Version) (poli
 	if err := errors.Join(removeDrafts(p), osfile.IgnoreMissing(os.Remove(file)), config.WriteKey(file, key)); err != nil {
 		return policyedit.Draft{}, err
 	}
+	// The proposal has no keys, so Edit writes the policy unsigned, to the file
+	// unsignedDraft.
 	proposal := policyedit.Proposal{Current: before, Out: p.Public(signedDraft), Review: func(_, _ policy.Policy) {}}
 	result, err := proposal.Edit(ctx, func(next *policy.Policy) error { return beginLog(next, key.Public()) })
 	return result.Draft, err

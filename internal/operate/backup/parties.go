@@ -67,9 +67,10 @@ func (o RestoreOptions) checkWithoutCoordinator(existing setup.Existing) error {
 	return checkExist(o.Evidence)
 }
 
-// restorePartyInPlace is [RestoreInPlace] on a machine without a coordinator. If a policy in
-// o.Trust begins a next log, it permits the signer to follow that log. It also unblocks a
-// machine that a failed move or an unfinished restore has blocked from starting.
+// restorePartyInPlace is [RestoreInPlace] on a machine without a coordinator. If a policy
+// in o.Trust begins a next log, it permits the signer to follow that log. It also unblocks
+// a machine that a failed move or an unfinished restore has blocked from starting. It
+// fails if there is neither a next log nor a block.
 func (o RestoreOptions) restorePartyInPlace(ctx context.Context, r *Restored) error {
 	existing := r.Existing
 	if err := o.checkWithoutCoordinator(existing); err != nil {
@@ -104,9 +105,12 @@ func (o RestoreOptions) restorePartyInPlace(ctx context.Context, r *Restored) er
 }
 
 // updateSigner stores, for this machine's signer, the revocations that it finds, and the
-// withdrawals and signed file names in o.Evidence. If the trust files begin a next log, it
-// permits the signer to follow that log. It keeps the signer's copy of the log, so that a
-// second call does not let a coordinator hide entries.
+// withdrawals and signed file names in o.Evidence. It reports the revocations in
+// r.Revocations. If the trust files begin a next log, it sets r.Follows, and permits the
+// signer to follow that log. A dry run only sets r.Follows.
+//
+// It keeps the signer's copy of the log, so that a second call does not let a coordinator
+// hide entries.
 func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	existing := r.Existing
 	if !existing.RunsSigner() {
@@ -142,9 +146,11 @@ func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	if err := keepForSigner(existing, o.collectFromEvidence(o.evidenceFiles(), chain)); err != nil {
 		return err
 	}
+	// There is no next log, or an earlier call has permitted it already.
 	if r.Follows == "" || r.Follows == existing.ConfirmedLog() {
 		return nil
 	}
+	// Rename the record of a fork, because the signer stays halted while that file exists.
 	if err := renameSignerFile(existing, forkedName, forkedName+endedSuffix); err != nil {
 		return err
 	}

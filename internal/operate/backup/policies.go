@@ -52,7 +52,7 @@ func withPinned(in setup.Existing, stored []*attest.Envelope) (*policy.Chain, er
 	}
 	own := pinned.Newest()
 	isOwn := func(e *attest.Envelope) bool { return e.Digest() == own.Digest }
-	// An external database belongs to another installation if its policies span the serial
+	// A separate database belongs to another installation if its policies span the serial
 	// of the pinned policy, but do not include that policy.
 	if !in.PrivateDatabase() && own.Serial >= chain.Oldest().Serial && own.Serial <= chain.Newest().Serial && !slices.ContainsFunc(stored, isOwn) {
 		return nil, failure.Usagef("the database belongs to another installation: its log %s does not have the policy in %s", chain.Newest().Log.Origin, in.Pinned)

@@ -129,6 +129,7 @@ func Prepare(ctx context.Context, o RestoreOptions) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// The place must be empty, unless a coordinator's own database moves to o.Database.
 	if in, err := setup.ReadExisting(place); err != nil || o.Database == "" || !in.PrivateDatabase() {
 		if err := checkEmpty(place); err != nil {
 			return "", err
@@ -137,7 +138,7 @@ func Prepare(ctx context.Context, o RestoreOptions) (string, error) {
 	if o.Database != "" {
 		admin, err := pgserver.ReadAdmin(o.Database)
 		if err == nil {
-			err = checkVacant(ctx, admin, 0)
+			err = checkVacant(ctx, admin, 0) // The version of the dump is not known yet.
 		}
 		if err != nil {
 			return "", err
@@ -183,6 +184,7 @@ func checkEmpty(p setup.Place, settings ...string) error {
 		if errors.Is(err, fs.ErrPermission) {
 			return err
 		}
+		// path is a directory with content, or a file, for which ReadDir has failed.
 		return failure.Advise(failure.Usagef("%s belongs to an existing installation, and a restore never replaces one", path),
 			"choose a new directory with --dir, or stop that installation and move its files away; nothing was changed")
 	}

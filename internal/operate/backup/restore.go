@@ -63,8 +63,8 @@ type Restored struct {
 	Entries   int64           // size of the restored log
 	OwnPolicy uint64          // serial of the newest policy in the backup or the database; Before may be newer
 	// Moved is true after a planned move to another machine (see [Prepare]), in which the
-	// log continues and nothing is lost. The fields below are then empty. After a dry run,
-	// only Follows can be set.
+	// log continues and nothing is lost. The fields below are then empty. A dry run sets at
+	// most Follows, and the checkpoint in Lost that an earlier call has found.
 	Moved bool
 
 	Next NextLog // the policy that begins a new log; zero if the log continues
@@ -113,7 +113,20 @@ func Restore(ctx context.Context, file string, o RestoreOptions) (Restored, erro
 	return r.result, failure.Advise(err, "run the same command again, and it continues")
 }
 
-// restore holds the state of one call of [Restore].
+// restore holds the state of one call of [Restore]. The call runs check, which fills in
+// the fields, and then lock, unpack and finish. It handles one of these scenarios:
+//
+//   - The whole machine is restored into an empty place. If Database is set, the dump is
+//     loaded into that server. Otherwise a private database is restored with the files,
+//     and a separate database is expected to have survived.
+//   - The machine has survived, and the dump is loaded into the server that Database
+//     names. keepsFiles is true.
+//   - The machine has survived, and the dump replaces its damaged private database.
+//     keepsFiles and replacesDatabase are true.
+//
+// The first two can be a planned move (result.Moved). In each scenario, an earlier call
+// may have been interrupted. progress then describes that call, and progress.Backup is not
+// zero.
 type restore struct {
 	RestoreOptions
 
@@ -123,7 +136,7 @@ type restore struct {
 	manifest   manifest
 	// kept holds the backup's settings, systemd drop-ins and executables, for checking.
 	kept     keptFiles
-	policies *policy.Chain
+	policies *policy.Chain      // of the backup and of Trust; nil without a coordinator
 	logKey   attest.VerifierKey // the log's key when the backup was made
 	progress progress
 	result   Restored
@@ -135,8 +148,9 @@ type restore struct {
 	replacesDatabase bool // the machine's private database is damaged, and nothing else is restored
 }
 
-// check reads the whole backup and validates it together with the options and the place, so
-// that problems surface before anything is written. It fills in the fields of r.
+// check reads the whole backup and validates it together with the options and the place,
+// so that problems surface before anything is written. Its steps also fill in the fields
+// of r, so each step depends on those before it.
 func (r *restore) check(ctx context.Context) error {
 	place, err := locate(r.Dir)
 	if err != nil {
@@ -145,6 +159,7 @@ func (r *restore) check(ctx context.Context) error {
 	if r.progress, err = readProgress(place); err != nil {
 		return err
 	}
+	// findDamaged sets r.replacesDatabase.
 	if err := r.findDamaged(ctx, place); err != nil {
 		return err
 	}
@@ -155,6 +170,8 @@ func (r *restore) check(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// Decrypt and read the whole backup. verify sets r.manifest and r.kept.
 	ticket, err := r.readIdentities(place)
 	if err != nil {
 		return err
@@ -168,6 +185,9 @@ func (r *restore) check(ctx context.Context) error {
 		return failure.Advise(failure.Usagef("%s contains an unfinished restore of the backup of %s", place.Public(""), begun.Format(time.RFC3339)),
 			"finish it with that backup, or delete its files")
 	}
+
+	// Describe the machine as it will be after the restore. The checks below may still clear
+	// Moved, and replace Existing by an installation that has survived.
 	r.result = Restored{Made: m.Time, Entries: m.Entries, Moved: r.progress.allowsMove(m, ticket)}
 	if r.result.Existing, err = setup.Restorable(place, texts); err != nil {
 		return err
@@ -190,7 +210,8 @@ func (r *restore) check(ctx context.Context) error {
 }
 
 // loadPolicies builds r.policies from the policies of a coordinator's backup and r.Trust,
-// and checks the admins' options against them.
+// and checks the admins' options against them. It also sets r.logKey, and OwnPolicy and
+// Before in r.result. It clears r.result.Moved if the log must not continue.
 func (r *restore) loadPolicies() (err error) {
 	if r.policies, err = chainOf(r.manifest.Policies); err != nil {
 		return fmt.Errorf("policies of the backup: %w", err)
@@ -202,9 +223,11 @@ func (r *restore) loadPolicies() (err error) {
 		return err
 	}
 	r.result.Before = r.policies.Newest()
-	// Treat a move as an ordinary restore in two cases. A later policy shows that the move
-	// was abandoned and the old installation continued. And if a database on a separate
-	// server is copied, nothing stops other coordinators from continuing with the original.
+	// Treat a move as an ordinary restore in two cases:
+	//   - r.Trust has a later policy than the backup. That shows that the move was abandoned,
+	//     and that the old installation has continued.
+	//   - A separate database is copied to another server. Nothing then stops other
+	//     coordinators from continuing with the original.
 	if r.result.Before != newestInBackup || r.Database != "" && !r.result.PrivateDatabase() {
 		r.result.Moved = false
 	}
@@ -212,11 +235,15 @@ func (r *restore) loadPolicies() (err error) {
 }
 
 // checkPlace returns an error if the backup would overwrite something at the place, or
-// could not run there. settings are the names of the backup's settings files.
+// could not run there. settings are the names of the backup's settings files. It also
+// decides whether only the database is restored, and sets r.keepsFiles accordingly.
 func (r *restore) checkPlace(ctx context.Context, settings []string) error {
 	in := r.result.Existing
 	begun := !r.progress.Backup.IsZero()
 	r.keepsFiles = r.progress.KeepsFiles
+	// If a coordinator is at the place, only its database is restored: in place of a damaged
+	// one, or onto the server in r.Database. The exception is a resumed restore of the whole
+	// machine, which has written the coordinator's files itself.
 	onlyDatabase := r.replacesDatabase || r.Database != "" && (!begun || r.keepsFiles)
 	if existing, err := setup.ReadExisting(in.Place); err == nil && existing.RunsCoordinator() && onlyDatabase {
 		return r.prepareSurvivor(ctx, existing)
@@ -304,7 +331,9 @@ func (r *restore) read(ctx context.Context, database func(io.Reader) error, file
 	return m, err
 }
 
-// lock reserves the place for this restore.
+// lock reserves the place for this restore, and creates its directories unless the backup
+// is unpacked already. It fails if another restore has changed the stored progress since
+// check read it.
 func (r *restore) lock() (io.Closer, error) {
 	in := r.result.Existing
 	if !r.progress.Unpacked {
@@ -326,9 +355,13 @@ func (r *restore) lock() (io.Closer, error) {
 	return lock, nil
 }
 
-// finish completes a restore after unpacking. Depending on the machine's role, it only
-// unblocks the installation so that it can start, or first begins the next log or rejoins a
-// surviving database.
+// finish completes a restore after unpacking, and unblocks the installation so that it can
+// start. Except in a move, one of these steps comes first:
+//
+//   - A machine without a coordinator updates its signer, if it has one.
+//   - A coordinator whose database comes from the backup begins the next log. It stays
+//     blocked if the new policy lacks signatures.
+//   - A coordinator whose separate database has survived rejoins that database.
 func (r *restore) finish(ctx context.Context) error {
 	in, err := setup.ReadExisting(r.result.Place)
 	if err != nil {

@@ -46,7 +46,9 @@ func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	}
 	err = checkVacant(ctx, r.admin, r.manifest.Postgres)
 	if errors.Is(err, pgserver.ErrOccupied) && r.progress.Loads {
-		// Only the server that an interrupted call has filled knows the new passwords.
+		// The server is not empty, but the interrupted call may have filled it. That call
+		// stored new passwords on this machine, and only the server that it filled accepts
+		// them.
 		passwords, readErr := r.result.DatabasePasswords()
 		r.loaded = readErr == nil && r.admin.Check(ctx, passwords) == nil
 		if r.loaded {
@@ -93,9 +95,9 @@ func checkMajor(who string, major, dumpMajor int) error {
 }
 
 // prepareSurvivor prepares r to restore only the database, for a coordinator whose machine
-// has survived with the installation here. It returns an error if here has an intact
-// private database that is not being moved, does not fit the backup, or (except in a dry
-// run) is running.
+// has survived. The argument is the installation on that machine. It is an error if that
+// installation has an intact private database that is not being moved, does not fit the
+// backup, or (except in a dry run) is running.
 //
 // It sets r.keepsFiles and r.result.Existing. It clears r.result.Moved if the backup
 // replaces a damaged database, because that is not a planned move.
@@ -169,6 +171,7 @@ func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 		return err
 	}
 	logKeyChanged := r.result.Before.Log.Key.Fingerprint() != r.logKey.Fingerprint()
+	// The log had at least as many entries as the backup, a witness or the evidence shows.
 	if known := max(r.manifest.Entries, r.result.Lost.Size); r.result.Entries < known && !logKeyChanged {
 		return failure.Advise(fmt.Errorf("the database has %d entries of the log, which had at least %d", r.result.Entries, known),
 			"put its newest copy back; if that is lost, stop all coordinators and run %s", inPlaceCommand(in.Place))
@@ -176,13 +179,14 @@ func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	if logKeyChanged {
 		r.Warn("the log's key has changed since the backup; join with a new invitation from another coordinator, or, if there is none, stop this one and run %s", inPlaceCommand(in.Place))
 	}
-	r.result.Lost = Lost{}
+	r.result.Lost = Lost{} // The log continues, so there is no loss to report.
 	return unblock(in)
 }
 
-// openRecovered opens the installation's database. If adminDSNFile is not empty, it is a file
-// with an admin's connection string, and the recovered copy on that server is opened
-// instead. Calling switchToDB then points the settings to that copy.
+// openRecovered opens the installation's database. If adminDSNFile is not empty, it has an
+// admin's connection string, and the recovered copy on that server is opened instead.
+// Calling switchToDB then points the settings to that copy. Otherwise switchToDB does
+// nothing.
 func openRecovered(ctx context.Context, in setup.Existing, adminDSNFile string) (_ database, switchToDB func() error, _ error) {
 	if adminDSNFile == "" {
 		db, err := openDatabase(ctx, in)

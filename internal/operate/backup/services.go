@@ -44,14 +44,16 @@ func movedReason(ticket string, place setup.Place) string {
 func hasMoved(in setup.Existing) bool { return reason.MoveTicket(checkBlocked(in)) != "" }
 
 // checkStopped returns an error if this machine runs a coordinator, a signer, a rebuilder,
-// or one of otherServices. To detect processes that were started by hand, it also tests the
-// locks on the data of the signer, the rebuilder and, if listed, the witness, and whether
-// another process runs the private database db.
+// or one of otherServices. To detect processes that were started by hand, it also tests
+// the locks on the data of the signer, the rebuilder and, if listed, the witness. If db is
+// a private database, it also tests whether another process runs that. db may be zero.
 func checkStopped(ctx context.Context, in setup.Existing, db database, otherServices ...string) error {
 	locks := []string{filepath.Join(in.Data.Signer, promisesName), filepath.Join(in.Data.Spool, "lock")}
 	if slices.Contains(otherServices, "witness") {
 		locks = append(locks, filepath.Join(in.Data.Witness, "lock"))
 	}
+	// The installation is stopped if no other process runs its database, no lock is held,
+	// and none of the services runs.
 	if (db.cluster == nil || !db.cluster.Shared) && !slices.ContainsFunc(locks, isLocked) && !in.Runs(ctx, append(otherServices, "coordinator", "signer", "rebuilder")...) {
 		return nil
 	}
@@ -71,6 +73,7 @@ func stopAdvice(p setup.Place) string {
 func checkAlone(ctx context.Context, db database) error {
 	addresses, err := db.coordinators(ctx)
 	if err != nil || len(addresses) == 0 {
+		// Advise returns nil if err is nil, which means that no coordinator is connected.
 		return failure.Advise(err, lostDatabaseAdvice)
 	}
 	return failure.Advise(fmt.Errorf("a coordinator is connected to the database (address: %s)", strings.Join(addresses, ", ")),
@@ -88,7 +91,8 @@ func inPlaceCommand(p setup.Place) string {
 	return "reprosign restore --in-place --dir " + words.ShellQuote(p.Dir)
 }
 
-// unitsToStart returns the systemd units to start after a restore.
+// unitsToStart returns the systemd units to start after a restore whose progress is state.
+// It returns nil for an installation that does not run under systemd.
 func unitsToStart(in setup.Existing, state progress) []string {
 	if !in.System() {
 		return nil

@@ -51,12 +51,13 @@ func targetOf(o Options, place setup.Place, now time.Time) (t target, err error)
 		return t, failure.Usagef("--keep requires a positive number, and an existing directory for the backups")
 	case place.Contains(t.file):
 		return t, failure.Advise(failure.Usagef("%s is inside the installation", o.File), "choose a place outside %s, preferably on another disk", place.Public(""))
+	// The file is new, so only its directory must exist.
 	case errors.Is(err, fs.ErrNotExist):
 		_, err = os.Stat(filepath.Dir(t.file))
 	case err == nil && !t.dated && (!info.Mode().IsRegular() || !isAgeFile(t.file)):
 		return t, failure.Advise(failure.Usagef("%s exists and is not a backup", o.File), "choose another name")
 	}
-	return t, failure.New(failure.Usage, err)
+	return t, failure.New(failure.Usage, err) // nil if err is nil
 }
 
 // isAgeFile reports whether file begins with [ageMagic].

@@ -56,6 +56,8 @@ func (r *restore) unpack(ctx context.Context) error {
 // unpackFiles extracts the backup's files, loads the database if the coordinator runs it
 // itself (a private database), and adapts the configuration to this machine.
 func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
+	// dirs maps each area, a top directory of the archive, to its destination. The files of
+	// other areas are skipped.
 	dirs := map[string]string{
 		settingsArea: in.Public(""), hsmArea: in.Data.HSM, deviceArea: string(in.Data.HSMBackups), signerArea: in.Data.Signer,
 		spoolArea: in.Data.Spool, witnessArea: in.Data.Witness, monitorArea: in.Data.Monitor,
@@ -63,11 +65,13 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	if in.System() {
 		dirs[unitsArea] = setup.UnitDirectory
 	}
-	// Unless this is a planned move, the log may have continued elsewhere, and the
-	// rebuilder may have voted on the tasks in its spool since.
+	// Restore the rebuilder's spool only in a planned move, or together with a private
+	// database. Otherwise the log may have continued elsewhere, and the rebuilder may have
+	// voted on these tasks since.
 	if !r.result.Moved && !in.PrivateDatabase() {
 		delete(dirs, spoolArea)
 	}
+	// A dump for a separate server is loaded later, by loadSeparate.
 	load := skipDump
 	if in.PrivateDatabase() && !r.progress.Loads {
 		load = func(dump io.Reader) error { return loadPrivate(ctx, in.Data.Database(), dump) }

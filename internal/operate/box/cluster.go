@@ -63,6 +63,8 @@ func OpenCluster(ctx context.Context, dir string) (*Cluster, error) {
 // CreateCluster starts an empty cluster in dir. It deletes an earlier cluster there, and
 // fails if that is in use.
 func CreateCluster(ctx context.Context, dir string) (*Cluster, error) {
+	// Delete the old data under the lock. If dir does not exist yet, there is nothing to
+	// delete.
 	if lock, err := awaitLock(ctx, dir); err == nil {
 		if err := errors.Join(os.RemoveAll(filepath.Join(dir, "data")), lock.Close()); err != nil {
 			return nil, fmt.Errorf("deleting the cluster in %s: %w", dir, err)
@@ -79,7 +81,7 @@ func CreateCluster(ctx context.Context, dir string) (*Cluster, error) {
 
 // NewestMajor returns the major version of PostgreSQL that a new cluster gets.
 func NewestMajor(ctx context.Context) (int, error) {
-	p, _, err := findPrograms(ctx, 0)
+	p, _, err := findPrograms(ctx, 0) // 0 selects the programs for new data.
 	return p.major, err
 }
 

@@ -27,6 +27,7 @@ func OpenState(dir string) (*os.Root, error) {
 	if err := errors.Join(openedErr, namedErr, parentErr); err != nil {
 		return nil, errors.Join(err, root.Close())
 	}
+	// Lstat does not follow a symlink, so opened and named differ if dir is one.
 	if uid, _ := idsOf(parent); uid != 0 && int(uid) != os.Geteuid() && !os.SameFile(opened, named) {
 		return nil, errors.Join(fmt.Errorf("%s is a link in a directory of another user; replace it with a directory or a bind mount", dir), root.Close())
 	}

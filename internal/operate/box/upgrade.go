@@ -25,8 +25,8 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	old := p.programs
 	p.logger.InfoContext(ctx, "upgrading the private database to a newer version of PostgreSQL",
 		slog.String("dir", p.dir), slog.Int("major", old.major), slog.Int("newer", newer.major))
-	// pg_upgrade requires that the old server was shut down cleanly, and that both clusters
-	// have the same checksum setting.
+	// Start and stop the old server once. pg_upgrade requires that it was shut down cleanly,
+	// and that both clusters have the same checksum setting.
 	if err := p.run(ctx); err != nil {
 		return err
 	}
@@ -41,6 +41,8 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	case newer.major >= noChecksumsMajor:
 		checksumFlags = []string{"--no-data-checksums"}
 	}
+
+	// Build the new cluster in p.unfinished().
 	err = p.initdb(ctx, newer, checksumFlags...)
 	if err == nil {
 		err = p.copyInto(ctx, newer)
@@ -48,6 +50,9 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	if err != nil { // half a copy may have filled the disk
 		return errors.Join(err, os.RemoveAll(p.unfinished()))
 	}
+
+	// Swap the new cluster in, and test that it starts and stops. If it does not, swap the
+	// old cluster back.
 	if err := p.exchange(); err != nil {
 		return err
 	}

@@ -71,6 +71,7 @@ func (p *Proxy) HangAfter(text string) {
 	p.hangAfter = []byte(text)
 }
 
+// hang closes p.hung, unless it is closed already. The caller must hold p.mu.
 func (p *Proxy) hang() {
 	select {
 	case <-p.hung:
@@ -85,12 +86,13 @@ func (p *Proxy) accept() {
 		if err != nil {
 			return // closed
 		}
+		// A hanging proxy leaves the connection open, but does not connect it to the server.
 		if !p.track(client) || !p.shouldForward(nil) {
 			continue
 		}
 		server, err := net.Dial("unix", p.socket)
 		if err != nil || !p.track(server) {
-			client.Close() // the server is down
+			client.Close() // the server is down, or the proxy is closed
 			continue
 		}
 		p.running.Go(func() { p.copy(server, client, p.shouldForward) })
