@@ -11,8 +11,11 @@ import (
 
 // add writes the evidence of the signed index x and of its packages to the repository's
 // directory, and records x in the [inventory], which caches the findings of earlier runs.
-// It then warns about files that clients will refuse, and deletes expired evidence.
+// It records in u.problems why a file has no valid evidence. It then warns about files that
+// clients will refuse, and deletes expired evidence.
 func (u *update) add(ctx context.Context, x Index) error {
+	// Load the inventory. After a change of the policy, this also verifies the stored
+	// evidence again.
 	if err := u.reconcileEvidence(ctx); err != nil {
 		return err
 	}
@@ -26,6 +29,9 @@ func (u *update) add(ctx context.Context, x Index) error {
 	if err != nil {
 		return err
 	}
+	// Evidence that the inventory does not know is never deleted. So mark the new packages
+	// as unlisted before their evidence is written. inventory.replace removes the marks
+	// below.
 	for file, d := range decisions {
 		if len(d) > 0 && !u.inventory.needs(file) {
 			u.inventory.Unlisted[file] = time.Now() // so that it expires if this run is interrupted
@@ -49,13 +55,15 @@ func (u *update) add(ctx context.Context, x Index) error {
 	next.Open = open
 	next.Complete = next.Complete.union(complete)
 	next.Undecided = next.Undecided.union(undecided)
+	// Write the evidence of the index itself, and only then record its new listing.
 	if err := u.store(ctx, x.Evidence, []attest.Digest{x.SHA256}); err != nil {
 		return err
 	}
 	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
+	// If a restore from backup had lost this index, it is now published again.
 	delete(u.lost, x.Name)
-	// The trust file was not updated because a restore from backup had lost an index. That
-	// may have been this index, so try again.
+	// The new trust file is being withheld until the lost indexes are published again. x
+	// may have been the last of them, so try again.
 	if u.withholdsTrust {
 		if err := u.advanceTrust(ctx); err != nil {
 			return err
@@ -82,6 +90,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 // are open.
 func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	before := cmp.Or(u.inventory.Indexes[x.Name], &listing{})
+	// changes.All means that every file counts as changed, as on the first run.
 	changes, err := u.Conn.ChangedFiles(ctx, u.suites(x.Name), before.LogSize)
 	if err != nil {
 		return nil, err

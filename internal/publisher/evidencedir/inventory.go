@@ -99,6 +99,7 @@ func (v *inventory) replace(name string, next *listing, present set, now time.Ti
 	if before == nil {
 		return
 	}
+	// To save time, skip the packages that are in the same set in both listings.
 	for _, file := range slices.Concat(before.Complete.without(next.Complete), before.Undecided.without(next.Undecided), before.Open, sortedSet{before.Index}) {
 		if present[file] && !v.needs(file) {
 			v.Unlisted[file] = now
@@ -138,7 +139,8 @@ func parseInventory(data []byte) *inventory {
 	return &v
 }
 
-// load reads the inventory and scans the directory, unless it has done so before.
+// load reads u.inventory, adds its invalid files to a new u.problems, and scans the
+// directory to set u.dir.present. It does nothing if the inventory is already loaded.
 func (u *update) load() error {
 	if u.inventory != nil {
 		return nil

@@ -12,7 +12,9 @@ import (
 
 // writeNotices downloads the suite's notices (withdrawals and the admins' approvals) from
 // the coordinator, and writes them to the notices file. It does not verify them, because
-// clients do.
+// clients do. It keeps the file's withdrawals and lifts (approvals that end a withdrawal)
+// that the coordinator has lost. If the file would be too large for clients, it omits old
+// exemptions first, and then the oldest withdrawals.
 func (u *update) writeNotices(ctx context.Context) error {
 	if err := u.downloadNotices(ctx); err != nil {
 		return err
@@ -32,6 +34,8 @@ func (u *update) writeNotices(ctx context.Context) error {
 	return writeIfChanged(path, data)
 }
 
+// downloadNotices appends to u.notices the coordinator's notices for all suites whose
+// decisions count for any index in the directory.
 func (u *update) downloadNotices(ctx context.Context) error {
 	for after := int64(0); ; {
 		page, err := u.Conn.Notices(ctx, u.suites(""), after)
@@ -53,10 +57,12 @@ func (u *update) downloadNotices(ctx context.Context) error {
 }
 
 // dropOldExemptions removes the exemptions that are older than [attest.MaxExemption] if the
-// notices are too large for clients, because withdrawals matter more. An exemption is the
-// admins' temporary approval to list a file that was not rebuilt, and a later approval can
-// shorten it. The removal revives no exemption: an approval of that age has ended, and so
-// has every approval that it has shortened. path is only used in the warning.
+// notices are too large for clients, because withdrawals matter more. path is only used in
+// the warning.
+//
+// An exemption is the admins' temporary approval to list a file that was not rebuilt. A
+// later exemption can shorten an earlier one. Removing the later one cannot revive the
+// earlier one, because both are then older than any exemption can last.
 func (u *update) dropOldExemptions(path string) {
 	if _, err := u.notices.Encode(); err == nil {
 		return

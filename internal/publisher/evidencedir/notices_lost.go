@@ -24,8 +24,9 @@ func (u *update) keepServedNotices(ctx context.Context, path string) error {
 	return u.keepWithdrawals(ctx, path, served.Withdrawals)
 }
 
-// keepLifts adds to u.notices the valid lifts in served that the coordinator lacks. Without
-// its lift, a client that has once seen a withdrawal would refuse the file forever.
+// keepLifts adds to u.notices the valid lifts in servedApprovals that the coordinator
+// lacks. Without its lift, a client that has once seen a withdrawal would refuse the file
+// forever.
 func (u *update) keepLifts(servedApprovals []*attest.Envelope) {
 	coordinatorHas := map[attest.Digest]bool{}
 	for _, e := range u.notices.Approvals {
@@ -43,16 +44,18 @@ func (u *update) keepLifts(servedApprovals []*attest.Envelope) {
 	}
 }
 
-// keepWithdrawals adds to u.notices the valid withdrawals in served that the coordinator no
-// longer returns, unless the admins have lifted them. After a restore, the log can record a
-// withdrawal as lost, so that signers obey it again. keepWithdrawals warns about each kept
-// withdrawal without such a record.
+// keepWithdrawals adds to u.notices the valid withdrawals in servedWithdrawals that the
+// coordinator no longer returns, unless the admins have lifted them. path is only used in
+// warnings.
+//
+// After a restore, the log can record a withdrawal as lost, so that signers obey it again.
+// keepWithdrawals warns about each kept withdrawal without such a record.
 func (u *update) keepWithdrawals(ctx context.Context, path string, servedWithdrawals []repoevidence.Withdrawal) error {
 	coordinatorHas := map[attest.Digest]bool{}
 	for _, w := range u.notices.Withdrawals {
 		// The withdrawal of a release has an Opening, and names its files through the
-		// release's decisions. If these are lost too, the coordinator's copy does not count
-		// as current, and the served copy is kept.
+		// release's decisions. If the coordinator has lost these decisions, its copy names
+		// no file and does not count, so the served copy is kept.
 		coordinatorHas[w.Statement.Digest()] = len(w.Decisions) > 0 || w.Opening == nil
 	}
 	lifted := liftedBy(u.notices.Approvals)
@@ -77,6 +80,7 @@ func (u *update) keepWithdrawals(ctx context.Context, path string, servedWithdra
 			kept = append(kept, w)
 		} else if !lifted[statement] {
 			kept = append(kept, w)
+			// known has learned only w, so its first entry for the file describes w.
 			u.warnUnknownWithdrawal(path, known.Withdrawals[files[0]][0], files[0])
 		}
 	}

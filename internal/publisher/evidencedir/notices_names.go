@@ -36,6 +36,7 @@ func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string
 		}
 		_, err := names.Exemption(e.Name, now)
 		switch {
+		// The name has an exemption. err is nil if clients accept it.
 		case !errors.Is(err, repoevidence.ErrNotExempt):
 			exemptions[e.SHA256] = err
 		case !hasOwn && rules.Rule == attest.IndexAll:

@@ -60,6 +60,7 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 			return nil, err
 		}
 		maps.Copy(all, found)
+		// Poll again only for the files that are waiting and lack acceptable evidence.
 		files = slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool { return !all.isWaiting(file) || u.hasAcceptableEvidence(file) })
 		if len(files) == 0 || time.Now().After(deadline) {
 			return all, nil
@@ -71,13 +72,15 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 	}
 }
 
-// supplyEvidence stores for each file in all the evidence of its best decision that
+// supplyEvidence stores for each file in byFile the evidence of its best decision that
 // verifies, and prefers a decision with enough operators. If none verifies, the file keeps
 // its current evidence. The reasons why files have no valid evidence are recorded in
 // u.problems.
 func (u *update) supplyEvidence(ctx context.Context, byFile decisions) error {
+	// Assume at first that the release of each file ended unsigned. The steps below clear
+	// this problem, or replace it with another reason.
 	for file := range byFile {
-		u.problems[file] = errStopped // replaced below, if evidence is stored or fails for another reason
+		u.problems[file] = errStopped
 	}
 	// Try each file's best decision first, then the next one for the files that still lack
 	// acceptable evidence.
@@ -98,9 +101,11 @@ func (u *update) supplyEvidence(ctx context.Context, byFile decisions) error {
 	}
 	for file, d := range byFile {
 		switch {
+		// The file has valid evidence, or it has neither a decision nor evidence.
 		case u.hasValidEvidence(file), len(d) == 0 && !u.dir.present[file]:
 			delete(u.problems, file)
 			delete(u.inventory.Invalid, file)
+		// Its stored evidence is invalid, and no decision can replace it.
 		case len(d) == 0:
 			u.problems[file] = errInvalid
 		case byFile.isWaiting(file):
@@ -111,9 +116,10 @@ func (u *update) supplyEvidence(ctx context.Context, byFile decisions) error {
 }
 
 // fetchRelease downloads and stores the evidence of release for those of files that do not
-// already have a valid copy of it.
+// already have a valid copy of it. It updates u.problems for files.
 func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files []attest.Digest) error {
 	var lacking []attest.Digest
+	// The files of a group share one hard-linked evidence file, so one check covers them.
 	for _, group := range u.dir.groupByInode(files) {
 		f, err := u.dir.read(group[0])
 		if err != nil || f.Release == nil {
@@ -123,6 +129,7 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 		if err := u.recount(ctx, group); err != nil {
 			return err
 		}
+		// The stored evidence belongs to another release, or is invalid.
 		if f.Release.Opening.Digest() != release || !u.clearProblemsIfValid(group) {
 			lacking = append(lacking, group...)
 		}
@@ -150,8 +157,8 @@ func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	return u.reverify(ctx, files)
 }
 
-// clearProblemsIfValid reports whether all files have valid evidence. It removes them from
-// u.problems, and stops at the first file without valid evidence.
+// clearProblemsIfValid removes files from u.problems, and reports whether all of them have
+// valid evidence. It stops at the first file without valid evidence.
 func (u *update) clearProblemsIfValid(files []attest.Digest) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -28,8 +28,8 @@ var (
 	errBelowThreshold = errors.New("fewer operators built it than the newest policy requires")
 )
 
-// recordFailure records why as the reason that files have no evidence, and returns nil. If
-// the error is temporary, or ctx is done, it returns why instead.
+// recordFailure records cause in u.problems as the reason that files have no evidence, and
+// returns nil. If cause is temporary, or ctx is done, it records nothing and returns cause.
 func (u *update) recordFailure(ctx context.Context, files []attest.Digest, cause error) error {
 	if ctx.Err() != nil || bus.KindOf(cause) == bus.KindUnavailable || failure.StatusOf(cause) == failure.Timeout {
 		return cause
@@ -92,6 +92,7 @@ func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refus
 	}
 	maps.Copy(refused, u.problems)
 	maps.Copy(refused, exemptions) // A valid exemption (nil) clears the reason.
+	// Drop the accepted files, the index file itself, and the files that l does not list.
 	maps.DeleteFunc(refused, func(file attest.Digest, why error) bool { return why == nil || file == l.Index || !l.needs(file) })
 	return refused
 }

@@ -24,14 +24,16 @@ type verifiedEvidence struct {
 
 // store verifies the evidence in data, and writes it as the evidence of files, which are
 // identified by their SHA-256. If data does not verify, store records the reason with
-// [update.recordFailure]. Evidence with fewer operators than the newest policy requires
-// does not replace valid evidence, because clients would gain nothing.
+// [update.recordFailure], and returns nil unless the failure is temporary or ctx is done.
+// Evidence with fewer operators than the newest policy requires does not replace valid
+// evidence, because clients would gain nothing.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
 	var found verifiedEvidence
 	var f *evidencefile.File
 	var encoded []byte
-	// Prove runs this check. If the check needs it, Prove adds the proof that the decision
-	// was logged before its policy ended.
+	// Prove runs this check, which leaves its results in f, encoded and found. If the check
+	// needs it, Prove adds to data the proof that the decision was logged before its policy
+	// ended.
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
 		f, encoded, err = withShortProof(data)
 		if err == nil {
@@ -143,7 +145,7 @@ func (u *update) verify(f *evidencefile.File, files []attest.Digest) (verifiedEv
 }
 
 // forEachConcurrently calls do for each of items, with at most maxConcurrent calls at a
-// time. It stops at the first error, and reports its progress under the label what.
+// time. It stops at the first error, and reports its progress under the given label.
 func forEachConcurrently[T any](ctx context.Context, u *update, label string, items []T, do func(context.Context, T) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrent)

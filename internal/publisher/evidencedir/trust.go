@@ -34,10 +34,15 @@ func (u *update) followPolicies(ctx context.Context) error {
 	return err
 }
 
-// advanceTrust updates the served trust file to u.newest. It first repairs the stored
-// evidence, so that the evidence verifies with the new trust file. It changes neither the
-// evidence nor the trust file if the new file does not follow from the served file, or if
-// [update.mustWithholdTrust] holds it back.
+// advanceTrust updates the served trust file to u.newest. It first calls
+// [update.reconcileEvidence], so that the stored evidence verifies with the new file.
+//
+// It changes neither the evidence nor the trust file, and returns nil, in three cases:
+//
+//   - The served file is already up to date.
+//   - The new file does not follow from the served file. This causes a warning.
+//   - [update.mustWithholdTrust] holds the new file back, because a restore from backup
+//     has lost an index. This sets u.withholdsTrust.
 func (u *update) advanceTrust(ctx context.Context) error {
 	path := u.dir.local(repoevidence.TrustPath(u.dir.suite))
 	data, err := u.newest.Encode()
@@ -73,15 +78,15 @@ func (u *update) supersedes(path string) bool {
 	return err == nil && followed.Policy.Digest() == u.newest.Policy.Digest()
 }
 
-// reconcileEvidence loads the [inventory], the record of what earlier runs have verified. If the
-// policy has changed since the inventory was written, it verifies all evidence again, and
-// tries to replace the evidence that no longer verifies.
+// reconcileEvidence loads the [inventory], the record of what earlier runs have verified.
+// If the policy has changed since the inventory was written, it verifies all evidence
+// again, and tries to replace the evidence that no longer verifies.
 func (u *update) reconcileEvidence(ctx context.Context) error {
 	newest := u.chain.Newest().Digest
 	if err := u.load(); err != nil || u.inventory.Policy == newest {
 		return err
 	}
-	u.inventory.Policy = attest.Digest{} // until the repair is complete
+	u.inventory.Policy = attest.Digest{} // so that an interrupted run starts again
 	clear(u.inventory.Invalid)
 	clear(u.inventory.BelowThreshold)
 	clear(u.problems)
@@ -111,8 +116,8 @@ func (u *update) reconcileEvidence(ctx context.Context) error {
 }
 
 // reverify verifies the stored evidence that files share, and records in the inventory
-// whether it is valid and has enough operators. If the evidence of an index is invalid, it
-// tries to replace it at once.
+// whether it is valid and has enough operators. Unreadable evidence counts as invalid. If
+// the evidence of an index is invalid, it tries to replace it at once.
 func (u *update) reverify(ctx context.Context, files []attest.Digest) error {
 	f, readErr := u.dir.read(files[0])
 	if readErr == nil {

@@ -14,14 +14,15 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// mustWithholdTrust reports whether the served trust file at path, from which clients get the
-// policies, must not be updated yet, because the coordinator has lost a published index in
-// a restore from backup. It records the messages for [Writer.WarnOfLostIndexes].
+// mustWithholdTrust reports whether the served trust file must not be updated yet, because
+// the coordinator has lost a published index in a restore from backup. path is that file,
+// from which clients get the policies. It stores the messages for
+// [Writer.WarnOfLostIndexes] in u.lost.
 //
 // After such a restore, a new log continues the old one, and it cannot prove the lost
 // index. With the new trust file, clients would refuse the index, and so all of its
-// packages. The update is only delayed while [update.checkStillSuffices] finds that
-// harmless.
+// packages. But if [update.checkStillSuffices] finds that a delay is unsafe, the result is
+// false even though an index is lost.
 func (u *update) mustWithholdTrust(ctx context.Context, path string) (bool, error) {
 	served, err := verify.ReadTrust(path)
 	if err != nil {
@@ -69,6 +70,8 @@ func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]stri
 		if err != nil || f.Index == nil {
 			continue
 		}
+		// The new trust file does no harm if clients would still accept the index, or if
+		// they already refuse it.
 		if f.VerifyInTime(u.newest) == nil || f.VerifyInTime(served) != nil {
 			continue
 		}
@@ -83,8 +86,8 @@ func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]stri
 	return lost, nil
 }
 
-// checkStillSuffices returns an error if clients cannot safely keep using served, the trust
-// file that the repository currently serves.
+// checkStillSuffices returns an error if clients cannot safely keep using servedTrust, the
+// trust file that the repository currently serves.
 func (u *update) checkStillSuffices(servedTrust evidence.Trust) error {
 	chain, err := servedTrust.Chain()
 	if err != nil {
@@ -102,10 +105,10 @@ func (u *update) checkStillSuffices(servedTrust evidence.Trust) error {
 	return u.checkEvidenceVerifies(servedTrust)
 }
 
-// canWait reports whether clients can safely keep the policy served for a while, and do
-// without the newer policy later. That is so if later only begins another log, has other
-// dates of issue and expiry, adds rebuilders, or extends their validity. Any other change
-// may revoke trust, for example in a stolen key or a removed admin.
+// canWait reports whether clients can safely keep servedPolicy for a while, and do without
+// laterPolicy. That is so if laterPolicy only begins another log, has other dates of issue
+// and expiry, adds rebuilders, or extends their validity. Any other change may revoke
+// trust, for example in a stolen key or a removed admin.
 func canWait(servedPolicy, laterPolicy policy.Policy) bool {
 	for _, r := range servedPolicy.Rebuilders {
 		if !keepsRebuilder(laterPolicy, r) {

@@ -71,7 +71,12 @@ type Index struct {
 	Entries     Entries         // read only for warnings, which need the names of packages
 }
 
-// update holds the state of one change to the directory of a suite.
+// update holds the state of one change to the directory of a suite. [Writer.change] fills
+// it in this order:
+//
+//   - [update.followPolicies] sets newest, chain and batch.
+//   - [update.writeNotices] sets notices.
+//   - [update.load] sets inventory and problems, but only once a step needs them.
 type update struct {
 	*Writer
 
@@ -113,7 +118,7 @@ func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 			return err
 		}
 		if u.withholdsTrust {
-			return nil // Clients still need the evidence that a repair would replace.
+			return nil // Clients still need the evidence that reconcileEvidence would replace.
 		}
 		if err := u.reconcileEvidence(ctx); err != nil {
 			return err
@@ -133,6 +138,7 @@ func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 // may have had them rebuilt since the last run, and must not be told to do that again.
 func (u *update) fetchRefusedAgain(ctx context.Context) error {
 	for name, l := range u.inventory.Indexes {
+		// Pass no exemptions, so that only the evidence counts.
 		files := slices.Collect(maps.Keys(u.refusedIn(l, nil)))
 		if err := u.fetchAgain(ctx, u.suites(name), files); err != nil {
 			return err
@@ -163,8 +169,9 @@ func (w *Writer) Add(ctx context.Context, x Index) error {
 }
 
 // RepairModes makes the evidence of files in the directory of suite readable for the web
-// server, so that a later [Writer.Add] can skip them. It takes no lock. If it fails for any
-// file, Add examines all files again and sends the warning.
+// server, so that a later [Writer.Add] can skip them. It takes no lock, and only the files
+// of the last successful call are skipped. If it fails for any file, Add examines all files
+// again and sends the warning.
 func (w *Writer) RepairModes(suite string, files []attest.Digest) {
 	dir := &directory{root: w.Root, suite: suite}
 	hasFailed := false
@@ -175,7 +182,8 @@ func (w *Writer) RepairModes(suite string, files []attest.Digest) {
 }
 
 // change locks dir, loads the newest policy, writes the notices, and calls do. It then
-// saves the inventory, even if do has failed. After a success it repairs file modes.
+// saves the inventory, even if do has failed. After a success it repairs file modes. A
+// coordinator that is too old to answer the queries causes only a warning.
 func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) error) error {
 	defer w.Progress.Idle()
 	lock, err := w.lock(ctx, dir.path())

@@ -57,6 +57,7 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 			return err
 		}
 		next, err := d.next(ctx, s.Target().Describe(status), s.Try, deadline)
+		// The release needs no further try, or none is left.
 		if errors.Is(err, archive.ErrLastTry) {
 			return nil
 		}
@@ -71,10 +72,10 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 	}
 }
 
-// next submits the try that follows last, whose release is r. It returns
+// next submits the try that follows lastTry, whose release is r. It returns
 // [archive.ErrLastTry] if r needs no further try, or if none is left.
 func (d *driver) next(ctx context.Context, r *query.Release, lastTry archive.Try, deadline time.Time) (publisher.Submitted, error) {
-	// last.Name is empty if the release does not rebuild a published package.
+	// lastTry.Name is empty if the release does not rebuild a published package.
 	if r.State != "conflict" || lastTry.Name == "" {
 		return publisher.Submitted{}, archive.ErrLastTry
 	}

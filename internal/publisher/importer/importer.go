@@ -173,6 +173,7 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 			return &Result{FirstRun: true, Remembered: len(sources), State: state}, nil
 		}
 	}
+	// Skip the sources whose builds the state file already records.
 	sources = slices.DeleteFunc(sources, sf.has)
 	slices.SortStableFunc(sources, func(x, y source) int { return o.rank(x) - o.rank(y) })
 	s := &scheduler{

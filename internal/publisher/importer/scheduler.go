@@ -43,8 +43,12 @@ type scheduler struct {
 	done, all   int                   // progress, in sources
 }
 
-// run requests sources. If it fails after it has requested a release, it returns both the
-// result and the error.
+// run requests sources. It first polls the releases that earlier runs have left open, which
+// may request further tries.
+//
+// If it fails after it has requested a release, it returns both the result and the error.
+// If it has requested no release, it also returns an error if a source has failed that no
+// earlier run has recorded as faulty.
 func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) {
 	var err error
 	if r.open, err = r.state.openReleases(); err != nil {
@@ -69,6 +73,8 @@ func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) 
 	return result, err
 }
 
+// requestAll requests sources in order, and counts the outcomes in result. It continues
+// after an error that concerns only one source, and returns any other error.
 func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Result) error {
 	for i, s := range sources {
 		if r.state.has(s) { // already requested through another argument or package URL
@@ -136,6 +142,7 @@ func (e stateError) Unwrap() error { return e.error }
 // releases are open.
 func (r *scheduler) request(ctx context.Context, s source) error {
 	build := archive.Build{Packages: s.only, Options: r.buildOptions}
+	// If just one build is still to be requested, plan only that build.
 	if missing := r.state.missing(s); len(missing) == 1 {
 		build.Packages = missing[0]
 	}
@@ -155,6 +162,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 		if err := r.awaitRoom(ctx, request.Statement.Source); err != nil {
 			return err
 		}
+		// The zero digest means that this is a first try, which replaces no release.
 		submitted, err := r.submit(ctx, request, attest.Digest{})
 		if err != nil {
 			return err
@@ -170,6 +178,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 		if err != nil {
 			return stateError{err}
 		}
+		// Delete the plan's temporary files from the cache.
 		if err := plans[i].Discard(); err != nil {
 			return err
 		}
@@ -217,7 +226,8 @@ func (r *scheduler) awaitRoom(ctx context.Context, nextSource string) error {
 
 // poll checks the open releases once. It drops those that have ended, and replaces a
 // conflict with its next try if there is one. It saves the list even after an error, so
-// that a later run knows the new tries.
+// that a later run knows the new tries. After the first error, the remaining releases stay
+// in the list unchecked.
 func (r *scheduler) poll(ctx context.Context) (err error) {
 	var open []publisher.Submitted
 	for _, s := range r.open {
@@ -233,7 +243,9 @@ func (r *scheduler) poll(ctx context.Context) (err error) {
 	return errors.Join(err, r.saveOpen())
 }
 
-// pollRelease reports whether a release, or the try that replaces it, may still be open.
+// pollRelease checks the release *s once, without waiting, and may replace *s with a
+// further try. It reports whether *s may still be open. If the try cannot be requested, it
+// adds *s to r.postponed for the next run, and reports false.
 func (r *scheduler) pollRelease(ctx context.Context, s *publisher.Submitted) (open bool, err error) {
 	switch err := r.drive(ctx, s, time.Time{}); {
 	case err == nil:
@@ -245,7 +257,8 @@ func (r *scheduler) pollRelease(ctx context.Context, s *publisher.Submitted) (op
 		r.client.Progress.Warnf("%s %s could not be requested with other build settings, the next run retries it: %v", s.Try.Name, s.Try.Version, err)
 		return false, nil
 	case errors.Is(err, query.ErrUnknown) || bus.KindOf(err) == bus.KindNotFound:
-		// A new release is shown only once it is in the log.
+		// The coordinator shows a new release only once it is in the log. So an unknown
+		// release counts as open if this run has requested it.
 		if slices.ContainsFunc(r.requested, func(q Requested) bool { return q.Release == s.Release }) {
 			return true, nil
 		}
@@ -259,6 +272,7 @@ func (r *scheduler) pollRelease(ctx context.Context, s *publisher.Submitted) (op
 	}
 }
 
+// saveOpen stores the releases that the next run must poll.
 func (r *scheduler) saveOpen() error {
 	return r.state.setOpenReleases(slices.Concat(r.open, r.postponed))
 }

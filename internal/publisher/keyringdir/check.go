@@ -88,6 +88,8 @@ func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 	if err != nil {
 		return err
 	}
+	// The key file for rpm may also have subkeys that no policy names, if the primary key
+	// has signed them. Other files may not.
 	var bound []string
 	if forRPM {
 		bound = boundKeys(verified, c)
@@ -156,8 +158,8 @@ func (ch *checker) verifyNamedKeys(c certificate) (*openpgp.Published, error) {
 	return verified, nil
 }
 
-// boundKeys returns the fingerprints of the primary key of named, and of the subkeys in c
-// that this key has signed.
+// boundKeys returns the fingerprints of the primary key of verified, and of the subkeys in
+// c that this key has signed.
 func boundKeys(verified *openpgp.Published, c certificate) []string {
 	joined := openpgp.Join(verified)[0]
 	joined.AddSubkeys(c.binary)

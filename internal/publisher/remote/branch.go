@@ -238,7 +238,8 @@ func (b *branch) pushDraft(ctx context.Context, edit change, tree map[string]tre
 		b.tree = tree
 		return nil
 	}
-	// Servers word their refusals differently, so only the branch itself shows why the push has failed.
+	// Servers word their refusals differently, so only the branch itself shows why the push
+	// has failed. If the tip is unchanged or cannot be fetched, report the push error.
 	if err := b.fetch(ctx); err != nil || b.tip == parent {
 		return adviseOnTool(fmt.Errorf("the push to %s has failed: %w", b.address, pushErr), adviceOnPush(edit))
 	}

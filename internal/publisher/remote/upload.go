@@ -63,6 +63,7 @@ func (c *Copy) Upload(ctx context.Context) (Summary, error) {
 	if err != nil {
 		return Summary{}, err
 	}
+	// Before the first release, the directory may have an installation page but no index.
 	if !slices.ContainsFunc(names, isIndex) && !slices.Contains(names, installPage) {
 		return Summary{}, failure.Advise(fmt.Errorf("%s has no signed index", c.Dir), "pass the directory of reprosign publish")
 	}
@@ -158,6 +159,7 @@ func (c *Copy) checkNoConflict(ctx context.Context, changed localFiles, deleted 
 			_, existed := c.hostFiles[name]
 			return existed
 		}
+		// Content that this copy has recorded, or is about to upload, is no conflict.
 		return !c.record.allows(name, digest) && digest != changed[name].digest
 	})
 	if len(replaced) > 0 {
@@ -180,6 +182,8 @@ func (c *Copy) checkNoBranchConflict(ctx context.Context, deleted []string) erro
 	names := slices.AppendSeq(slices.Collect(maps.Keys(current)), maps.Keys(c.hostFiles))
 	slices.Sort(names)
 	for _, name := range names {
+		// The blob IDs differ if the file was added, replaced or deleted since the
+		// download.
 		if current[name] != c.hostFiles[name] && (isIndex(name) || isPackage(name) && keeps(name)) {
 			return changedf("another job has changed %s in %s", name, c.address)
 		}

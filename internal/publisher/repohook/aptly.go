@@ -63,6 +63,9 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 	if err := a.versions.restoreLinks(); err != nil {
 		return err
 	}
+	// Publish or discard the version that an interrupted call has left. The arguments are
+	// the served root, the versions, the name of the index file, its served path, and the
+	// function that serves a signed version.
 	p := publication{h, a.published, a.versions, "Release", filepath.Join(a.served, "Release"), a.publish}
 	if err := p.resume(ctx); err != nil {
 		return err
@@ -165,6 +168,7 @@ func (a *aptly) publish(dir string) error {
 	if err != nil {
 		return err
 	}
+	// Give the signatures the modification time of the Release file.
 	if err := touch(releaseInfo.ModTime(), filepath.Join(dir, inRelease), filepath.Join(dir, releaseGPG)); err != nil {
 		return err
 	}
@@ -174,6 +178,7 @@ func (a *aptly) publish(dir string) error {
 	if err := a.repairModes(dir); err != nil {
 		return err
 	}
+	// The version is complete. Make it the current one, which switches clients to it.
 	return a.versions.promote(a.link)
 }
 
@@ -212,7 +217,7 @@ func (a *aptly) carryOver(dir string) error {
 	})
 }
 
-// copyLink creates a relative symlink at to, with the same target as the symlink from.
+// copyLink creates a relative symlink at dst, with the same target as the symlink src.
 func copyLink(src, dst string) error {
 	target, err := os.Readlink(src)
 	if err != nil {
@@ -257,8 +262,10 @@ func (a *aptly) link() error {
 	if info, err := os.Lstat(a.served); err != nil || !info.IsDir() {
 		return durable.ReplaceLink(a.served, target)
 	}
-	// rename cannot replace a directory with a symlink, but Linux can exchange the two. The
-	// old directory is kept, because the operator may have put files into it.
+	// a.served is still a real directory. rename cannot replace a directory with a symlink,
+	// but Linux can exchange the two. So create the symlink at the path backup, and
+	// exchange it with a.served. The old directory stays at backup, because the operator
+	// may have put files into it.
 	backup := a.versions.path("before-" + time.Now().UTC().Format("20060102-150405"))
 	if err := durable.ReplaceLink(backup, target); err != nil {
 		return err

@@ -28,14 +28,16 @@ func (a *aptly) stagePackages(dir string) error {
 	if err != nil {
 		return err
 	}
-	served, _ := listedFiles(a.served) // only an optimization that avoids comparing files
+	// The served index's checksums only save comparing files, so an error does no harm.
+	served, _ := listedFiles(a.served)
 	for name, checksum := range listed {
 		if !filepath.IsLocal(name) {
 			return fmt.Errorf("the file %q is outside the repository", name)
 		}
 		from := filepath.Join(a.staging, name)
 		to := filepath.Join(a.published, name)
-		// Skip a file that is already published with the same content.
+		// Skip a file that is already published with the same content: either both indexes
+		// list the same checksum, or a comparison finds the files equal.
 		if osfile.Exists(to) && (checksum != "" && served[name] == checksum || sameContent(to, from)) {
 			continue
 		}

@@ -82,10 +82,10 @@ func eachMember(database string, visit func(entry, file string, size int64, cont
 	}
 }
 
-// writeDatabase writes a pacman database with the entries all to the path target. kind is
-// [packagesKind] or [filesKind]. A files database also lists the files in each package;
-// these lists come from uncompressed, the path of the archive that repo-add or repo-remove
-// wrote.
+// writeDatabase writes a pacman database with the entries in packages to the path target.
+// kind is [packagesKind] or [filesKind]. A files database also lists the files in each
+// package; these lists come from uncompressed, the path of the archive that repo-add or
+// repo-remove wrote.
 //
 // Every member gets date as its time, so that two databases with the same packages still
 // differ. The signer does not sign the same bytes again after another index, but a

@@ -18,8 +18,8 @@ import (
 const maxAhead = 5 * time.Minute
 
 // nextSecond returns the time for a new index: the next whole second after both the current
-// time and the time of the index at the path served, which clients get now. It ignores a
-// time that is [maxAhead] or more in the future.
+// time and the time of the index at servedPath, which clients get now. It ignores a time
+// that is [maxAhead] or more in the future.
 //
 // Each index needs its own second, because the signer requires a later Date or different
 // bytes, and HTTP compares times in whole seconds. A hook requests no signature before the
@@ -76,6 +76,7 @@ var (
 // validity period is the shorter of the file's own and the policy's, where they exist. The
 // policy's period is applied here because aptly has no setting for it.
 func (h *Hook) redate(ctx context.Context, path string, date time.Time) error {
+	// Find returns the policy's validity period, or zero if the index need not expire.
 	validity, err := h.Signer.Find(ctx, path)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ const (
 )
 
 // copyFile copies a file that will be served, and preserves its modification time. It
-// creates the directory of to.
+// creates the destination directory.
 func copyFile(from, to string) error { return copyLimited(from, to, fs.ModePerm) }
 
 // copyLimited is like copyFile, but gives the copy no permissions beyond limit.

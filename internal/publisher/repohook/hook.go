@@ -69,8 +69,8 @@ type Hook struct {
 	Unlisted func(file string)
 }
 
-// reportUnlisted calls h.Unlisted for each file that the index at served lists and the
-// index at signed does not. Call it before the signed index is published.
+// reportUnlisted calls h.Unlisted for each file that the index at servedPath lists and the
+// index at signedPath does not. Call it before the signed index is published.
 func (h *Hook) reportUnlisted(servedPath, signedPath string) {
 	if h.Unlisted == nil {
 		return

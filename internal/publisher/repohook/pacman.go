@@ -61,10 +61,13 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	if err := r.versions.restoreLinks(); err != nil {
 		return err
 	}
+	// The arguments are the served root, the versions, the name of the index file, its
+	// served path, and the function that serves a signed version.
 	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.served(packagesKind), r.publish}
-	// Detect whether this call repeats an interrupted repo-remove. If so, and resume makes
-	// that call's version the current one, nothing is left to do. A missing symlink reads
-	// as "".
+	// An interrupted call leaves a pending version, which p.resume publishes or discards.
+	// If this call repeats an interrupted repo-remove with the same packages, and resume
+	// publishes that version, nothing is left to do. So read the pending version first. A
+	// missing symlink reads as "".
 	repeatsRemove := r.isRepoRemove() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	pendingVersion, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {
@@ -76,6 +79,7 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	if err := r.checkServed(); err != nil {
 		return err
 	}
+	// Write the new version, get it signed, and publish it.
 	date := nextSecond(r.served(packagesKind))
 	return p.change(ctx, func(dir string) error {
 		if err := r.write(ctx, dir, date); err != nil {
@@ -126,6 +130,7 @@ func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err err
 	if err := r.verifyServed(ctx); err != nil {
 		return err
 	}
+	// Make uncompressed copies of the served databases, for the tool to change.
 	for _, kind := range kinds {
 		if osfile.Exists(r.served(kind)) {
 			if err := r.run(ctx, "bsdtar", "-cf", plain(kind), "@"+r.served(kind)); err != nil {
@@ -148,6 +153,7 @@ func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err err
 	if err != nil {
 		return err
 	}
+	// Rewrite the tool's output with the new date, and without embedded signatures.
 	for _, kind := range kinds {
 		if err := r.writeDatabase(ctx, filepath.Join(dir, r.file(kind)), kind, after, plain(kind), date); err != nil {
 			return fmt.Errorf("writing %s: %w", r.file(kind), err)
@@ -232,6 +238,8 @@ func (r *pacman) publish(dir string) error {
 	if err != nil {
 		return err
 	}
+	// Give the version's files the modification time of the database, and add symlinks for
+	// their short names, such as core.db.
 	for name, file := range r.publicNames() {
 		if err := touch(database.ModTime(), filepath.Join(dir, file)); err != nil {
 			return err
@@ -246,6 +254,8 @@ func (r *pacman) publish(dir string) error {
 	if err := r.adopt(); err != nil {
 		return err
 	}
+	// Switch clients to the new version, and only then delete the files that it has made
+	// obsolete.
 	return r.versions.promote(func() error { return r.removeObsolete(dir) })
 }
 
@@ -302,6 +312,8 @@ func (r *pacman) removeObsolete(dir string) error {
 		file = filepath.Join(r.dir, filepath.Base(file))
 		obsolete = append(obsolete, file, file+signatureEnding)
 	}
+	// Find the symlinks NAME.* that point into the directory of versions, and whose targets
+	// no longer exist. An error of ReadDir is returned at the end.
 	files, err := os.ReadDir(r.dir)
 	for _, f := range files {
 		path := filepath.Join(r.dir, f.Name())

@@ -92,8 +92,8 @@ func (v versions) discard(dir string) error {
 }
 
 // promote makes the pending version current, calls serve, and only then removes the link
-// "pending". It deletes the other versions, except for the previous one, which clients may
-// still be reading.
+// "pending", so that the next call finishes an interrupted promotion. It deletes the other
+// versions, except for the previous one, which clients may still be reading.
 func (v versions) promote(serve func() error) error {
 	before, _ := os.Readlink(v.path(current)) // there may be none
 	next, err := os.Readlink(v.path(pending))
