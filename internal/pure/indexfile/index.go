@@ -121,9 +121,9 @@ func (x *Index) IsCalled(name string) bool {
 const OtherRepository = "another repository needs its own index (reprosign index add)"
 
 // CheckName returns an error unless the index file belongs to the repository that rules
-// names. If rules names none, CheckName compares with signed, the last signed index, which
-// is nil if there is none. It returns nil for a format whose index files do not name their
-// repository.
+// names. If rules names none, the file must belong to the same repository as lastSigned.
+// lastSigned is nil if no index has been signed yet, and any name is then accepted. It
+// returns nil for a format whose index files do not name their repository.
 func (x *Index) CheckName(rules *policy.Index, lastSigned *Index) error {
 	if x.Format.Unnamed {
 		return nil

@@ -46,8 +46,7 @@ func (d Dates) Recorded() (date, validUntil attest.Time) {
 }
 
 // CheckDates returns an error if rules do not allow the dates d for an index that was
-// decided at the time decided. It covers the rules that a verifier can check from the
-// evidence.
+// decided at decidedAt. It covers the rules that a verifier can check from the evidence.
 func (f *Format) CheckDates(d Dates, rules *policy.Index, decidedAt attest.Time) error {
 	if f.Undated {
 		if !d.Date.IsZero() || !d.ValidUntil.IsZero() {
@@ -56,6 +55,8 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decidedAt attest.Time)
 		return nil
 	}
 	date, until := d.Recorded()
+	// If the policy sets no validity, Valid-Until is optional, and longest is the built-in
+	// limit [policy.MaxValidity].
 	longest := rules.LongestValidity()
 	switch {
 	case date <= 0: // a decision cannot record an earlier date
@@ -74,8 +75,8 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decidedAt attest.Time)
 }
 
 // CheckNewDates is like [Format.CheckDates], and adds the two rules that only a signer can
-// check: the index has not expired at now, and its Date is after previous. previous is the
-// Date of the previous index, or zero if there is none.
+// check: the index has not expired at now, and its Date is after previousDate. previousDate
+// is the Date of the previous index, or zero if there is none.
 func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previousDate attest.Time) error {
 	if err := f.CheckDates(d, rules, now); err != nil {
 		return err

@@ -14,6 +14,9 @@ import (
 // wanted file, which the user passed as the version to go back to. Without one, it is the
 // highest release that any index has found in its own history to replace the bad (rolled
 // back) release.
+//
+// j.choices has one [choice] for each index. In the methods of choice, "this index" is the
+// receiver's.
 func (j *jointChoice) alignTargets() {
 	// A wanted file is for one index. Move the other indexes to its release.
 	for _, wanted := range j.wanted {
@@ -155,6 +158,9 @@ func (c *choice) findOpenSlots(s Span) []Slot {
 	return filter(c.slotsOf(s), func(slot Slot) bool {
 		_, isAffected := c.targets[slot]
 		hasEnded := c.findLastDiscontinuation(slot) != indexrecord.Unrecorded
+		// The slot is open if the package is new to this index, if the slot has an offer
+		// before or after the rollback, or if the rollback affects the slot and the
+		// publisher has never discontinued it.
 		return isNewPackage || c.offerIn(slot) != nil || c.offerAfter(slot) != nil || isAffected && !hasEnded
 	})
 }

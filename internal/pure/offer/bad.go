@@ -8,7 +8,9 @@ import "slices"
 // version to go back to.
 //
 // Files of an index are represented by a [Span]: a file with the period during which the
-// index listed it.
+// index listed it. Each choice c has two histories: c.signed is the history as signed, and
+// c's own methods use that history adjusted to what the repository's server (the [Host])
+// really serves.
 func (j *jointChoice) findBad(requests []Request) error {
 	// A request without a file names a bad release.
 	for _, q := range filter(requests, func(q Request) bool { return q.File == nil }) {
@@ -123,7 +125,7 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 	return nil
 }
 
-// addReplaced marks as bad the release that the wanted file of q replaces. named are the
+// addReplaced marks as bad the release that the wanted file of q replaces. namedBad are the
 // releases of the same source that the user explicitly named as bad. If there are any,
 // addReplaced only checks q, and marks no further release.
 func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
@@ -145,6 +147,7 @@ func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
 			rolledBack = append(rolledBack, indexFile{last.File, c})
 		}
 	}
+	// No index offers a higher version, so q makes no release bad.
 	if len(replaced) == 0 {
 		return own.checkNotNewer(q, wanted)
 	}
@@ -187,8 +190,8 @@ func (c *choice) checkNotNewer(q Request, wanted Span) error {
 }
 
 // checkNotOvertaken refuses q if one of offers is not bad, and is newer than all releases
-// in named. For example, if the user names 1.2 as bad and passes the file of 1.1 while the
-// index offers 1.3, going back would also take away 1.3.
+// in namedBad. For example, if the user names 1.2 as bad and passes the file of 1.1 while
+// the index offers 1.3, going back would also take away 1.3.
 func (j *jointChoice) checkNotOvertaken(q Request, offers, namedBad []indexFile) error {
 	for _, offered := range offers {
 		overtakes := func(bad indexFile) bool {

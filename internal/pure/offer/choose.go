@@ -80,6 +80,8 @@ func newJointChoice(histories []*History) *jointChoice {
 	}
 	for position, h := range histories {
 		own := *h
+		// Let each index know the releases of all indexes, so that it can tell which of its
+		// files belong to the release of another index's file.
 		own.Releases = j.releases.Releases
 		j.choices = append(j.choices, newChoice(j, position, &own))
 	}
@@ -134,9 +136,10 @@ type choice struct {
 	isBad  map[attest.Digest]bool
 	wanted []Span // the files that the user passed as targets for this index
 
-	// undone records the publications that the rollback undoes. It maps the number of a
-	// signed index to files, each of which stands for its source. Files of those sources
-	// that this index dropped may return. See [choice.isDepartureUndone].
+	// undone records the publications that the rollback undoes. A publication is the change
+	// that one signed index made to one source. The key is the number of that signed index,
+	// and each file in the value stands for its source. The files that left in an undone
+	// publication may return; see [choice.isDepartureUndone].
 	undone     map[int64][]File
 	targets    map[Slot]*Span // the new offer of each affected slot; nil means that the slot becomes empty
 	unrecorded map[Slot]bool  // true if the slot's proper target may predate the history

@@ -14,8 +14,8 @@ type CompanionMismatch struct {
 
 // findMismatches returns the mismatches for the files that the rollback newly offers,
 // according to changes: one for each companion whose version the same machines do not get.
-// It reports a companion only once. after are the files that the index lists after the
-// rollback.
+// It reports a companion only once. listedAfter are the files that the index lists after
+// the rollback.
 func (r *record) findMismatches(changes []Change, listedAfter []Span) []CompanionMismatch {
 	var mismatches []CompanionMismatch
 	for _, change := range filter(changes, func(c Change) bool { return c.Differs() && c.After != nil }) {

@@ -11,8 +11,8 @@ type Fallback struct {
 }
 
 // findFallbacks returns a fallback for each slot in offers for which [choice.findPreferred]
-// picks a file of another architecture. after are the files that the index lists after the
-// rollback.
+// picks a file of another architecture. listedAfter are the files that the index lists
+// after the rollback.
 func (c *choice) findFallbacks(offers []Change, listedAfter []Span) []Fallback {
 	if c.Format.ArchitectureFamily == nil {
 		return nil
@@ -47,7 +47,7 @@ func (c *choice) findPreferred(slot Slot, spans []Span) *Span {
 	return nil
 }
 
-// findPermittedFallbacks returns the files in after that need the admins' permission
+// findPermittedFallbacks returns the files in listedAfter that need the admins' permission
 // because they become fallbacks. The signer refuses a version below the floor, which is the
 // version that clients got from earlier indexes. So a fallback needs a permission if the
 // machines' own slot has ever had a higher version, unless an admin has withdrawn that

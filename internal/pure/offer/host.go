@@ -112,12 +112,12 @@ func (c *choice) servesRelease(f File) bool {
 }
 
 // checkUnambiguousOnHost refuses the rollback request q if the host's state leaves it
-// unclear whether the user means the release of last, the file that would be rolled back.
-// The user may mean another release, which last is meant to fix. For example, the host
-// serves 1.1, and 1.2 was signed but never uploaded.
+// unclear whether the user means the release of candidate, the file that would be rolled
+// back. The user may mean another release, which candidate is meant to fix. For example,
+// the host serves 1.1, and 1.2 was signed but never uploaded.
 //
-// The check passes without a host. It also passes if an admin has withdrawn last, because
-// its rollback is then under way or finished, and repeating it does no harm.
+// The check passes without a host. It also passes if an admin has withdrawn candidate,
+// because its rollback is then under way or finished, and repeating it does no harm.
 func (c *choice) checkUnambiguousOnHost(q Request, candidate File) error {
 	if c.Host == nil || c.Withdrawn[candidate.SHA256] == WithdrawnByAdmin {
 		return nil
@@ -125,6 +125,8 @@ func (c *choice) checkUnambiguousOnHost(q Request, candidate File) error {
 	if c.servesRelease(candidate) {
 		return c.checkNotAfterRollback(q, candidate)
 	}
+	// The host does not serve candidate. If it serves another version, the user may mean
+	// that version.
 	served := c.highest(filter(c.spansNamed(q.Name), func(s Span) bool { return c.isServed[s.SHA256] }))
 	if served == nil {
 		return nil
@@ -132,12 +134,14 @@ func (c *choice) checkUnambiguousOnHost(q Request, candidate File) error {
 	return c.refuseBetween(q, ErrNotServed, candidate, served.File)
 }
 
-// checkNotAfterRollback refuses q if last has replaced a lower version that an admin has
-// withdrawn. This happens if a rollback delivers the fix from an interrupted publishing
+// checkNotAfterRollback refuses q if candidate has replaced a lower version that an admin
+// has withdrawn. This happens if a rollback delivers the fix from an interrupted publishing
 // job, or if a publishing job completes an interrupted rollback. In both cases the user may
-// be repeating the command for the lower version, and does not mean last.
+// be repeating the command for the lower version, and does not mean candidate.
 func (c *choice) checkNotAfterRollback(q Request, candidate File) error {
 	entered, isRecorded := c.signed.firstListed[candidate.SHA256]
+	// Find a lower version that an admin has withdrawn, and that left no earlier than
+	// candidate first entered the index, or is still listed.
 	replaced := c.highest(filter(c.signed.byPackage[candidate.Name], func(s Span) bool {
 		return c.Withdrawn[s.SHA256] == WithdrawnByAdmin && c.compare(s.File, candidate) < 0 && s.End() >= entered
 	}))

@@ -8,8 +8,8 @@ import (
 )
 
 // findPermitted returns the files that the next index may list only with the admins'
-// permission. after holds all files of the next index, and returning holds those that the
-// rollback brings back. A [Span] is a file with a period in which the index listed it.
+// permission. listedAfter holds all files of the next index, and returning holds those that
+// the rollback brings back. A [Span] is a file with a period in which the index listed it.
 //
 // The signer refuses to go below a package's floor, the version that clients got from
 // earlier indexes, unless the admins permit it. It compares the next index with the last

@@ -102,8 +102,8 @@ func (c *choice) hidesTarget(s Span) bool {
 }
 
 // compareOffers returns the current and the future offer of each slot that the rollback
-// concerns. moved are the files that leave or return, and after the files that are listed
-// afterwards. The slots of all moved files are included, because an
+// concerns. moved are the files that leave or return, and listedAfter are the files that
+// the next index lists. The slots of all moved files are included, because an
 // architecture-independent file can also reach machines that had no bad file.
 func (c *choice) compareOffers(moved, listedAfter []Span) []Change {
 	slots := map[Slot]bool{}

@@ -9,8 +9,12 @@ import (
 // findPredecessor returns the target of a rollback for slot (one package on one
 // architecture): the file that the slot would offer if the void files had never been
 // published, or nil if it would be empty. A file is void if it is bad (being rolled back),
-// withdrawn, or was never served. The search works on the [Span] values of the history,
-// each a period during which the index listed a file.
+// withdrawn, or was never served.
+//
+// The search works on the [Span] values of the history, each a period during which the
+// index listed a file. Entered and Left are the numbers of the signed indexes that added
+// and dropped the file. A publication is the change that one signed index made to one
+// source. A slot is discontinued when the publisher empties it on purpose.
 //
 // As side effects, it sets c.unrecorded[slot], and undoes the publications of the void
 // files that it skips. To undo a publication means to note in c.undone that the files that
@@ -55,6 +59,7 @@ func (c *choice) findBest(slot Slot) *Span {
 	highestFirst := c.spansIn(slot)
 	slices.SortFunc(highestFirst, func(a, b Span) int { return c.compareSpans(b, a) })
 	for _, s := range highestFirst {
+		// A file that left and returned has several spans, and only its last span counts.
 		if s.End() > discontinuedAt && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot) {
 			return &s
 		}
@@ -68,6 +73,7 @@ func (c *choice) findBest(slot Slot) *Span {
 func (c *choice) findLastDiscontinuation(slot Slot) int64 {
 	var last int64 = indexrecord.Unrecorded
 	for _, s := range c.spansIn(slot) {
+		// hasLeftEmpty is true if the index that dropped s listed nothing in slot.
 		hasLeftEmpty := !s.IsListed() && len(c.listedIn(slot, s.Left)) == 0
 		if hasLeftEmpty && c.wasDiscontinued(*c.lastOfferBefore(slot, s.Left)) {
 			last = max(last, s.Left)
@@ -78,10 +84,10 @@ func (c *choice) findLastDiscontinuation(slot Slot) int64 {
 
 // undoArrival undoes the publication with which s entered the index.
 //
-// If an earlier rollback brought s back, it instead undoes the original publications of the
-// void files that this rollback took out, because they may have displaced older versions
-// too. For example, in the history 1.0, 1.1, the withdrawn 1.2, and 1.1 again, undoing the
-// second arrival of 1.1 undoes the publication of 1.2.
+// If an earlier rollback brought s back, it instead looks at the void files that the
+// earlier rollback took out. It undoes their original publications, because these may have
+// displaced older versions too. For example, in the history 1.0, 1.1, the withdrawn 1.2,
+// and 1.1 again, undoing the second arrival of 1.1 undoes the publication of 1.2.
 func (c *choice) undoArrival(s Span) {
 	if !c.cameByRollback(s) {
 		c.undo(s.Entered, s.File)
@@ -122,8 +128,10 @@ func (c *choice) wouldBeListed(s Span, slot Slot) bool {
 }
 
 // wouldBePushedOut reports whether the good versions alone would have pushed s out of slot,
-// when it left or later. For example, if the index keeps two versions, the good 1.1 and the
-// bad 1.2 pushed out 1.0, but 1.1 alone would not have.
+// when it left or later. An index keeps a limited number of versions, so higher versions
+// push out lower ones. A version is good if it is not void and, if it has left, no earlier
+// rollback went below it. For example, if the index keeps two versions, the good 1.1 and
+// the bad 1.2 pushed out 1.0, but 1.1 alone would not have.
 //
 // The record has the number of kept versions only for the indexes in which some file left,
 // so only these indexes are checked.
@@ -197,6 +205,10 @@ func (c *choice) mayHaveOlderRival(best *Span, slot Slot) bool {
 	if best == nil {
 		return true
 	}
+	// best was listed when the history began: it entered earlier, and either left later or
+	// is still listed (Left is zero).
 	wasListedAtFirst := best.Entered == indexrecord.Unrecorded && best.Left >= 0
+	// best fits slot, so the second condition means that best is architecture-independent,
+	// while slot is for one architecture.
 	return wasListedAtFirst && !c.Format.ServesAllOf(slot.Architecture, best.Architecture)
 }

@@ -125,7 +125,7 @@ func (r *record) findUpstreamVersion(q Request) *Span {
 
 // beginsRelease reports whether s marks the publication of a new release. That requires:
 //
-//   - No file of its release in among entered the index earlier.
+//   - No file of its release in spans entered the index earlier.
 //   - s became an offer when it entered. An offer is the file that machines choose in a
 //     [Slot], which is one package on one architecture.
 //   - No file of the release lowered an offer at that time, which would indicate a
@@ -163,6 +163,7 @@ func (r *record) spanFor(f File) Span {
 	if own := filter(spans, func(s Span) bool { return s.SHA256 == f.SHA256 }); len(own) > 0 {
 		return *r.highest(own)
 	}
+	// A Left other than zero makes the span count as not listed.
 	s := Span{File: f, Entered: indexrecord.Unrecorded, Left: indexrecord.Unrecorded}
 	if len(spans) > 0 {
 		s.Component = slices.MaxFunc(spans, func(a, b Span) int { return cmp.Compare(a.End(), b.End()) }).Component

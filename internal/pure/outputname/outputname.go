@@ -88,6 +88,8 @@ func namesOtherRelease(name, source, kind string) bool {
 	if strings.HasPrefix(name, source+"-") || strings.HasPrefix(name, source+"_") {
 		return project == source
 	}
+	// The name does not begin with the source's name. It counts as another project's
+	// release only if the file is an executable or an archive.
 	return kind == packaging.Executable || archive.MatchString(name)
 }
 
