@@ -113,15 +113,16 @@ func (w *Writer) listenOnce(ctx context.Context, heard chan<- coordinator.Topic,
 // notification.
 //
 // An idle connection may be dead, or lead to a server that no longer gets notifications. So
-// listen runs pingSQL after p.listenIdle without a notification, and returns if that fails.
-func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string, connected func(), heard func(payload string)) error {
+// listen runs pingSQL after limits.listenIdle without a notification, and returns if that
+// fails.
+func listen(ctx context.Context, pool *pgxpool.Pool, limits timeouts, pingSQL string, connected func(), heard func(payload string)) error {
 	conn, err := pgx.ConnectConfig(ctx, pool.Config().ConnConfig)
 	if err != nil {
 		return err
 	}
 	defer func() {
 		// Close the connection cleanly even if ctx has ended.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.connect)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.connect)
 		defer cancel()
 		_ = conn.Close(ctx) // a failure loses no data
 	}()
@@ -130,7 +131,7 @@ func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string,
 	}
 	connected()
 	for {
-		quiet, cancel := context.WithTimeout(ctx, p.listenIdle)
+		quiet, cancel := context.WithTimeout(ctx, limits.listenIdle)
 		n, err := conn.WaitForNotification(quiet)
 		cancel()
 		switch {
@@ -139,7 +140,7 @@ func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string,
 		case ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded):
 			return err
 		default:
-			pingCtx, cancel := context.WithTimeout(ctx, p.connect)
+			pingCtx, cancel := context.WithTimeout(ctx, limits.connect)
 			_, err := conn.Exec(pingCtx, pingSQL)
 			cancel()
 			if err != nil {

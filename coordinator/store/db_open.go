@@ -75,17 +75,17 @@ func OpenWriter(ctx context.Context, dsn string, logger *slog.Logger) (*Writer, 
 	return openWriter(ctx, dsn, logger, writerTimeouts)
 }
 
-// openWriter is [OpenWriter] with the timeouts p.
-func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts) (*Writer, error) {
+// openWriter is [OpenWriter] with the given timeouts.
+func openWriter(ctx context.Context, dsn string, logger *slog.Logger, limits timeouts) (*Writer, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	pool, watch, err := openWatched(ctx, dsn, settings{
 		role: writerRole, searchPath: schema, name: "reprosign-coordinator",
-		connections: writerConnections, timeouts: p, forceIndexScans: true,
+		connections: writerConnections, timeouts: limits, forceIndexScans: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{pool: pool, watch: watch, log: logger, timeouts: p, insecureByPolicy: new(sync.Map)}, nil
+	return &Writer{pool: pool, watch: watch, log: logger, timeouts: limits, insecureByPolicy: new(sync.Map)}, nil
 }
 
 // Close closes all connections. It waits until those in use are released.

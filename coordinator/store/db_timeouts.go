@@ -67,8 +67,8 @@ var (
 
 // resetPool closes the pool's connections, so that new ones go to a server that responds.
 // Connections in use are closed when they are released.
-func (l *timeoutTracer) resetPool() {
-	if pool := l.pool.Load(); pool != nil {
+func (t *timeoutTracer) resetPool() {
+	if pool := t.pool.Load(); pool != nil {
 		pool.Reset()
 	}
 }
@@ -76,50 +76,50 @@ func (l *timeoutTracer) resetPool() {
 type cancelKey struct{}
 
 // begin returns a context with the timeout for one call. end cancels it.
-func (l *timeoutTracer) begin(ctx context.Context) context.Context {
-	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+func (t *timeoutTracer) begin(ctx context.Context) context.Context {
+	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	return context.WithValue(ctx, cancelKey{}, cancel)
 }
 
 // end finishes a call. After a timeout it resets the pool, because the server may be dead.
-func (l *timeoutTracer) end(ctx context.Context, err error) {
+func (t *timeoutTracer) end(ctx context.Context, err error) {
 	if cancel, ok := ctx.Value(cancelKey{}).(context.CancelFunc); ok {
 		cancel()
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		l.resetPool()
+		t.resetPool()
 	}
 }
 
 // TraceQueryStart implements pgx.QueryTracer.
-func (l *timeoutTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
-	return l.begin(ctx)
+func (t *timeoutTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	return t.begin(ctx)
 }
 
 // TraceQueryEnd implements pgx.QueryTracer.
-func (l *timeoutTracer) TraceQueryEnd(ctx context.Context, _ *pgx.Conn, d pgx.TraceQueryEndData) {
-	l.end(ctx, d.Err)
+func (t *timeoutTracer) TraceQueryEnd(ctx context.Context, _ *pgx.Conn, d pgx.TraceQueryEndData) {
+	t.end(ctx, d.Err)
 }
 
 // TraceBatchStart implements pgx.BatchTracer.
-func (l *timeoutTracer) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
-	return l.begin(ctx)
+func (t *timeoutTracer) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+	return t.begin(ctx)
 }
 
 // TraceBatchQuery implements pgx.BatchTracer.
-func (l *timeoutTracer) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
+func (t *timeoutTracer) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
 
 // TraceBatchEnd implements pgx.BatchTracer.
-func (l *timeoutTracer) TraceBatchEnd(ctx context.Context, _ *pgx.Conn, d pgx.TraceBatchEndData) {
-	l.end(ctx, d.Err)
+func (t *timeoutTracer) TraceBatchEnd(ctx context.Context, _ *pgx.Conn, d pgx.TraceBatchEndData) {
+	t.end(ctx, d.Err)
 }
 
 // TraceCopyFromStart implements pgx.CopyFromTracer.
-func (l *timeoutTracer) TraceCopyFromStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceCopyFromStartData) context.Context {
-	return l.begin(ctx)
+func (t *timeoutTracer) TraceCopyFromStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceCopyFromStartData) context.Context {
+	return t.begin(ctx)
 }
 
 // TraceCopyFromEnd implements pgx.CopyFromTracer.
-func (l *timeoutTracer) TraceCopyFromEnd(ctx context.Context, _ *pgx.Conn, d pgx.TraceCopyFromEndData) {
-	l.end(ctx, d.Err)
+func (t *timeoutTracer) TraceCopyFromEnd(ctx context.Context, _ *pgx.Conn, d pgx.TraceCopyFromEndData) {
+	t.end(ctx, d.Err)
 }

@@ -27,11 +27,12 @@ func (w *Writer) RequestIndex(ctx context.Context, n coordinator.NewIndex) (miss
 }
 
 // ContinueIndex is like [Writer.RequestIndex], but queues n only if it directly follows
-// last, the request of the signed version on which n builds. If another request for the
-// index is waiting, or a request other than last was signed most recently, it returns that
-// other request as ahead instead. It skips this check if n is already waiting or signed.
-func (w *Writer) ContinueIndex(ctx context.Context, n coordinator.NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
-	return w.requestIndex(ctx, n, &last)
+// lastSigned, the request of the signed version on which n builds. If another request for
+// the index is waiting, or a request other than lastSigned was signed most recently, it
+// returns that other request as ahead instead. It skips this check if n is already waiting
+// or signed.
+func (w *Writer) ContinueIndex(ctx context.Context, n coordinator.NewIndex, lastSigned attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
+	return w.requestIndex(ctx, n, &lastSigned)
 }
 
 // LastSignedIndex returns the request of the last signed version of an index, or zero if
@@ -45,19 +46,19 @@ func (w *Writer) LastSignedIndex(ctx context.Context, suite, index string) (requ
 }
 
 // requestAhead returns a request for q's index that is waiting, or that is the last signed
-// version and differs from last. It returns zero if there is none. It uses one statement,
-// so that it cannot miss a request that is being signed concurrently.
-func requestAhead(ctx context.Context, tx pgx.Tx, q attest.IndexRequest, last attest.Digest) (ahead attest.Digest, err error) {
+// version and differs from lastSigned. It returns zero if there is none. It uses one
+// statement, so that it cannot miss a request that is being signed concurrently.
+func requestAhead(ctx context.Context, tx pgx.Tx, q attest.IndexRequest, lastSigned attest.Digest) (ahead attest.Digest, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT (SELECT request FROM index_progress
 		         WHERE suite = $1 AND index = $2 AND reads AND (state = 'waiting' OR state = 'signed' AND request <> $3::bytea)
-		         ORDER BY waits_since LIMIT 1)`, q.Suite, q.Index, last[:]).Scan(digest{&ahead})
+		         ORDER BY waits_since LIMIT 1)`, q.Suite, q.Index, lastSigned[:]).Scan(digest{&ahead})
 	return ahead, err
 }
 
-// requestIndex implements [Writer.RequestIndex] if last is nil, and otherwise
+// requestIndex implements [Writer.RequestIndex] if lastSigned is nil, and otherwise
 // [Writer.ContinueIndex].
-func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last *attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
+func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, lastSigned *attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
 	encoded, err := n.Envelope.Encode()
 	if err != nil {
 		return nil, ahead, err
@@ -90,8 +91,8 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 		if known && state != bus.IndexRefused {
 			return nil
 		}
-		if last != nil {
-			ahead, err = requestAhead(ctx, tx, q, *last)
+		if lastSigned != nil {
+			ahead, err = requestAhead(ctx, tx, q, *lastSigned)
 			if err != nil || !ahead.IsZero() {
 				return err
 			}

@@ -12,15 +12,15 @@ import (
 
 // Exempt stores the admins' approval a and its log entry. The approval is an exemption: for
 // a limited time, indexes may list its files although rebuilders have not agreed on them. d
-// is the approval's digest, and policy is the serial of the policy that verified it.
+// is the approval's digest, and policySerial identifies the policy that verified it.
 //
 // Exempt returns [coordinator.ErrTooLate] if that policy is not the newest,
 // [coordinator.ErrNewerApproval] if a stored approval takes precedence for any of the files
 // (see [attest.Period.Supersedes]), and otherwise [coordinator.ErrExists] if a is already
 // stored.
-func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
+func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval, policySerial uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting files by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
+		if err := lockNewestPolicy(ctx, tx, policySerial); err != nil {
 			return err
 		}
 		for _, file := range a.Digests {

@@ -15,15 +15,15 @@ import (
 
 // ExemptNames stores the admins' approval x and its log entry. The approval is an exemption
 // by name: for a limited time, the suite's indexes may list any version of its packages
-// although rebuilders have not agreed on them. d is the approval's digest, and policy is
-// the serial of the policy that verified it.
+// although rebuilders have not agreed on them. d is the approval's digest, and policySerial
+// identifies the policy that verified it.
 //
 // ExemptNames returns [coordinator.ErrTooLate] if that policy is not the newest,
 // [coordinator.ErrNewerApproval] if a stored approval takes precedence for any of the
 // names, and otherwise [coordinator.ErrExists] if x is already stored.
-func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.NameExemption, policy uint64, entry coordinator.Entry) error {
+func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.NameExemption, policySerial uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting packages by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
+		if err := lockNewestPolicy(ctx, tx, policySerial); err != nil {
 			return err
 		}
 		if err := checkNotSuperseded(ctx, tx, x); err != nil {

@@ -48,16 +48,16 @@ func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []att
 
 // ChangedFiles serves [bus.Conn.ChangedFiles]: it returns the files affected by decisions,
 // withdrawals and lifts (the admins' cancellations of withdrawals) in the published log
-// entries with an index of at least since. It sets All instead if since is not positive, is
-// above the log's size, or if there are too many files.
-func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, error) {
+// entries with an index of at least fromIndex. It sets All instead if fromIndex is not
+// positive, is above the log's size, or if there are too many files.
+func (w *Writer) ChangedFiles(ctx context.Context, suites []string, fromIndex int64) (bus.Changes, error) {
 	const what = "looking for files with new decisions or withdrawals"
-	var size int64
-	if err := w.pool.QueryRow(ctx, `SELECT COALESCE(max(size), 0) FROM log_checkpoints`).Scan(&size); err != nil {
+	var logSize int64
+	if err := w.pool.QueryRow(ctx, `SELECT COALESCE(max(size), 0) FROM log_checkpoints`).Scan(&logSize); err != nil {
 		return bus.Changes{}, wrap(what, err)
 	}
-	if since <= 0 || since > size {
-		return bus.Changes{All: true, LogSize: size}, nil
+	if fromIndex <= 0 || fromIndex > logSize {
+		return bus.Changes{All: true, LogSize: logSize}, nil
 	}
 	// added has the new log entries. The first branch finds the artifacts of releases that
 	// these entries decided or withdrew. The second finds the files of withdrawals that
@@ -80,24 +80,24 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 		                      UNION ALL SELECT id FROM added JOIN lost_items USING (leaf)
 		                      UNION ALL SELECT id FROM added JOIN lifted_lost_items USING (leaf)
 		                      UNION ALL SELECT i.id FROM added JOIN lifted_withdrawals l USING (leaf) JOIN lost_items i ON i.statement = l.withdrawal)
-		LIMIT $4`, suites, since, size, bus.MaxListed+1)
+		LIMIT $4`, suites, fromIndex, logSize, bus.MaxListed+1)
 	files, err := collect(rows, err, scanDigest)
 	if len(files) > bus.MaxListed {
-		return bus.Changes{All: true, LogSize: size}, nil
+		return bus.Changes{All: true, LogSize: logSize}, nil
 	}
-	return bus.Changes{Files: files, LogSize: size}, wrap(what, err)
+	return bus.Changes{Files: files, LogSize: logSize}, wrap(what, err)
 }
 
 // Notices serves [bus.Conn.Notices]. A notice is a statement that changes which files an
 // index may list: a withdrawal of files, a lift, or an exemption. Notices returns up to
-// maxNotices of them with a leaf id above after, in the order of their leaf ids. It omits
-// withdrawals that have been lifted. suites restricts only the publishers' withdrawals and
-// the exemptions by name.
+// maxNotices of them with a leaf id above afterLeaf, in the order of their leaf ids. It
+// omits withdrawals that have been lifted. suites restricts only the publishers'
+// withdrawals and the exemptions by name.
 //
 // An exemption that has ended is still returned if it may have shortened another exemption
 // of the same file or name that has not ended. The newest exemption of a file is returned
 // in any case, because an index with the setting keep_exempted may still list the file.
-func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error) {
+func (w *Writer) Notices(ctx context.Context, suites []string, afterLeaf int64) ([]bus.Notice, error) {
 	// The first branch returns withdrawals, with the release's opening and the published
 	// decisions about its request. The second returns the approvals of lifts and
 	// exemptions.
@@ -129,7 +129,7 @@ func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]b
 		       UNION ALL
 		       SELECT e.approval, e.leaf FROM exempt_names e JOIN exempt_names lasting USING (suite, name)
 		        WHERE suite = ANY($1) AND lasting.ends_at > now() AND lasting.signed_at <= e.signed_at)
-		 ORDER BY 1 LIMIT $3`, suites, after, maxNotices)
+		 ORDER BY 1 LIMIT $3`, suites, afterLeaf, maxNotices)
 	notices, err := collect(rows, err, scanNotice)
 	return notices, wrap("reading withdrawals and exemptions", err)
 }

@@ -13,12 +13,12 @@ import (
 
 // PermitRollback stores r, the admins' permission for an index to offer an earlier version
 // of a package again, together with its log entry. d is the digest of the approval that
-// contains r, and under is the policy that verified it. It returns [coordinator.ErrTooLate]
-// if under is not the newest policy, and otherwise [coordinator.ErrExists] if the approval
-// is already stored.
-func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.Rollback, under *policy.Version, entry coordinator.Entry) error {
+// contains r, and verifiedUnder is the policy that verified it. It returns
+// [coordinator.ErrTooLate] if verifiedUnder is not the newest policy, and otherwise
+// [coordinator.ErrExists] if the approval is already stored.
+func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.Rollback, verifiedUnder *policy.Version, entry coordinator.Entry) error {
 	return w.tx(ctx, "permitting a rollback by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := lockNewestPolicy(ctx, tx, under.Serial); err != nil {
+		if err := lockNewestPolicy(ctx, tx, verifiedUnder.Serial); err != nil {
 			return err
 		}
 		var known bool
@@ -35,7 +35,7 @@ func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.R
 		_, err = tx.Exec(ctx, `
 			INSERT INTO rollbacks (approval, suite, index_name, policy, ends_at, leaf)
 			VALUES ($1::bytea, $2, $3, $4::bytea, $5, $6)`,
-			d[:], r.Suite, r.Index, under.Digest[:], r.Until.Time(), leaf)
+			d[:], r.Suite, r.Index, verifiedUnder.Digest[:], r.Until.Time(), leaf)
 		if err != nil {
 			return err
 		}

@@ -44,7 +44,7 @@ func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, su
 	}
 	return w.txAsync(ctx, "noting the files of the index of decision "+decision.Short(), func(tx pgx.Tx) error {
 		var suite, index string
-		var leaf, afterLeaf int64
+		var leaf, lastReadLeaf int64
 		err := tx.QueryRow(ctx, `SELECT suite, index, leaf FROM index_decisions WHERE digest = $1`, decision[:]).Scan(&suite, &index, &leaf)
 		if err != nil {
 			return err
@@ -52,11 +52,11 @@ func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, su
 		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "listed files of "+suite+" "+index); err != nil {
 			return err
 		}
-		err = tx.QueryRow(ctx, `SELECT COALESCE(max(leaf), -1) FROM read_indexes WHERE suite = $1 AND index = $2`, suite, index).Scan(&afterLeaf)
-		if err != nil || afterLeaf >= leaf {
+		err = tx.QueryRow(ctx, `SELECT COALESCE(max(leaf), -1) FROM read_indexes WHERE suite = $1 AND index = $2`, suite, index).Scan(&lastReadLeaf)
+		if err != nil || lastReadLeaf >= leaf {
 			return err
 		}
-		_, err = tx.Exec(ctx, `INSERT INTO read_indexes (leaf, after_leaf, suite, index) VALUES ($1, $2, $3, $4)`, leaf, afterLeaf, suite, index)
+		_, err = tx.Exec(ctx, `INSERT INTO read_indexes (leaf, after_leaf, suite, index) VALUES ($1, $2, $3, $4)`, leaf, lastReadLeaf, suite, index)
 		if err != nil {
 			return err
 		}
@@ -114,12 +114,12 @@ var undecidedFiles = itemQuery{
 // FilesBroughtIn returns up to limit files without a decision that entered an index through
 // one of by.IDs, which are index requests or exemptions by name. An exemption does not
 // count for indexes that were decided after the policy by.UntilPolicy was stored. The files
-// are ordered by digest, starting after the digest after.
+// are ordered by digest, starting after afterDigest.
 //
 // Some signed versions of an index may never have been read. A file that is new in the next
 // read version is then attributed to each of those versions whose rule or exemptions could
 // have admitted it.
-func (w *Writer) FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error) {
+func (w *Writer) FilesBroughtIn(ctx context.Context, by bus.BroughtBy, afterDigest []byte, limit int) ([]search.ItemRow, error) {
 	// The CTE "requested" maps the given index requests to the next read version of their
 	// index. The CTE "brought" lists each file with the decision that admitted it: first
 	// for those requests, then for the given exemptions.
@@ -163,7 +163,7 @@ func (w *Writer) FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []b
 		  LEFT JOIN log_entries i ON i.leaf = d.leaf
 		 WHERE NOT `+decidedSince+`
 		 ORDER BY b.sha256, b.decision LIMIT $1`,
-		pgx.QueryExecModeCacheDescribe, limit, after, column(by.IDs), by.UntilPolicy)
+		pgx.QueryExecModeCacheDescribe, limit, afterDigest, column(by.IDs), by.UntilPolicy)
 	found, err := collect(rows, err, scanItem)
 	for i := range found {
 		found[i].Kind = bus.ItemFile

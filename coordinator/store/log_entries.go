@@ -73,16 +73,17 @@ func appendEntry(ctx context.Context, tx pgx.Tx, e coordinator.Entry, embargoed 
 	return ids[0], nil
 }
 
-// LogEntries returns the newest checkpoint, and the entries that it covers from the index
-// from on. The checkpoint is nil if there is none. The result has at most limit entries,
-// and at most size bytes of leaves and envelopes, unless the first entry alone is larger.
-func (w *Writer) LogEntries(ctx context.Context, from int64, limit, size int) ([]byte, []translog.Entry, error) {
+// LogEntries returns the newest checkpoint, and the entries that it covers starting at
+// fromIndex. The checkpoint is nil if there is none. The result has at most limit entries,
+// and at most maxBytes bytes of leaves and envelopes, unless the first entry alone is
+// larger.
+func (w *Writer) LogEntries(ctx context.Context, fromIndex int64, limit, maxBytes int) ([]byte, []translog.Entry, error) {
 	const what = "reading log entries"
 	tree, note, err := w.Checkpoint(ctx)
 	if errors.Is(err, coordinator.ErrNotFound) {
 		return nil, nil, nil
 	}
-	if err != nil || tree.Size <= from {
+	if err != nil || tree.Size <= fromIndex {
 		return note, nil, err
 	}
 	// The query applies the size limit with a running sum of lengths, before it reads any
@@ -96,7 +97,7 @@ func (w *Writer) LogEntries(ctx context.Context, from int64, limit, size int) ([
 		          LEFT JOIN log_bodies b ON b.leaf = i.leaf
 		         WHERE i.index >= $1 AND i.index < $2) sized
 		 WHERE bytes <= $3 OR index = $1
-		 ORDER BY index, digest`, from, min(from+int64(limit), tree.Size), size)
+		 ORDER BY index, digest`, fromIndex, min(fromIndex+int64(limit), tree.Size), maxBytes)
 	if err != nil {
 		return nil, nil, wrap(what, err)
 	}

@@ -99,9 +99,9 @@ func (h heldPolicy) endReason(serial uint64, expires attest.Time) string {
 	return ""
 }
 
-// Policies returns the policies with a serial above after, oldest first.
-func (w *Writer) Policies(ctx context.Context, after uint64) ([]*attest.Envelope, error) {
-	return confirmedRows(ctx, w, "reading policies", scanEnvelope, `SELECT envelope FROM policies WHERE serial > $1 ORDER BY serial`, after)
+// Policies returns the policies with a serial above afterSerial, oldest first.
+func (w *Writer) Policies(ctx context.Context, afterSerial uint64) ([]*attest.Envelope, error) {
+	return confirmedRows(ctx, w, "reading policies", scanEnvelope, `SELECT envelope FROM policies WHERE serial > $1 ORDER BY serial`, afterSerial)
 }
 
 // scanEnvelope reads an envelope kept in its canonical JSON.

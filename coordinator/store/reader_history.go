@@ -25,13 +25,12 @@ func (r *Reader) Days(ctx context.Context, since time.Time) ([]coordinator.DayCo
 }
 
 // VotesOf returns, for each of releases, the public status of the vote of each rebuilder
-// that was invited to build it. If only is not empty, it includes just the rebuilders in
-// only.
-func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]coordinator.VoteView, error) {
+// that was invited to build it. If any rebuilders are given, it includes only their votes.
+func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, rebuilders ...string) (map[attest.Digest][]coordinator.VoteView, error) {
 	var c conditions
 	c.add("release = ANY($%d)", column(releases))
-	if len(only) > 0 {
-		c.add("rebuilder = ANY($%d)", only)
+	if len(rebuilders) > 0 {
+		c.add("rebuilder = ANY($%d)", rebuilders)
 	}
 	rows, err := r.pool.Query(ctx, `
 		SELECT release, rebuilder, operator, class, statement, set_digest, at, cause FROM votes`+c.where()+` ORDER BY release, rebuilder`, c.args...)

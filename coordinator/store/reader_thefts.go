@@ -203,10 +203,10 @@ func (r decidedRelease) theftDecision(decision attest.Decision) theft.Decision {
 }
 
 // oneValue returns the result of a query that has one row and one column.
-func oneValue[T any](ctx context.Context, q querier, sql string, args ...any) (none T, _ error) {
+func oneValue[T any](ctx context.Context, q querier, sql string, args ...any) (zero T, _ error) {
 	rows, err := q.Query(ctx, sql, args...)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 	return pgx.CollectExactlyOneRow(rows, pgx.RowTo[T])
 }

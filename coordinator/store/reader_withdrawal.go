@@ -80,11 +80,11 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 }
 
 // FileWithdrawals returns up to limit withdrawals that name a file and are not lifted,
-// newest first. If only is not zero, it returns just the withdrawals of the file with that
+// newest first. If file is not zero, it returns just the withdrawals of the file with that
 // digest.
-func (r *Reader) FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error) {
+func (r *Reader) FileWithdrawals(ctx context.Context, file attest.Digest, limit int) ([]coordinator.FileWithdrawal, error) {
 	rows, err := r.pool.Query(ctx, `
-		SELECT sha256, author, reason, log_index FROM file_withdrawals WHERE $1 OR sha256 = $2 ORDER BY log_index DESC LIMIT $3`, only.IsZero(), only[:], limit)
+		SELECT sha256, author, reason, log_index FROM file_withdrawals WHERE $1 OR sha256 = $2 ORDER BY log_index DESC LIMIT $3`, file.IsZero(), file[:], limit)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.FileWithdrawal, error) {
 		var w coordinator.FileWithdrawal
 		err := row.Scan(digest{&w.SHA256}, &w.By, &w.Reason, &w.LogIndex)

@@ -93,7 +93,7 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 			stopRequest(b, o.Request, reason)
 		}
 		// Also end the release if a restore has lost a withdrawal of its request.
-		if err := stopIfWithdrawnBefore(ctx, tx, b, o.Request); err != nil {
+		if err := stopIfWithdrawalLost(ctx, tx, b, o.Request); err != nil {
 			return err
 		}
 		if err := send(ctx, tx, b); err != nil {

@@ -118,9 +118,9 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 func loadLists(ctx context.Context, tx pgx.Tx, cases []coordinator.Case) error {
 	lists := map[attest.Digest]attest.Artifacts{}
 	var sets [][]byte
-	for _, l := range cases {
-		for _, v := range slices.Concat(l.Votes, l.Late) {
-			_, loaded := l.Sets[v.Set]
+	for _, k := range cases {
+		for _, v := range slices.Concat(k.Votes, k.Late) {
+			_, loaded := k.Sets[v.Set]
 			if _, known := lists[v.Set]; !loaded && !known && !v.Set.IsZero() {
 				// The nil entry keeps the digest from being added to sets twice.
 				lists[v.Set], sets = nil, append(sets, v.Set[:])
@@ -135,10 +135,10 @@ func loadLists(ctx context.Context, tx pgx.Tx, cases []coordinator.Case) error {
 	if err := send(ctx, tx, b); err != nil {
 		return err
 	}
-	for _, l := range cases {
-		for _, v := range slices.Concat(l.Votes, l.Late) {
+	for _, k := range cases {
+		for _, v := range slices.Concat(k.Votes, k.Late) {
 			if list := lists[v.Set]; list != nil {
-				l.Sets[v.Set] = list
+				k.Sets[v.Set] = list
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordin
 		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.packages'))`).Scan(&locked); err != nil || !locked {
 			return err
 		}
-		found, err := loadDisclosed(ctx, tx, limit)
+		found, err := takeDisclosed(ctx, tx, limit)
 		if err != nil || len(found) == 0 {
 			return err
 		}
@@ -50,13 +50,13 @@ func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordin
 	return n, err
 }
 
-// loadDisclosed removes up to limit releases whose embargo is over from the table
+// takeDisclosed removes up to limit releases whose embargo is over from the table
 // uncatalogued, and returns them with the files that were built.
 //
 // The removal comes first, so that no vote is missed. A vote that arrives later waits for
 // this transaction and then queues its release again. A vote that has arrived but not
 // committed holds the row's lock, so its release is left for the next call.
-func loadDisclosed(ctx context.Context, tx pgx.Tx, limit int) ([]*coordinator.Disclosed, error) {
+func takeDisclosed(ctx context.Context, tx pgx.Tx, limit int) ([]*coordinator.Disclosed, error) {
 	rows, err := tx.Query(ctx, `
 		WITH due AS MATERIALIZED (
 		       SELECT u.release FROM uncatalogued u JOIN embargoes e ON e.release = u.release AND e.over
@@ -224,9 +224,9 @@ func recordListChanges(b *pgx.Batch, releases []attest.Digest) {
 }
 
 // TidyLists implements [coordinator.CatalogueStore]. It compacts the counts of releases,
-// and deletes the recorded changes that are older than keep. It always keeps the newest
-// change, so that the highest sequence number never decreases.
-func (w *Writer) TidyLists(ctx context.Context, keep time.Duration) error {
+// and deletes the recorded changes that are older than retention. It always keeps the
+// newest change, so that the highest sequence number never decreases.
+func (w *Writer) TidyLists(ctx context.Context, retention time.Duration) error {
 	return w.txAsync(ctx, "adding up the counts of releases", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		// Fold the pending deltas into the counts. Insert in key order, so that two
@@ -243,7 +243,7 @@ func (w *Writer) TidyLists(ctx context.Context, keep time.Duration) error {
 			INSERT INTO replaced_counts (suite, state, n) SELECT suite, state, sum(n) FROM gone GROUP BY suite, state HAVING sum(n) <> 0`)
 		exec(b, `
 			DELETE FROM release_changes
-			 WHERE at < now() - $1::interval AND sequence < (SELECT max(sequence) FROM release_changes)`, keep)
+			 WHERE at < now() - $1::interval AND sequence < (SELECT max(sequence) FROM release_changes)`, retention)
 		return send(ctx, tx, b)
 	})
 }

@@ -45,9 +45,9 @@ func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 // kind [bus.TooFewBuilds] count too. It considers only the last attempt at each request,
 // and only if that ended without a logged decision.
 //
-// It omits diagnoses that are older than within, and releases that an admin has withdrawn.
+// It omits diagnoses that are older than maxAge, and releases that an admin has withdrawn.
 // A publisher's withdrawal does not count, because the publisher may be the suspect.
-func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
+func (w *Writer) Suspects(ctx context.Context, suites []string, maxAge time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
 	// TooFewBuilds means that no two builds are equal, but that there are too few to blame
 	// the source. It counts only if the publisher's claim (the digests that it expects)
 	// comes from its own build: the files were not public before the rebuilds (blind), or
@@ -63,7 +63,7 @@ func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Dura
 		   AND (d.diagnosis ->> 'kind' IN ($3, $4) OR d.diagnosis ->> 'kind' = $5 AND r.claimed AND (r.blind OR q.git_source <> ''))
 		   AND NOT EXISTS (SELECT FROM withdrawals w WHERE w.release = r.id AND `+byAdmin+`)
 		 ORDER BY d.at DESC, r.id LIMIT $6`,
-		suites, within, bus.PublisherDiffers, bus.RebuilderDiffers, bus.TooFewBuilds, limit)
+		suites, maxAge, bus.PublisherDiffers, bus.RebuilderDiffers, bus.TooFewBuilds, limit)
 	newest, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.Suspect, error) {
 		var s coordinator.Suspect
 		err := row.Scan(digest{&s.Release}, &s.Source, &s.Version, &s.Diagnosis, &count)

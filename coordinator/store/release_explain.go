@@ -55,13 +55,13 @@ func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]c
 
 // WantFiles records the logs, files and comparisons in x as wanted, so that rebuilders
 // upload them to explain why builds differ. It skips uploads that would take the release
-// above perRelease bytes. If the files of all releases then exceed total bytes, it deletes
-// the oldest. It does nothing while the release is under embargo.
+// above maxPerRelease bytes. If the files of all releases then exceed maxTotal bytes, it
+// deletes the oldest. It does nothing while the release is under embargo.
 //
 // Each file is a row of build_files, and its content arrives in pieces, the rows of
 // build_pieces. The column whole means that the content is complete, and dropped means that
 // it was deleted to make room.
-func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRelease, total int64) error {
+func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, maxPerRelease, maxTotal int64) error {
 	return w.txAsync(ctx, "storing which files to request for release "+x.Release.Short(), func(tx pgx.Tx) error {
 		// This row's lock also serializes concurrent calls for the release.
 		noted, err := tx.Exec(ctx, `
@@ -70,9 +70,9 @@ func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRe
 		if err != nil || noted.RowsAffected() == 0 {
 			return err
 		}
-		room := perRelease
+		room := maxPerRelease
 		if err := tx.QueryRow(ctx, `SELECT $2::bigint - COALESCE(sum(`+reservedSize+`), 0)::bigint FROM build_files WHERE release = $1`,
-			x.Release[:], perRelease).Scan(&room); err != nil {
+			x.Release[:], maxPerRelease).Scan(&room); err != nil {
 			return err
 		}
 		if err := storePackages(ctx, tx, x, &room); err != nil {
@@ -91,7 +91,7 @@ func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRe
 		if err := makeClaimable(ctx, tx, x.Release); err != nil {
 			return err
 		}
-		return dropOldest(ctx, tx, total)
+		return dropOldest(ctx, tx, maxTotal)
 	})
 }
 
@@ -183,11 +183,11 @@ func makeClaimable(ctx context.Context, tx pgx.Tx, release attest.Digest) error 
 }
 
 // dropOldest deletes the content of the oldest build files, until the remaining files take
-// at most total bytes.
-func dropOldest(ctx context.Context, tx pgx.Tx, total int64) error {
+// at most maxTotal bytes.
+func dropOldest(ctx context.Context, tx pgx.Tx, maxTotal int64) error {
 	rows, err := tx.Query(ctx, `
 		WITH kept AS (SELECT id, sum(`+reservedSize+`) OVER (ORDER BY id DESC) AS so_far FROM build_files WHERE NOT dropped)
-		UPDATE build_files SET dropped = true, whole = false WHERE id IN (SELECT id FROM kept WHERE so_far > $1) RETURNING id`, total)
+		UPDATE build_files SET dropped = true, whole = false WHERE id IN (SELECT id FROM kept WHERE so_far > $1) RETURNING id`, maxTotal)
 	dropped, err := collect(rows, err, pgx.RowTo[int64])
 	if err != nil || len(dropped) == 0 {
 		return err

@@ -224,20 +224,19 @@ const newestRate = `
 	SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
 	  FROM standing_counts WHERE rated <> 'built-once'`
 
-// recordRate adds statements to b that append the result of the query rate to the table
-// history, if it differs from the last entry. They also thin out entries that are older
-// than 30 days to the last of each day. The very first entry is kept, because the chart
-// begins with it.
-func recordRate(b *pgx.Batch, history, rate string) {
+// recordRate adds statements to b that append the result of rateQuery to historyTable, if
+// it differs from the last entry. They also thin out entries that are older than 30 days to
+// the last of each day. The very first entry is kept, because the chart begins with it.
+func recordRate(b *pgx.Batch, historyTable, rateQuery string) {
 	exec(b, `
-		INSERT INTO `+history+`
-		SELECT date_trunc('second', clock_timestamp()), reproduced, packages FROM (`+rate+`) rate
-		 WHERE ARRAY[reproduced, packages] <> COALESCE((SELECT ARRAY[reproduced, packages] FROM `+history+` ORDER BY at DESC LIMIT 1), '{0,0}')
+		INSERT INTO `+historyTable+`
+		SELECT date_trunc('second', clock_timestamp()), reproduced, packages FROM (`+rateQuery+`) rate
+		 WHERE ARRAY[reproduced, packages] <> COALESCE((SELECT ARRAY[reproduced, packages] FROM `+historyTable+` ORDER BY at DESC LIMIT 1), '{0,0}')
 		    ON CONFLICT (at) DO UPDATE SET reproduced = EXCLUDED.reproduced, packages = EXCLUDED.packages`)
 	exec(b, `
-		DELETE FROM `+history+` WHERE at = ANY(ARRAY(
+		DELETE FROM `+historyTable+` WHERE at = ANY(ARRAY(
 		       SELECT at FROM (SELECT at, lag(at) OVER (ORDER BY at) AS previous, lead(at) OVER (ORDER BY at) AS next
-		                         FROM `+history+` WHERE at < now() - interval '30 days') past
+		                         FROM `+historyTable+` WHERE at < now() - interval '30 days') past
 		        WHERE previous IS NOT NULL AND (at AT TIME ZONE 'UTC')::date = (next AT TIME ZONE 'UTC')::date))`)
 }
 

@@ -69,9 +69,9 @@ func (w *Writer) LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.
 }
 
 // AddLost stores lost items with the log entry of their statement. It returns
-// [coordinator.ErrSuperseded] if policy is not the newest policy's serial, because a newer
+// [coordinator.ErrSuperseded] if policySerial is not the newest policy's, because a newer
 // policy may no longer include the statement's author.
-func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry coordinator.Entry) error {
+func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policySerial uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "storing what a restore has lost", func(tx pgx.Tx) error {
 		// [Writer.Open] takes this lock in shared mode. So a release that is opened
 		// concurrently either sees these items, or is visible here.
@@ -82,7 +82,7 @@ func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, e
 		if err != nil {
 			return err
 		}
-		if held.serial != policy {
+		if held.serial != policySerial {
 			return coordinator.ErrSuperseded
 		}
 		stopped, err := lockStoppedBy(ctx, tx, lost.Withdrawals)
@@ -126,12 +126,12 @@ func insertLostName(b *pgx.Batch, n attest.LostName, leaf int64) error {
 	return nil
 }
 
-// LostAbout returns one page of the lost items that relate to about and that the admins
-// have not lifted (canceled), ordered by ID and starting after the ID after. about may be
-// an item's ID, a withdrawal's digest or request, a file's SHA-256, or a
+// LostAbout returns one page of the lost items that relate to subject and that the admins
+// have not lifted (canceled), ordered by ID and starting after afterID. subject may be an
+// item's ID, a withdrawal's digest or request, a file's SHA-256, or a
 // [lostnames.VersionKey]. For the ID or request of a lifted withdrawal, it returns the lost
 // names of that withdrawal's files.
-func (w *Writer) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error) {
+func (w *Writer) LostAbout(ctx context.Context, subject, afterID attest.Digest) (attest.Lost, error) {
 	// A row whose statement is NULL is a lost name, and files[1] is its SHA-256. The other
 	// rows are withdrawals.
 	rows, err := w.pool.Query(ctx, `
@@ -143,7 +143,7 @@ func (w *Writer) LostAbout(ctx context.Context, about, after attest.Digest) (att
 		            WHERE w.statement IS NOT NULL AND $1::bytea IN (w.id, w.request))
 		        OR id IN (SELECT withdrawal FROM covered_files WHERE sha256 = $1::bytea)
 		        OR $1::bytea = ANY(files) AND NOT EXISTS (SELECT FROM lifted_withdrawals l WHERE l.withdrawal = i.statement))
-		 ORDER BY id LIMIT $3`, about[:], after[:], lostPageSize)
+		 ORDER BY id LIMIT $3`, subject[:], afterID[:], lostPageSize)
 	items, err := collect(rows, err, pgx.RowTo[[]byte])
 	if err != nil {
 		return attest.Lost{}, wrap("looking for what a restore has lost", err)

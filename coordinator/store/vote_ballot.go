@@ -38,7 +38,7 @@ type statement struct {
 	operator    string
 	set         attest.Digest // the artifact set; zero in a failure report
 	disposition coordinator.Disposition
-	vote        bool // this is the operator's first counted vote
+	isFirstVote bool // this is the operator's first counted vote
 }
 
 // add appends s to the ballot. If s contradicts an earlier vote of its operator, add
@@ -57,7 +57,7 @@ func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 		return before, false
 	}
 	for _, earlier := range k.statements {
-		if earlier.operator == s.operator && !earlier.set.IsZero() && earlier.set != s.set && (!ok || earlier.vote) {
+		if earlier.operator == s.operator && !earlier.set.IsZero() && earlier.set != s.set && (!ok || earlier.isFirstVote) {
 			before, ok = earlier, true
 		}
 	}
@@ -65,17 +65,18 @@ func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 }
 
 // place sets the disposition of s, which arrived at the time now. If s is to be stored,
-// place also sets its operator and vote flag, and adds it to the ballot. known reports that
-// s was already stored. If s is the first vote with which its operator contradicts itself
-// (equivocates), contradicted is the digest of the earlier vote, and otherwise zero.
-func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted attest.Digest) {
+// place also sets its operator and isFirstVote, and adds it to the ballot. alreadyStored
+// reports that s is a duplicate, which keeps its first disposition. If s is the first vote
+// with which its operator contradicts itself (equivocates), contradicted is the digest of
+// the earlier vote, and otherwise zero.
+func (k *ballot) place(s *statement, now time.Time) (alreadyStored bool, contradicted attest.Digest) {
 	fromRebuilder := 0
-	for _, before := range k.statements {
-		if before.digest == s.digest {
-			s.disposition = before.disposition
+	for _, earlier := range k.statements {
+		if earlier.digest == s.digest {
+			s.disposition = earlier.disposition
 			return true, contradicted
 		}
-		if before.rebuilder == s.rebuilder {
+		if earlier.rebuilder == s.rebuilder {
 			fromRebuilder++
 		}
 	}
@@ -100,16 +101,16 @@ func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted at
 	if !k.open || now.After(k.deadline.Add(coordinator.ReportTime)) {
 		s.disposition = coordinator.Late
 	}
-	if before, contradicts := k.contradicted(*s); contradicts {
+	if earlier, contradicts := k.contradicted(*s); contradicts {
 		if !slices.Contains(k.equivocated, s.operator) {
-			contradicted = before.digest
+			contradicted = earlier.digest
 		}
 		if k.open {
 			s.disposition = coordinator.Contradicts
 		}
 	}
-	hasVoted := slices.ContainsFunc(k.statements, func(before statement) bool { return before.vote && before.operator == s.operator })
-	s.vote = isVote && !hasVoted && s.disposition == coordinator.Counted
+	hasVoted := slices.ContainsFunc(k.statements, func(earlier statement) bool { return earlier.isFirstVote && earlier.operator == s.operator })
+	s.isFirstVote = isVote && !hasVoted && s.disposition == coordinator.Counted
 	k.add(*s)
 	return false, contradicted
 }

@@ -87,7 +87,7 @@ func lockBallots(ctx context.Context, tx pgx.Tx, ids []attest.Digest) (map[attes
 		for rows.Next() {
 			var s statement
 			if err := rows.Scan(digest{&release}, digest{&s.digest}, &s.rebuilder, &s.operator, digest{&s.set},
-				&s.disposition, &s.vote); err != nil {
+				&s.disposition, &s.isFirstVote); err != nil {
 				return err
 			}
 			if k := ballots[release]; k != nil {
@@ -117,8 +117,8 @@ type ingestWrites struct {
 
 	// These parallel slices hold new equivocations: two different votes of one operator on
 	// one release. firsts and seconds are the digests of the two votes.
-	equivocationReleases, firsts, seconds        [][]byte
-	equivocationOperators, equivocationRebuilder []string
+	equivocationReleases, firsts, seconds         [][]byte
+	equivocationOperators, equivocationRebuilders []string
 
 	due map[attest.Digest]time.Time // when open releases are to be evaluated
 }
@@ -143,13 +143,13 @@ func (w *ingestWrites) addStatement(k *ballot, in coordinator.Incoming) coordina
 	s := statement{
 		digest: in.Statement, rebuilder: in.Rebuild.Rebuilder, set: in.Rebuild.Set,
 	}
-	known, contradicted := k.place(&s, w.now)
-	if known || !isStored(s.disposition) {
+	alreadyStored, contradicted := k.place(&s, w.now)
+	if alreadyStored || !isStored(s.disposition) {
 		return s.disposition
 	}
 	w.statements = append(w.statements, []any{
 		s.digest[:], k.release[:], s.rebuilder, s.operator, string(in.Rebuild.Outcome), nullable(s.set),
-		string(in.Rebuild.Isolation), string(s.disposition), w.now, s.vote,
+		string(in.Rebuild.Isolation), string(s.disposition), w.now, s.isFirstVote,
 		in.Envelope.Payload, in.Envelope.Signatures[0].KeyID, in.Envelope.Signatures[0].Sig,
 	})
 	if !s.set.IsZero() {
@@ -158,7 +158,7 @@ func (w *ingestWrites) addStatement(k *ballot, in coordinator.Incoming) coordina
 	if !contradicted.IsZero() {
 		w.equivocationReleases = append(w.equivocationReleases, k.release[:])
 		w.equivocationOperators = append(w.equivocationOperators, s.operator)
-		w.equivocationRebuilder = append(w.equivocationRebuilder, s.rebuilder)
+		w.equivocationRebuilders = append(w.equivocationRebuilders, s.rebuilder)
 		w.firsts = append(w.firsts, contradicted[:])
 		w.seconds = append(w.seconds, s.digest[:])
 	}
@@ -208,7 +208,7 @@ func (w *ingestWrites) write(ctx context.Context, tx pgx.Tx) error {
 		exec(b, `
 			INSERT INTO equivocations (release, operator, rebuilder, first, second)
 			SELECT * FROM unnest($1::bytea[], $2::text[], $3::text[], $4::bytea[], $5::bytea[])`,
-			w.equivocationReleases, w.equivocationOperators, w.equivocationRebuilder, w.firsts, w.seconds)
+			w.equivocationReleases, w.equivocationOperators, w.equivocationRebuilders, w.firsts, w.seconds)
 		// Storing an equivocation changes no release's state, so it needs its own
 		// notification. The coordinator must log it once the release's digests are no
 		// longer secret.

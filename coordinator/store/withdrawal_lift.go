@@ -111,11 +111,11 @@ func lockPolicies(ctx context.Context, tx pgx.Tx) error {
 }
 
 // Withdrawable returns up to [bus.MaxHolders] logged releases that have the file with the
-// digest about. It also returns up to [attest.MaxApproved] withdrawals in force that relate
-// to about, which may be a file, a release or a withdrawal. It omits those that cover no
-// file or were lost in a restore. If about is the approval of a lift, it instead returns
-// the result of [Writer.liftedBy].
-func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error) {
+// digest subject. It also returns up to [attest.MaxApproved] withdrawals in force that
+// relate to subject, which may be a file, a release or a withdrawal. It omits those that
+// cover no file or were lost in a restore. If subject is the approval of a lift, it instead
+// returns the result of [Writer.liftedBy].
+func (w *Writer) Withdrawable(ctx context.Context, subject attest.Digest) (*bus.Withdrawable, error) {
 	const what = "looking for withdrawals"
 	var out bus.Withdrawable
 	rows, err := w.pool.Query(ctx, `
@@ -125,7 +125,7 @@ func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Wi
 		  JOIN openings o ON o.id = a.release
 		  JOIN requests q ON q.digest = o.request
 		  JOIN decisions d ON d.release = a.release
-		 WHERE a.sha256 = $1 GROUP BY o.id, q.digest, d.leaf ORDER BY d.leaf LIMIT $2`, about[:], bus.MaxHolders)
+		 WHERE a.sha256 = $1 GROUP BY o.id, q.digest, d.leaf ORDER BY d.leaf LIMIT $2`, subject[:], bus.MaxHolders)
 	if out.Holders, err = collect(rows, err, func(row pgx.CollectableRow) (bus.Holder, error) {
 		var h bus.Holder
 		err := row.Scan(digest{&h.Release}, &h.Publisher, &h.Suite, &h.Source, &h.Version, &h.Architecture)
@@ -137,12 +137,12 @@ func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Wi
 		SELECT envelope FROM withdrawals
 		 WHERE digest IN (SELECT withdrawal FROM covered_files WHERE sha256 = $1 OR withdrawal = $1
 		                  UNION SELECT withdrawal FROM covered_artifacts WHERE release = $1)
-		 ORDER BY leaf LIMIT $2`, about[:], attest.MaxApproved)
+		 ORDER BY leaf LIMIT $2`, subject[:], attest.MaxApproved)
 	if err != nil {
 		return nil, err
 	}
 	if len(out.Holders) == 0 && len(out.Withdrawals) == 0 {
-		if out.Withdrawals, err = w.liftedBy(ctx, about); err != nil {
+		if out.Withdrawals, err = w.liftedBy(ctx, subject); err != nil {
 			return nil, wrap(what, err)
 		}
 	}

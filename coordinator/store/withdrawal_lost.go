@@ -62,10 +62,10 @@ func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) err
 	return nil
 }
 
-// stopIfWithdrawnBefore adds statements to b that end a new release at once, if its request
+// stopIfWithdrawalLost adds statements to b that end a new release at once, if its request
 // has a lost withdrawal that the admins have not lifted. That happens, for example, when a
 // restore has lost the request too, and the publisher submits it once more.
-func stopIfWithdrawnBefore(ctx context.Context, tx pgx.Tx, b *pgx.Batch, request attest.Digest) error {
+func stopIfWithdrawalLost(ctx context.Context, tx pgx.Tx, b *pgx.Batch, request attest.Digest) error {
 	rows, err := tx.Query(ctx, `
 		SELECT reason FROM lost_items i
 		 WHERE request = $1 AND NOT EXISTS (SELECT FROM lifted_lost_items l WHERE l.id = i.id) ORDER BY leaf LIMIT 1`, request[:])
