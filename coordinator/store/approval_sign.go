@@ -153,8 +153,9 @@ func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, 
 // [bus.KindDenied] error if the file was withdrawn before the signature was stored.
 func (w *Writer) FinishApproved(ctx context.Context, approval attest.Digest, s coordinator.SignedApproved) error {
 	return w.tx(ctx, "storing the signature of approval "+approval.Short(), func(tx pgx.Tx) error {
-		// Withdrawals take the policy lock exclusively, so holding it keeps the file from
-		// being withdrawn before the commit.
+		// WithdrawFile and AddLost take the policy lock exclusively, so holding it keeps
+		// them from withdrawing the file before the commit. Withdraw, which withdraws a
+		// release with its files, does not take this lock.
 		if _, err := holdPolicy(ctx, tx); err != nil {
 			return err
 		}

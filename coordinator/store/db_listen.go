@@ -203,6 +203,8 @@ func (r *Reader) listen(ctx context.Context, signal func()) {
 	for again := true; again; {
 		life, cancel := context.WithTimeout(ctx, r.timeouts.lifetime)
 		_ = listen(life, r.pool, r.timeouts, `SELECT`, signal, func(string) { signal() }) // pollSnapshot detects missed changes
+		// Reconnect at once only if the lifetime has ended. After a failure, return, so
+		// that the caller pauses first.
 		again = ctx.Err() == nil && life.Err() != nil
 		cancel()
 	}

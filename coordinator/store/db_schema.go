@@ -33,6 +33,9 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 	}
 	_, connecting := errors.AsType[*pgconn.ConnectError](err)
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
+	// Two server errors mean an old schema, not a failure: something is missing, or the
+	// role lacks a privilege. A missing role shows as an invalid parameter while
+	// connecting, because the session's setup switches to that role.
 	if ok && (pgErr.Code == codeUndefinedTable || connecting && pgErr.Code == codeInvalidParameter) {
 		state = "empty" // the version table, or even the role, is missing
 	} else if ok && !connecting && pgErr.Code == codeDenied {

@@ -89,6 +89,8 @@ func (w *watch) search(ctx context.Context) (*pgconn.PgConn, error) {
 		return w.connect(ctx, func(string) bool { return false })
 	}
 	conn, err := w.connect(ctx, w.servers.isRetired)
+	// If the first pass has failed and skipped a retired server, try just the retired
+	// servers. If that fails too, return the first pass's error.
 	if errors.Is(err, errRetired) {
 		if conn, err := w.connect(ctx, func(address string) bool { return !w.servers.isRetired(address) }); err == nil {
 			return conn, nil

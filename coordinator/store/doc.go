@@ -6,9 +6,9 @@
 // A [Writer] serves the coordinator, and implements [coordinator.Store] and
 // [coordinator.LogStore]. A [Reader] serves the dashboard. Each switches to its own
 // database role when it connects, so its queries do not run with the privileges of its
-// login. Only the statement with which a Writer ends abandoned sessions does. The writer's
-// role may insert votes and decisions, but not change or delete them. The reader's role
-// sees the views of the schema public_face.
+// login. The exception is the statement with which a Writer ends abandoned sessions. The
+// writer's role may insert votes and decisions, but not change or delete them. The reader's
+// role sees the views of the schema public_face.
 //
 // Call [Migrate] first, as the owner of the database, then [OpenWriter] or [OpenReader].
 //

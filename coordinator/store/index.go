@@ -14,6 +14,18 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
+// A request to sign a repository index stays in the state waiting through these calls:
+//
+//  1. RequestIndex or ContinueIndex stores it.
+//  2. ClaimIndexes leases it, and DecideIndex stores the signer's decision.
+//  3. Once the decision is in the published log, ClaimIndexes leases it again, and
+//     FinishIndex stores the signatures. The state becomes signed.
+//
+// Instead of completing a step, RetryIndex postpones it, and EndIndex refuses the request.
+//
+// The column index_progress.reads is true while a request's files are kept for the signer
+// to read. Among the signed versions of an index, that holds only for the last.
+
 // RequestIndex stores a request to sign a repository index, and queues it for the signer.
 // If any of its files are not completely uploaded, it returns their digests and does not
 // queue the request. A request that was refused earlier is queued again; one that is
@@ -38,8 +50,7 @@ func (w *Writer) ContinueIndex(ctx context.Context, n coordinator.NewIndex, last
 // LastSignedIndex returns the request of the last signed version of an index, or zero if
 // there is none.
 func (w *Writer) LastSignedIndex(ctx context.Context, suite, index string) (request attest.Digest, err error) {
-	// The column "reads" is true while the signer may need to read a request's files. Among
-	// signed versions, that holds only for the last.
+	// Among signed versions, the column reads is true only for the last.
 	err = w.pool.QueryRow(ctx, `SELECT (SELECT request FROM index_progress WHERE suite = $1 AND index = $2 AND reads AND state = 'signed' LIMIT 1)`,
 		suite, index).Scan(digest{&request})
 	return request, wrap(fmt.Sprintf("reading the last signed index %s of %s", index, suite), err)
@@ -88,9 +99,13 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, lastS
 				return err
 			}
 		}
+		// A request that is waiting or signed keeps its state. Only a new or refused
+		// request goes on to be queued.
 		if known && state != bus.IndexRefused {
 			return nil
 		}
+		// If another request is ahead or files are missing, the transaction succeeds
+		// without queuing the request. The results ahead and missing report why.
 		if lastSigned != nil {
 			ahead, err = requestAhead(ctx, tx, q, *lastSigned)
 			if err != nil || !ahead.IsZero() {
@@ -219,6 +234,7 @@ func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coor
 		if newest != d.Decision.Previous {
 			return coordinator.ErrTooLate
 		}
+		// The zero digest means that the entry is under no release's embargo.
 		leaf, err := appendEntry(ctx, tx, d.Entry, attest.Digest{})
 		if err != nil {
 			return err

@@ -59,10 +59,10 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, fromIndex in
 	if fromIndex <= 0 || fromIndex > logSize {
 		return bus.Changes{All: true, LogSize: logSize}, nil
 	}
-	// added has the new log entries. The first branch finds the artifacts of releases that
-	// these entries decided or withdrew. The second finds the files of withdrawals that
-	// they added or lifted. lost_items has the withdrawals and file names whose log entries
-	// were lost in a restore from a backup.
+	// The CTE "added" has the new log entries. The first branch finds the artifacts of
+	// releases that these entries decided or withdrew. The second finds the files of
+	// withdrawals that they added or lifted. lost_items has the withdrawals and file names
+	// whose log entries were lost in a restore from a backup.
 	rows, err := w.pool.Query(ctx, `
 		WITH added AS NOT MATERIALIZED (SELECT leaf FROM log_entries WHERE index >= $2 AND index < $3)
 		SELECT a.sha256

@@ -32,6 +32,7 @@ func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []str
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
 			return err
 		}
+		// Check before the insert, to detect the suite's first index.
 		if err := rateAgainIfWithoutIndex(ctx, tx, x.Suite); err != nil {
 			return err
 		}
@@ -57,6 +58,7 @@ func (w *Writer) ForgetOffered(ctx context.Context, x standing.Index) error {
 		if _, err := tx.Exec(ctx, `DELETE FROM offered_indexes WHERE (suite, index) = ($1, $2)`, x.Suite, x.Name); err != nil {
 			return err
 		}
+		// Check after the delete, to detect that the suite's last index is gone.
 		if err := rateAgainIfWithoutIndex(ctx, tx, x.Suite); err != nil {
 			return err
 		}
@@ -93,9 +95,9 @@ func replaceOffered(ctx context.Context, tx pgx.Tx, x standing.Index, suites []s
 		versions[i] = f.Version
 		architectures[i] = f.Architecture
 	}
-	// The CTE named now holds the versions that the index lists: those of the releases that
-	// built each file, or else the version from the index. The CTE before holds the
-	// recorded versions, and changed holds the difference between the two.
+	// The CTE "now" holds the versions that the index lists: those of the releases that
+	// built each file, or else the version from the index. The CTE "before" holds the
+	// recorded versions, and "changed" holds the difference between the two.
 	//
 	// PostgreSQL never runs a full join as a nested loop, so a large index stays fast
 	// whatever the planner estimates.

@@ -52,7 +52,7 @@ func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decis
 func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error {
 	return w.txAsync(ctx, "recording the index of decision "+decision.Short(), func(tx pgx.Tx) error {
 		step, err := lockRecord(ctx, tx, decision)
-		if err != nil || step.from >= step.to {
+		if err != nil || step.from >= step.to { // from >= to: already recorded
 			return err
 		}
 		if !step.isLastSigned {
@@ -66,6 +66,8 @@ func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed
 				return err
 			}
 		}
+		// End the spans of the files that are gone, advance the record to this version, and
+		// then store the new and changed spans.
 		changed, gone, err := compareSpans(ctx, tx, step.record, listed)
 		if err != nil {
 			return err
@@ -136,6 +138,7 @@ func spanKey(s *indexrecord.Span) attest.Digest {
 // are new or whose relations or file name have changed, and the keys of the spans that are
 // no longer listed.
 func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*indexrecord.Span) (changed []*indexrecord.Span, gone []attest.Digest, err error) {
+	// unmatched starts with all of listed, and loses each span that is stored unchanged.
 	unmatched := make(map[attest.Digest]*indexrecord.Span, len(listed))
 	for _, s := range listed {
 		unmatched[spanKey(s)] = s

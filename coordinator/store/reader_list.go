@@ -58,16 +58,22 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		}
 		c.add("id = ANY($%d)", column(attempts))
 	}
+	// f.Result and f.Published both filter on the column result. What that column holds
+	// depends on the view that is chosen below.
 	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"version", f.Version},
 		[2]string{"architecture", f.Architecture}, [2]string{"result", string(f.Result)}, [2]string{"result", string(f.Published)})
 	if err := r.addState(ctx, &c, f.State); err != nil {
 		return nil, wrap("looking for releases", err)
 	}
+	// hasFilters selects the query plan for f.Rebuilder. It is computed here, so that it
+	// ignores the conditions on time and on f.LastTries that are added below.
 	hasFilters := len(c.args) > 0
 	// The filter determines which view to read. The column followed is true if a later try
 	// exists, that is, another release for the same build of the same version. f.LastTries
 	// leaves out such releases unless they are decided. The case without a body needs no
-	// condition: f.LastTries is off, or f.State selects only decided releases.
+	// condition: f.LastTries is off, or f.State selects only decided releases. That
+	// includes the state Stolen, which is shown for a decided release that needed a stolen
+	// key.
 	from := "listing"
 	switch {
 	case f.Published == standing.Refused:

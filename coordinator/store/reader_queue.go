@@ -17,7 +17,9 @@ func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]bac
 	if f.Ended {
 		return r.endedRequests(ctx, f, limit)
 	}
-	// The column wanted is true while a request waits to be opened.
+	// The column wanted is true while a request waits to be opened. f.After ($6) is the
+	// cursor for paging. If it is zero or no longer queued, the result starts at the
+	// beginning.
 	//
 	// Computing the positions sorts the whole queue, so the query does it once, and only if
 	// a request matches. The full join prevents a nested loop over two long lists; the

@@ -203,7 +203,7 @@ func (r *Reader) allStolen(ctx context.Context) (map[attest.Digest]stolenRelease
 }
 
 // markStolen is like [Reader.showStolen] for the rows of a list, and changes only the
-// state. fields returns a row's release and a pointer to its state.
+// state. The function fields returns a row's release and a pointer to its state.
 func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []Row, fields func(*Row) (attest.Digest, *State)) error {
 	var decided []attest.Digest
 	for i := range rows {
@@ -235,6 +235,8 @@ func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.
 	if state != coordinator.Stolen {
 		c.equal([2]string{"state", string(state)})
 	}
+	// A release that is shown as stolen is stored as signed or logged, so the other states
+	// need no adjustment.
 	if state != coordinator.Stolen && state != coordinator.Signed && state != coordinator.Logged {
 		return nil
 	}

@@ -18,11 +18,11 @@ import (
 // judgeBatchSize limits the decisions that one query reads.
 const judgeBatchSize = 500
 
-// thefts finds the releases whose decisions needed a stolen key. serial is the number of
-// the newest stored policy; policies declare which keys are stolen. The database does not
-// store these releases, so thefts computes them from the decisions. A logged decision never
-// changes, so the results are cached, and a request that times out leaves its progress to
-// the next one. thefts is safe for concurrent use.
+// thefts finds the releases whose decisions needed a stolen key. Policies declare which
+// keys are stolen, so a value is valid for one newest policy, whose number is serial. The
+// database does not store these releases, so thefts computes them from the decisions. A
+// logged decision never changes, so the results are cached, and a request that times out
+// leaves its progress to the next one. thefts is safe for concurrent use.
 type thefts struct {
 	serial uint64
 	// newest is the newest policy that this program can parse.
@@ -49,6 +49,8 @@ func (r *Reader) currentThefts(ctx context.Context, q querier) (*thefts, error) 
 		return nil, err
 	}
 	t := &thefts{serial: serial, affected: map[attest.Digest]*policy.Policy{}}
+	// The policies come newest first. If the newest declares no key stolen, no policy is
+	// affected, and the older ones need not be parsed.
 	for _, e := range envelopes {
 		p, err := policy.Parse(e.Payload)
 		if err != nil {
@@ -127,7 +129,7 @@ func (t *thefts) allCauses(ctx context.Context, q querier) (map[attest.Digest]*t
 
 // judge determines for each of releases whether its decision needed a stolen key, and
 // caches the result in t.judged. It skips releases that are not logged or whose policy is
-// not affected.
+// not affected, and caches nothing for them.
 func (t *thefts) judge(ctx context.Context, q querier, releases []attest.Digest) error {
 	rows, err := q.Query(ctx, `
 		SELECT r.id, r.policy, r.publisher, r.log_index, (SELECT envelope FROM openings o WHERE o.id = r.id),
@@ -140,6 +142,8 @@ func (t *thefts) judge(ctx context.Context, q querier, releases []attest.Digest)
 	if err != nil || len(found) == 0 {
 		return err
 	}
+	// The first query has read the votes and the log entry of each release. The entry names
+	// the decision's statement by its digest, so a second query fetches the statements.
 	byBody := map[attest.Digest]decidedRelease{}
 	for _, r := range found {
 		byBody[r.body] = r

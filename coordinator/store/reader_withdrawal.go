@@ -22,11 +22,16 @@ const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WH
 
 // showWithdrawn updates views with the effects of withdrawals, and of lifts, with which the
 // admins cancel a withdrawal. A withdrawal that covers files also affects other releases
-// with the same files; a publisher's withdrawal affects only that publisher's releases. A
-// logged or signed release with a covered file is shown as withdrawn until the withdrawal
-// is lifted, although its stored state does not change. A release whose stored state is
-// withdrawn stays so after a lift, but its reason mentions the lift unless one of its files
-// is covered again.
+// with the same files; a publisher's withdrawal affects only that publisher's releases.
+//
+// A view changes in three cases:
+//
+//   - The release is logged or signed, and has a covered file. It is shown as withdrawn
+//     until the withdrawal is lifted, although its stored state does not change.
+//   - Its stored state is withdrawn, and the withdrawal was lifted. It stays withdrawn, but
+//     its reason mentions the lift.
+//   - Its stored state is withdrawn, and after a lift one of its files is covered again.
+//     Its reason then describes the withdrawal that is in force.
 func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) error {
 	ids := make([]attest.Digest, len(views))
 	for i, v := range views {

@@ -57,6 +57,8 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 			  FROM requests WHERE digest = $1`, o.Request[:]); err != nil {
 			return err
 		}
+		// Lock the request. attempts is the number of its openings so far, so the new
+		// opening must have the sequence number attempts+1.
 		var attempts int
 		var withdrawn, stored bool
 		var reason string
@@ -75,6 +77,7 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		case o.Attempt != attempts+1:
 			return fmt.Errorf("attempt %d after %d attempts", o.Attempt, attempts)
 		}
+		// The zero digest means that the entry is under no release's embargo.
 		leaf, err := appendEntry(ctx, tx, r.Entry, attest.Digest{})
 		if err != nil {
 			return err

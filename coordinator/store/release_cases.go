@@ -98,6 +98,8 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 	if err := send(ctx, tx, b); err != nil {
 		return nil, err
 	}
+	// The copies in out and withClaimedFiles share their maps, so loadLists fills in the
+	// returned cases too.
 	out := make([]coordinator.Case, len(ids))
 	var withClaimedFiles []coordinator.Case
 	for i, id := range ids {

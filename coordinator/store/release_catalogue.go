@@ -236,8 +236,9 @@ func (w *Writer) TidyLists(ctx context.Context, retention time.Duration) error {
 			INSERT INTO release_counts AS c (suite, day, state, n)
 			SELECT suite, day, state, sum(change) FROM gone GROUP BY suite, day, state HAVING sum(change) <> 0 ORDER BY suite, day, state
 			ON CONFLICT (suite, day, state) DO UPDATE SET n = c.n + EXCLUDED.n`)
-		// Compact replaced_counts once it averages more than two rows for each suite and
-		// state.
+		// The table replaced_counts counts the undecided releases that a later release of
+		// the same build has replaced. Compact it once it averages more than two rows for
+		// each suite and state.
 		exec(b, `
 			WITH gone AS (DELETE FROM replaced_counts WHERE (SELECT count(*) > 2 * count(DISTINCT (suite, state)) FROM replaced_counts) RETURNING suite, state, n)
 			INSERT INTO replaced_counts (suite, state, n) SELECT suite, state, sum(n) FROM gone GROUP BY suite, state HAVING sum(n) <> 0`)

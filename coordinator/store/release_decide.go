@@ -15,8 +15,10 @@ import (
 
 // ClaimUndecided leases up to limit releases whose set of votes is closed, so that the
 // caller can ask the signer to decide them. It takes the releases that have been due
-// longest, and leaves out those that [endBlocked] ends. No other worker gets a release
-// until its lease ends.
+// longest, and no other worker gets a release until its lease ends.
+//
+// A release that can no longer be signed, for example because one of its files was
+// withdrawn, is moved to the state conflict and not returned; see [endBlocked].
 func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Undecided, error) {
 	var out []coordinator.Undecided
 	err := w.txConfirmed(ctx, "leasing undecided releases", func(tx pgx.Tx) (bool, error) {
@@ -68,6 +70,9 @@ func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) (
 		if err != nil {
 			return err
 		}
+		// Each of the next three steps passes on the decisions that can still be stored
+		// (due), and returns the releases whose decisions it refuses. The second and third
+		// step also end those releases.
 		due, late, err := lockDecidable(ctx, tx, decisions)
 		if err != nil {
 			return err
@@ -127,8 +132,9 @@ func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decis
 	var late []coordinator.Decision
 	for _, d := range decisions {
 		r := locked[d.Release]
-		// The fence changes with each lease, so another fence means that the lease was
-		// lost.
+		// Set the decision aside if its release is unknown, no longer awaits a decision,
+		// has been leased again (each lease changes the fence), or has agreed on other
+		// files.
 		if r == nil || !r.awaitsDecision || r.fence != d.Fence || r.set != d.Decision.Set {
 			late = append(late, d)
 			continue
@@ -140,6 +146,7 @@ func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decis
 		}
 		due = append(due, r.pendingDecision)
 	}
+	// A decision that was set aside is not refused if an earlier call has stored it.
 	refused, err = releasesWithUnstoredDecision(ctx, tx, late)
 	return due, refused, err
 }
@@ -210,6 +217,7 @@ func bindNames(ctx context.Context, tx pgx.Tx, due []pendingDecision) (bound []p
 		refused = append(refused, v.Release)
 		lost = append(lost, move{release: v.Release, Transition: p.transition(0)})
 	}
+	// Bind the names of all releases except the refused ones.
 	c := nameColumns(r.wanted)
 	if _, err := tx.Exec(ctx, `
 		UPDATE names n SET bound = true
@@ -232,6 +240,7 @@ func storeDecisions(ctx context.Context, tx pgx.Tx, due []pendingDecision) error
 	for i, v := range due {
 		entries[i] = v.Entry
 	}
+	// The zero digest means that the entries are under no release's embargo.
 	leaves, err := appendEntries(ctx, tx, entries, attest.Digest{})
 	if err != nil {
 		return err

@@ -87,8 +87,9 @@ func describeDelivery(ctx context.Context, tx pgx.Tx, q bus.DeliveryRequest, d *
 		}
 		missing, anyActive = append(missing, name), anyActive || active
 		d.Uploaded += pieces * bus.MaxPiece
-		// Asked is the builders that have not failed to upload this artifact. If none is
-		// left, the artifact is lost.
+		// d.Asked lists the builders that have not failed to upload this artifact. If none
+		// is left, the artifact is lost. Each missing artifact overwrites d.Asked, so the
+		// result is for the last one by name.
 		d.Asked = slices.DeleteFunc(slices.Clone(d.Builders), func(b string) bool { return slices.Contains(failed, b) })
 		if len(d.Asked) == 0 {
 			d.Lost = name
@@ -133,9 +134,13 @@ func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 	const what = "removing copies of artifacts"
 	// The CTE "first" has one complete copy of each agreed artifact. "kept" has the most
 	// recently used of these: up to limit bytes from Git releases, and as many from the
-	// rest. Unless it is in "kept", a copy is deleted if it is complete and the embargo is
-	// over, if it is an old failed or partial upload, or if it is partial and a complete
-	// copy exists. An expired copy is deleted in any case.
+	// rest. A copy is deleted if it is:
+	//
+	//   - expired, even if it is in "kept"
+	//   - complete and not in "kept", once the embargo is over
+	//   - failed, and older than failureRetention
+	//   - partial, and either idle for partialRetention or made needless by a complete copy
+	//     of the agreed artifact
 	rows, err := w.pool.Query(ctx, `
 		WITH first AS MATERIALIZED (SELECT DISTINCT ON (release, name) * FROM agreed_copies ORDER BY release, name, id),
 		     kept AS MATERIALIZED (

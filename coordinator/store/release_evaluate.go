@@ -46,6 +46,10 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		if err := tx.QueryRow(ctx, `SELECT clock_timestamp(), COALESCE(max(serial), 0) FROM policies`).Scan(&now, &newestSerial); err != nil {
 			return err
 		}
+		// Load what judge needs. loadCases reads the artifact lists of only some releases,
+		// and loadLists adds the rest. dateByArrival then moves each vote's time forward to
+		// its arrival, so that a backdated vote cannot shorten the wait for other
+		// rebuilders.
 		cases, err := loadCases(ctx, tx, ids)
 		if err == nil {
 			err = loadLists(ctx, tx, cases)
@@ -59,6 +63,8 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		if err := loadEarlierVotes(ctx, tx, ids, cases); err != nil {
 			return err
 		}
+		// Judge each release. The transitions are stored last, because the reservation of
+		// file names may still replace them.
 		var moves transitions
 		var diagnosed diagnoses
 		closing := &reservation{}
@@ -76,6 +82,8 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 			moves = append(moves, m)
 			diagnosed.add(k.Release, m.Diagnosis)
 		}
+		// The diagnoses must be stored before the states, or webhooks report a conflict
+		// twice.
 		if err := diagnosed.write(ctx, tx); err != nil {
 			return err
 		}
@@ -87,6 +95,7 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		}
 		for i := range moves {
 			if p, ok := nameProblems[moves[i].release]; ok {
+				// Replace the transition, but keep the judge's status of each rebuilder.
 				views := moves[i].Views
 				moves[i].Transition = p.transition(attest.At(now))
 				moves[i].Views = views
@@ -147,6 +156,8 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		reasons[i] = t.Reason
 		views[i] = viewsLiteral(t.Views)
 		codes[i] = reasonCodes{t.Reason: t.ReasonCode}
+		// The explanation replaces the reason once the embargo is over. It is stored only
+		// if the votes close, or if the release ends in conflict or expires.
 		if t.Close || t.State == coordinator.Conflict || t.State == coordinator.Expired {
 			explanations[i] = t.Explanation
 			codes[i][t.Explanation] = t.ExplanationCode
@@ -187,7 +198,8 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views, codes)
 	// An ended release's request gets another attempt if the transition asks for a retry
 	// and attempts are left. An attempt whose transition has PolicyEnded set is excused: it
-	// uses up no retry.
+	// uses up no retry. In request_progress, wanted means that the next attempt has yet to
+	// be opened, and open means that the request is unfinished.
 	exec(b, `
 		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next,
 		       excused = CASE WHEN u.excused THEN u.attempt ELSE p.excused END

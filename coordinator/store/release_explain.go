@@ -19,6 +19,17 @@ import (
 
 var _ coordinator.ExplainStore = (*Writer)(nil)
 
+// The methods in this file collect the material that explains why builds failed or differ.
+// For one release, they are used in this order:
+//
+//  1. Unexplained selects the release, and WantFiles records which files are wanted.
+//  2. WantedFrom or AllWantedFrom assigns files to a rebuilder. StoreBuildPiece stores its
+//     upload, or NoteMissingFile records that it cannot upload a file.
+//  3. Once two files that differ are stored, ClaimComparison leases their comparison to a
+//     rebuilder, which runs diffoscope on them.
+//  4. FinishComparison records the outcome. The comparison's text is one more file, and
+//     arrives through StoreBuildPiece.
+
 const (
 	// uploadTimeout is the SQL interval after which a file that has not arrived is
 	// requested from another rebuilder.
@@ -226,9 +237,9 @@ func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases [
 // uploaded piece, another rebuilder can take the file over; a repeated call does not extend
 // that time.
 //
-// A rebuilder that has reported a file as missing gets it again after n² hours, where n
-// counts all such reports for that file, because a mirror may be back, or the policy may
-// name a new one.
+// A rebuilder that has reported a file as missing is asked again later, because a mirror
+// may be back, or the policy may name a new one. The pause is n² hours, where n counts all
+// such reports for that file.
 func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, kinds ...string) ([]bus.BuildFile, error) {
 	var wanted []bus.BuildFile
 	err := w.txAsync(ctx, "looking for files to request", func(tx pgx.Tx) error {

@@ -184,6 +184,7 @@ func (r *reservation) problems(ctx context.Context, tx pgx.Tx, owners map[fileNa
 		}
 	}
 	blocked, err := r.blocked(ctx, tx)
+	// These problems are permanent, and replace any that were found above.
 	maps.Copy(problems, blocked)
 	return problems, err
 }

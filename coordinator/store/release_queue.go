@@ -42,6 +42,8 @@ func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota in
 			return err
 		}
 		newest = stored.newest
+		// Only a request that this call has created or revived (started) may join the
+		// queue. One that is already under way keeps its place, unless it is now urgent.
 		if urgent {
 			err = markUrgent(ctx, tx, s)
 		} else if stored.started {
@@ -96,7 +98,8 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 // requests. markUrgent returns an error if that limit is exceeded.
 //
 // It does not mark a request that is paused because the database was restored from a
-// backup. That is an error only if the request waits for an attempt to be opened.
+// backup. If such a request waits for an attempt to be opened, markUrgent returns a
+// [bus.KindConflict] error, and otherwise nil.
 func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	// In request_progress, wanted means that the request's next attempt has yet to be
 	// opened, and open means that the request is unfinished.

@@ -29,8 +29,9 @@ func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int
 	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
 		newest, created = stored.newest, stored.created
-		// Report the quota before missing files, so that the publisher does not upload in
-		// vain.
+		// The quota applies only if the request starts now, or would start if its files
+		// were uploaded. Report the quota before missing files, so that the publisher does
+		// not upload in vain. The error rolls back what storeRequest has written.
 		if _, missing := errors.AsType[coordinator.MissingFiles](err); (stored.started || missing) && !stored.withinQuota {
 			return coordinator.ErrQuota
 		}
@@ -50,8 +51,17 @@ type storedRequest struct {
 	withinQuota bool                 // its publisher had fewer unfinished requests than the quota
 }
 
-// storeRequest takes the publisher's lock, and stores the request s if it is new, or
-// revives it if it was abandoned before its first opening. It does not enforce the quota.
+// storeRequest takes the publisher's lock and stores the request s. It does not enforce the
+// quota. There are four cases:
+//
+//   - The request has a release. storeRequest returns the newest, and sets no other field.
+//   - It is under way: it waits to be opened, or was withdrawn. Only its signature is
+//     updated.
+//   - It was abandoned before its first opening. It is revived.
+//   - It is new, and is inserted.
+//
+// In the last two cases, storeRequest fails if the request's Git tag was moved or its files
+// are missing.
 //
 // The table request_progress tracks each request. The flag open means that the request is
 // unfinished, and wanted means that its next attempt has yet to be opened. attempts is the

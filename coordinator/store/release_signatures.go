@@ -15,6 +15,9 @@ import (
 // FinishJob stores the signer's answer to a signing job, which signs one release with one
 // certificate. If the caller does not know whether a call succeeded, it can safely repeat
 // the call.
+//
+// Unless the job is already done, FinishJob returns [coordinator.ErrTooLate] if the release
+// is no longer in the state Logged, and [coordinator.ErrFenced] if the lease is lost.
 func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 	return w.tx(ctx, "storing signatures of release "+m.Job.Release.Short(), func(tx pgx.Tx) error {
 		done, err := lockJob(ctx, tx, m.Job)
@@ -112,6 +115,7 @@ func insertStatementOfSignatures(ctx context.Context, tx pgx.Tx, m coordinator.M
 	if err != nil {
 		return err
 	}
+	// The zero digest means that the entry is under no release's embargo.
 	leaf, err := appendEntry(ctx, tx, *m.Entry, attest.Digest{})
 	if err != nil {
 		return err

@@ -15,7 +15,9 @@ import (
 
 // rankedPackage is a package whose standing is being computed. The standing is the result
 // that the dashboard shows for the package's newest version. It is derived from that
-// version's tries ([standing.Try]), one for each request to build it.
+// version's tries ([standing.Try]), one for each request to build it. Besides this result,
+// the database derives a rating (the column rated), which also says whether the version was
+// reproduced.
 type rankedPackage struct {
 	suite, source, architecture string
 
@@ -40,7 +42,9 @@ func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
 	return max(newest, published), err
 }
 
-// rankNewest is the part of [Writer.Rank] that updates the standings.
+// rankNewest is the part of [Writer.Rank] that updates the standings. It takes up to limit
+// releases from the table unranked, which lists the releases whose package may have another
+// standing now, and returns their number.
 func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 	err = w.txAsync(ctx, "finding the newest versions of packages", func(tx pgx.Tx) error {
 		n = 0
@@ -68,6 +72,8 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 			for i, p := range pending {
 				p.counted = standing.Counted(tries[i])
 			}
+			// A package is done if it has tries that count, or no earlier version. The
+			// others drop their last version for the next round.
 			pending = slices.DeleteFunc(pending, func(p *rankedPackage) bool { return len(p.counted) > 0 || len(p.versions) == 1 })
 			for _, p := range pending {
 				p.versions = p.versions[:len(p.versions)-1]
@@ -173,7 +179,8 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 
 // resultOf returns the result of the last attempt at a request. willRetry means that
 // another attempt will be opened. The result is then Waiting, because it is still secret
-// whether builds differ.
+// whether builds differ. It is also Waiting for any attempt that is not logged, signed,
+// expired or in conflict.
 func resultOf(state coordinator.State, willRetry, differs bool) standing.Result {
 	switch {
 	case state == coordinator.Logged || state == coordinator.Signed:

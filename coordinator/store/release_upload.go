@@ -158,6 +158,10 @@ func beginCopy(ctx context.Context, tx pgx.Tx, o coordinator.Offered, a attest.A
 // complete file has the wrong digest. Only the last piece is committed synchronously,
 // because the rebuilder may exit after it. Earlier pieces that a crash loses are requested
 // again.
+//
+// Pieces must arrive in order, and a repeated piece is ignored. StoreArtifactPiece returns
+// [coordinator.ErrNotFound] if a piece is skipped, if rebuilder has no copy of the file or
+// that copy has failed, or if another complete copy matches the logged decision.
 func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
 	f, last := p.File, p.Number == p.File.File.Pieces()-1
 	transaction := w.txAsync

@@ -78,6 +78,7 @@ func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policySerial uin
 		if err := lockPolicies(ctx, tx); err != nil {
 			return err
 		}
+		// The lock is already held, so this call only reads the newest serial.
 		held, err := holdPolicy(ctx, tx)
 		if err != nil {
 			return err
@@ -133,7 +134,13 @@ func insertLostName(b *pgx.Batch, n attest.LostName, leaf int64) error {
 // names of that withdrawal's files.
 func (w *Writer) LostAbout(ctx context.Context, subject, afterID attest.Digest) (attest.Lost, error) {
 	// A row whose statement is NULL is a lost name, and files[1] is its SHA-256. The other
-	// rows are withdrawals.
+	// rows are withdrawals. An item matches in one of four ways:
+	//
+	//   - subject is its ID, its withdrawal's digest, or its request.
+	//   - It is a lost name of a file that a lifted lost withdrawal had covered, and
+	//     subject is that withdrawal's ID or request.
+	//   - It is a withdrawal that still covers the file subject.
+	//   - subject is in its column files, and its withdrawal, if any, is not lifted.
 	rows, err := w.pool.Query(ctx, `
 		SELECT item FROM lost_items i
 		 WHERE id > $2::bytea AND NOT EXISTS (SELECT FROM lifted_lost_items l WHERE l.id = i.id)

@@ -115,8 +115,8 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
 		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal)
 		  UNION SELECT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_lost_items l JOIN withdrawn_files w ON w.withdrawal = l.id)`),
-	// A withdrawal is over if it was lifted, or if it is not an admin's and an admin has
-	// withdrawn all its files too.
+	// A withdrawal is over if the admins have lifted (canceled) it. A publisher's
+	// withdrawal is also over if an admin has withdrawn all its files too.
 	bus.ItemWithdrawal: {
 		position: `w.digest`,
 		rest: `COALESCE(w.release, w.digest), CASE WHEN w.release IS NULL THEN files.first END,

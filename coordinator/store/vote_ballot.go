@@ -91,16 +91,21 @@ func (k *ballot) place(s *statement, now time.Time) (alreadyStored bool, contrad
 	case isVote && now.After(k.deadline):
 		s.disposition = coordinator.AfterDeadline
 		return false, contradicted
+	// The rebuilder has used all its places, or s is a report and would take the last
+	// place, which is reserved for a vote.
 	case fromRebuilder >= maxStatements, fromRebuilder == maxStatements-1 && !isVote:
 		s.disposition = coordinator.TooMany
 		return false, contradicted
 	}
 	s.disposition = coordinator.Counted
-	// Failure reports still count shortly after the deadline, because the deadline itself
-	// ends builds.
+	// s is stored but does not count if voting has closed, or if it is a failure report
+	// that comes more than ReportTime after the deadline. Reports get this extra time
+	// because the deadline itself ends builds.
 	if !k.open || now.After(k.deadline.Add(coordinator.ReportTime)) {
 		s.disposition = coordinator.Late
 	}
+	// Report only the operator's first contradiction. After voting has closed, a
+	// contradiction is still reported, but s keeps the disposition Late.
 	if earlier, contradicts := k.contradicted(*s); contradicts {
 		if !slices.Contains(k.equivocated, s.operator) {
 			contradicted = earlier.digest

@@ -59,9 +59,10 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 	return stored, err
 }
 
-// reportedBy sets Answered in its result if a final statement of rebuilder about release is
-// stored. A statement is final unless it reports a fault of the infrastructure or of a
-// download. If there is none, the result lists the causes of these faults.
+// reportedBy summarizes the stored statements of rebuilder about release. A statement is
+// final unless it reports a fault of the infrastructure or of a download. If any statement
+// is final, the result has only Answered set. Otherwise its Faults lists the cause of each
+// reported fault.
 func reportedBy(ctx context.Context, q querier, rebuilder string, release attest.Digest) (bus.Deposited, error) {
 	rows, err := q.Query(ctx, `SELECT payload FROM statements WHERE release = $1 AND rebuilder = $2`, release[:], rebuilder)
 	payloads, err := collect(rows, err, pgx.RowTo[[]byte])

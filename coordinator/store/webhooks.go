@@ -39,7 +39,9 @@ func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []stri
 // returns at most one notice. If the receiver has notices, but they are not due or it is
 // already leased, wait is the time until the next call can succeed.
 func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []coordinator.Notice, failures int, wait time.Duration, err error) {
-	// The function's boolean result says whether it has found notices to deliver.
+	// The closure's boolean result says whether it has found notices, so that txConfirmed
+	// waits for the standbys. The view ready_notices hides a notice while a notice about an
+	// earlier state of the same release or approval is undelivered.
 	err = w.txConfirmed(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) (bool, error) {
 		notices, wait = nil, 0
 		err := tx.QueryRow(ctx, `
@@ -78,6 +80,9 @@ func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, l
 // dueNotices returns up to limit due notices for receiver, with the public details of their
 // releases or approvals.
 func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, limit int) ([]coordinator.Notice, error) {
+	// A notice is about either a release or an approval, so only one branch of the union
+	// has a row. The reason describes the current state, and is left out if that is no
+	// longer the notice's state.
 	rows, err := tx.Query(ctx, `
 		SELECT n.sequence, n.attempts, n.state, n.at, CASE WHEN about.state = n.state THEN about.reason ELSE '' END, about.suite, about.policy,
 		       n.release, about.source, about.version, about.architecture, n.approval, about.kind, about.name, about.sha256,

@@ -50,6 +50,7 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 			return err
 		}
 		b := &pgx.Batch{}
+		// A trigger on this table records the files that the withdrawal covers.
 		exec(b, `INSERT INTO withdrawals (digest, release, reason, envelope, leaf) VALUES ($1::bytea, $2::bytea, $3, $4, $5)`,
 			d[:], release[:], withdrawal.Reason, encoded, leaf)
 		// Withdraw the named release, and the later attempts that have not failed.
@@ -96,9 +97,9 @@ const byAdmin = `convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->>
 //   - It covers a file that no withdrawal by an admin or by the same author covers yet.
 //
 // A stored withdrawal has no effect even if the admins have lifted (canceled) it, because
-// anybody can replay it. A withdrawal that was lost in a restore, and is known only from a
-// report of the loss, does not count as an earlier one, because repositories and older
-// signers need the signed statement.
+// anybody can replay it. After a restore from a backup, a withdrawal may be known only from
+// a report that it was lost. It does not count as an earlier withdrawal, because
+// repositories and older signers need the signed statement.
 func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (effective bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)

@@ -19,14 +19,15 @@ var _ coordinator.WithdrawalStore = (*Writer)(nil)
 //
 // It returns [coordinator.ErrTooLate] if policySerial is not the newest policy's, and
 // [coordinator.ErrNotFound] if a names an unknown withdrawal or item. If everything in a is
-// already lifted, see [renewLift].
+// already lifted, Lift only logs the approval as a renewal, or returns
+// [coordinator.ErrExists] if that is needless; see [renewLift].
 func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, policySerial uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "lifting withdrawals by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := lockNewestPolicy(ctx, tx, policySerial); err != nil {
 			return err
 		}
 		// Count how many of the approval's digests are known, and how many are already
-		// lifted.
+		// lifted. firstLift is the log leaf of the earliest existing lift.
 		var known, lifted int
 		var firstLift int64
 		if err := tx.QueryRow(ctx, `
@@ -114,7 +115,7 @@ func lockPolicies(ctx context.Context, tx pgx.Tx) error {
 // digest subject. It also returns up to [attest.MaxApproved] withdrawals in force that
 // relate to subject, which may be a file, a release or a withdrawal. It omits those that
 // cover no file or were lost in a restore. If subject is the approval of a lift, it instead
-// returns the result of [Writer.liftedBy].
+// returns the withdrawals that this approval was the first to lift.
 func (w *Writer) Withdrawable(ctx context.Context, subject attest.Digest) (*bus.Withdrawable, error) {
 	const what = "looking for withdrawals"
 	var out bus.Withdrawable
