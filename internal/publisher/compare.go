@@ -70,6 +70,8 @@ func (c *Client) CompareWholeClaim(ctx context.Context, release *query.Release, 
 	return c.compareClaim(ctx, release, paths, true)
 }
 
+// compareClaim implements [Client.CompareClaim] and [Client.CompareWholeClaim]. If a
+// rebuilt file has no local counterpart, it returns the comparisons together with an error.
 func (c *Client) compareClaim(ctx context.Context, release *query.Release, paths []string, isWholeClaim bool) (comparisons []Comparison, err error) {
 	defer c.Progress.Idle()
 	var rebuilt []bus.RebuiltFile
@@ -79,6 +81,8 @@ func (c *Client) compareClaim(ctx context.Context, release *query.Release, paths
 			return nil, err
 		}
 	}
+	// With only part of the claim, a rebuilt file of another name may belong to the rest of
+	// the claim, so it is left out.
 	if !isWholeClaim {
 		rebuilt = slices.DeleteFunc(rebuilt, func(f bus.RebuiltFile) bool { return indexByName(paths, outputname.Short(f.Name)) < 0 })
 	}
@@ -89,6 +93,8 @@ func (c *Client) compareClaim(ctx context.Context, release *query.Release, paths
 			return comparisons, err
 		}
 		comparison := Comparison{Path: path}
+		// A signed release lists its files itself. For a release in conflict, the
+		// counterpart is one of the rebuilt files.
 		if signed := signedCounterpart(release, path, paths); signed != nil {
 			comparison.OtherName = differingName(path, signed.Name)
 			if signed.SHA256 != digest {
@@ -141,6 +147,8 @@ func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]b
 			byPath[paths[at]] = rebuilt[i]
 			continue
 		}
+		// No local file has this name, so look for a similar name. The match counts only if
+		// that local file is not paired yet.
 		at = archivediff.Counterpart(name, names, baseNames(paths))
 		if at < 0 || byPath[paths[at]].Name != "" {
 			unpaired = append(unpaired, name)
@@ -261,8 +269,9 @@ func (c *Client) awaitUpload(ctx context.Context, release attest.Digest, a attes
 			lastProgress = time.Now()
 		}
 		stalled := time.Since(lastProgress)
-		// delivery.Asked lists the rebuilders that may have the file. It is empty during an
-		// upload.
+		// Give up if an upload has stalled, or if none has begun within startTimeout.
+		// delivery.Asked lists the rebuilders that may have the file, and is empty during
+		// an upload.
 		if stalled > bus.PieceTimeout || stalled > startTimeout && len(delivery.Asked) > 0 {
 			return errors.New("no rebuilder uploads it; try again when a rebuilder that built it is running")
 		}

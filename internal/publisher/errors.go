@@ -34,7 +34,7 @@ func Pendingf(format string, args ...any) error {
 // refusal wraps an error so that it also matches [ErrRefused], without changing its text.
 type refusal struct{ error }
 
-// Unwrap implements errors.Unwrap.
+// Unwrap lets [errors.Is] and [errors.As] find both [ErrRefused] and the wrapped error.
 func (r refusal) Unwrap() []error { return []error{ErrRefused, r.error} }
 
 func refusedf(format string, args ...any) error {

@@ -38,7 +38,7 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 	for i := range results {
 		r := &results[i]
 		switch {
-		case r.Err != nil || r.Report == nil:
+		case r.Err != nil || r.Report == nil: // The release has failed, or was not verified.
 		case saved[r.Report.Release] != nil:
 			r.Err = saved[r.Report.Release].Err
 		default:

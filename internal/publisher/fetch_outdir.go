@@ -136,7 +136,8 @@ func (o *outDir) missingArtifacts() (missing []attest.Artifact, err error) {
 }
 
 // hasArtifact reports whether the directory already has a, possibly with embedded
-// signatures. It returns an error if a different file has that name.
+// signatures. It returns an error if a different file has that name. For a file with
+// embedded signatures it also updates o; see [outDir.keepAttached].
 func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
 	path := filepath.Join(o.path, outputname.Short(a.Name))
 	if there, err := isFile(path); err != nil || !there {
@@ -275,6 +276,8 @@ func (o *outDir) finish() (paths []string, err error) {
 	for _, a := range o.artifacts {
 		path := filepath.Join(o.path, outputname.Short(a.Name))
 		paths = append(paths, path)
+		// Hint at reprosign attach if the release has a signature to embed in this file,
+		// the file lacks it, and reprosign publish will not embed it either.
 		if !o.attached[a.Name] && derive.HasSignatureFor(o.report, a.Name) && !o.isSignedByPublish(a) {
 			o.progress.Hintf("rpm and firmware read only a signature inside the file; before you publish it, run: reprosign attach %s", path)
 		}

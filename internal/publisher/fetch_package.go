@@ -143,6 +143,8 @@ func (c *Client) IsStoppedByTheft(ctx context.Context, t IndexTarget, file attes
 		if d.Evidence != bus.EvidenceReady {
 			continue
 		}
+		// One release that still verifies (err is nil) is enough to answer no. Any error
+		// other than failed verification is returned.
 		if _, _, err := withNewestTrust.verifyReleaseOf(ctx, d.Release, file); !errors.Is(err, evidence.ErrNotVerified) {
 			return false, AdviseRetry(err)
 		}

@@ -56,6 +56,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) 
 	}
 	defer plan.Close()
 
+	// Build the request from the plan, and check it against the policy. statement points
+	// into request, so the steps below change both.
 	request := Request{Statement: s.Statement, again: s.Again}
 	statement := &request.Statement
 	statement.Source = plan.Source
@@ -65,6 +67,9 @@ func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) 
 	if err := c.admitGit(ctx, *statement, suite, plan, s); err != nil {
 		return Submitted{}, err
 	}
+
+	// Add the claim. If the suite requires one and s has none, repeatClaim copies the
+	// claim of an earlier request.
 	if err := c.addInputsAndClaim(&request, s); err != nil {
 		return Submitted{}, err
 	}
@@ -80,6 +85,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) 
 	if err := c.addDerivations(&request); err != nil {
 		return Submitted{}, err
 	}
+
 	// Without a container image, the build runs in packages pinned from the suite's
 	// archives.
 	withEnvironment := plan.Image == "" && !s.NoEnvironment
@@ -89,6 +95,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) 
 	case existing != nil:
 		return *existing, nil
 	}
+
+	// No earlier release is reused. The remaining steps apply only to a new release.
 	if err := c.checkKeyring(ctx, *statement, plan.Checked.Project()); err != nil {
 		return Submitted{}, err
 	}
@@ -200,6 +208,8 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 				return failure.Advise(err, "for a renewed key, export it, and have the admins run: reprosign policy edit --suite %s --tag-key FILE --key KEY; "+
 					"otherwise sign the tag with a key that is valid", suite.Name)
 			}
+			// If a tag key is also a key with which the signer may sign approved tags, the
+			// way to a valid tag is an approval.
 			if slices.ContainsFunc(keys, func(k policy.TagKey) bool { return suite.MaySignApproved(k.Fingerprint()) == nil }) {
 				return failure.Advise(err, "the tag must be signed by %s; to have a new tag approved, run: reprosign approve --tag NAME --commit COMMIT --suite %s",
 					describeTagKeys(keys), suite.Name)

@@ -76,8 +76,12 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 		claim = r.Claim.Digest()
 	}
 	userInputs := r.Statement.Inputs
+	// retryInputs has one more value than there are earlier releases, so at least one of
+	// its values is unused.
 	retryInputs := inputsOfTries(userInputs, len(earlier)+len(outdated)+1)
 	hasAgreement := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
+	// An equivalent release is one that this command may have requested before: it has the
+	// same publisher, claim and kind of build environment, and no other inputs.
 	isEquivalent := func(e earlierRelease) bool {
 		// A user who passes different inputs wants a different release.
 		otherInputs := !userInputs.IsZero() && !slices.Contains(retryInputs, e.request.Inputs)
@@ -85,12 +89,16 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 	}
 	// Look for a release to reuse. The conditions are in order of preference.
 	for _, isReusable := range []func(earlierRelease) bool{
+		// The rebuilders have agreed, and r has no claim or the same claim.
 		func(e earlierRelease) bool { return hasAgreement(e) && (r.Claim == nil || e.request.Claim == claim) },
-		func(e earlierRelease) bool { return e.status.State == "signed" }, // even with another claim; resume then compares the files
+		// The release is signed, even with another claim. resume then compares the files.
+		func(e earlierRelease) bool { return e.status.State == "signed" },
+		// An equivalent release is still in progress.
 		func(e earlierRelease) bool { return e.mayProceed(c.Key) && isEquivalent(e) },
-		// A restarted job must not undo a withdrawal. The exception is a release that was
-		// held because rebuilders disagreed, which the job may have withdrawn itself before
-		// any decision. LogIndex is set once the decision is in the log.
+		// The release is withdrawn, and a restarted job must not undo that. This applies to
+		// an equivalent release, and to any release whose decision is in the log (LogIndex
+		// is set). It does not apply to an undecided release that was held because
+		// rebuilders disagreed. The job may have withdrawn that one itself.
 		func(e earlierRelease) bool {
 			return e.status.State == "withdrawn" && (isEquivalent(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
 		},
@@ -100,6 +108,8 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 			return c.resume(ctx, earlier[at], r.Claim)
 		}
 	}
+
+	// Nothing can be reused. Tell the user why a new release is requested.
 	failed := slices.DeleteFunc(earlier, func(e earlierRelease) bool { return !query.Describe(e.status).EndedUnsigned() })
 	if len(failed) > 0 && failed[0].status.State == "stolen" {
 		c.Progress.Notef("release %v of this commit depends on a stolen key; requesting a new release", failed[0].status.Release)
@@ -226,6 +236,8 @@ func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, cl
 	if err != nil {
 		return err
 	}
+	// A claim without Files covers the whole set of files, and has only its digest. A
+	// partial claim lists files, each of which must be in the release.
 	if claim.Files == nil {
 		if claim.Set != report.Verdict.Set {
 			err = fmt.Errorf("its artifact set is %v, not %v", report.Verdict.Set, claim.Set)

@@ -36,6 +36,8 @@ func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t g
 	if err == nil && s.Rules == project.RulesOf(g.Recipe) {
 		return g, nil
 	}
+	// The lookup has failed, or the earlier release has other rules. Either way, g is not
+	// used.
 	if err := errors.Join(err, g.Close()); err != nil {
 		return nil, err
 	}
@@ -56,6 +58,8 @@ func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Ru
 	}
 	for _, e := range all {
 		rules := project.RulesOf(e.request.Recipe)
+		// A release has taken its file names if its decision is in the log (LogIndex is
+		// set), and may still take them if it has not ended unsigned.
 		if rules.Check() == nil && (e.status.LogIndex != nil || !query.Describe(e.status).EndedUnsigned()) {
 			return rules, nil
 		}

@@ -209,6 +209,8 @@ func chooseForDatabase(x *Index, candidates indexTargets, isNamedByUser bool) (I
 		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", description, candidates.describeExpected()), ownIndexAdvice, "database")
 	}
 	wasSignedAs := x.wasSignedAs()
+	// Require a positive sign: the user has named the index, or it has the database's name.
+	// Failing that, accept an index as which x was signed before.
 	found := possible.filter(func(t IndexTarget) bool { return isNamedByUser || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
 	if len(found) == 0 {
 		found = possible.filter(wasSignedAs)
@@ -217,6 +219,8 @@ func chooseForDatabase(x *Index, candidates indexTargets, isNamedByUser bool) (I
 		return IndexTarget{}, failure.Advise(failure.Usagef("this is %s, and no index of the policy has this name", description),
 			"if it is one of these, choose it: %s; otherwise "+ownIndexAdvice, possible.describeFlags(), "database")
 	}
+	// Break a tie by architecture, then by an earlier signature, and then in favor of an
+	// index that sets "published_as".
 	return found.prefer(func(t IndexTarget) bool { return slices.Contains(architectures, t.Index.Architecture) }).
 		prefer(wasSignedAs).prefer(func(t IndexTarget) bool { return t.Index.PublishedAs != "" }).single(description)
 }

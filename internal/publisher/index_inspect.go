@@ -45,6 +45,8 @@ func inspectIndex(format *indexformat.Format, content []byte, open repository.Op
 	}
 	isRead := map[attest.Digest]bool{} // Lists of several architectures are often equal.
 	for _, list := range release.Lists {
+		// Read the first form of the list that exists. Stop early if the list is empty, or
+		// was read already.
 		for _, form := range append([]repoindex.File{list.File}, list.Packed...) {
 			if form.Size == 0 || isRead[form.SHA256] {
 				break

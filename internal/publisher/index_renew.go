@@ -183,6 +183,8 @@ func (q *indexRequest) checkRenewable(ctx context.Context, next *indexRequest) e
 	if err != nil || status != nil && status.State != bus.IndexRefused {
 		return err
 	}
+	// Have the signer check the old file. A refusal without a verdict concerns the file
+	// itself and not its packages, and is returned.
 	verdict, err := q.check(ctx)
 	if verdict != nil && errors.Is(err, ErrRefused) {
 		return nil // next gets the same verdict on the packages, and may wait for them.

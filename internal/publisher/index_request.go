@@ -147,11 +147,17 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 // accept the request and the signer refuses it, decide returns its status together with the
 // error.
 //
-// If awaitPackages is true, decide resubmits a request whose packages are refused until the
-// deadline, after which the error wraps both [ErrPending] and [ErrRefused]. It also
-// resubmits, for about statementDelay at most, while the signer may not yet have read the
-// admins' permission for a rollback to an older version.
+// decide resubmits a request whose packages are refused in two cases:
+//
+//   - awaitPackages is true.
+//   - The run goes back to an older version (a rollback), and the signer may not have
+//     read the admins' permission yet. This case ends after about statementDelay.
+//
+// If the deadline passes during these retries, the error wraps both [ErrPending] and
+// [ErrRefused].
 func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
+	// [publishRun.finishEarlier] may have set q.digest to another publisher's request. From
+	// here on, follow this publisher's own request.
 	q.digest = q.submission.Request.Digest()
 	began := time.Now()
 	for {
@@ -212,7 +218,8 @@ func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 }
 
 // resume is like decide, for a request that may have been submitted before. It accepts an
-// existing signature even if later indexes have been signed since.
+// existing signature even if later indexes have been signed since. If it must submit the
+// request, it calls decide with awaitPackages false.
 func (q *indexRequest) resume(ctx context.Context) (*bus.IndexStatus, error) {
 	status, err := q.status(ctx)
 	switch {

@@ -114,9 +114,9 @@ func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 	return q.publication != nil && refusesPackages(s) && q.publication.awaitsAllOf(verdict.Parse(s.Verdict).Problems)
 }
 
-// awaitsAllOf reports whether problems is not empty, and consists only of objections to the
-// versions of files in p.Awaited, the files that the admins have just permitted the index
-// to go back to.
+// awaitsAllOf reports whether problems is not empty, and each problem objects only to the
+// version of a file in p.Awaited. p.Awaited names the older files to which the admins
+// permit the index to go back.
 func (p *Publication) awaitsAllOf(problems verdict.Problems) bool {
 	for _, problem := range problems {
 		isAboutVersion := problem.Kind == verdict.Older || problem.Kind == verdict.Fallback
@@ -175,8 +175,8 @@ func (q *indexRequest) findPackagesToRollBack(v *verdict.Verdict) []string {
 
 // findRefusedEntries returns the entries that the signer's verdict v refuses and that a
 // rollback could fix: those that are withdrawn, and those whose version is too low. It
-// omits the older versions that a rollback is about to allow, or of which the index also
-// lists a higher version. v may be nil.
+// omits an older version if a rollback is about to allow it, or if the index also lists a
+// higher version of that package. v may be nil.
 func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older []repoindex.Entry) {
 	if v == nil || v.Refused == 0 {
 		return nil, nil
@@ -231,6 +231,8 @@ func (q *indexRequest) nameOlderFile(e repoindex.Entry) string {
 	return e.Name
 }
 
+// adviseRollback adds to refusal the command that rolls back packages, unless a caller
+// gives that advice.
 func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	if q.publication != nil && q.publication.IsRollback {
 		return refusal // A rollback is already running, and its caller advises the complete command.

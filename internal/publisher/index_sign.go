@@ -134,6 +134,8 @@ func (c *Client) checkAndSign(ctx context.Context, writer *evidencedir.Writer, x
 	if err != nil {
 		return nil, err
 	}
+	// signOrReuse may reuse the existing signature, so first ask whether the signer would
+	// still accept the index.
 	if status != nil && status.State == bus.IndexSigned {
 		if v, err := q.check(ctx); err != nil {
 			return q.result(ctx, v), err
@@ -145,8 +147,9 @@ func (c *Client) checkAndSign(ctx context.Context, writer *evidencedir.Writer, x
 	return result, c.UpdatePackageSignatures(ctx, x, func(file string) string { return filepath.Join(filepath.Dir(x.path), file) })
 }
 
-// requestFor returns the request for x or, if x must be renewed, for its replacement. It
-// returns a result only together with an error that wraps [ErrRefused].
+// requestFor returns the request for x or, if x must be renewed (see [Client.SignIndex]),
+// for its replacement. It returns a result only together with an error that wraps
+// [ErrRefused].
 func (c *Client) requestFor(ctx context.Context, writer *evidencedir.Writer, x *Index, t IndexTarget) (*indexRequest, *IndexResult, error) {
 	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
@@ -171,6 +174,9 @@ func (c *Client) requestFor(ctx context.Context, writer *evidencedir.Writer, x *
 func (q *indexRequest) signOrReuse(ctx context.Context) (*IndexResult, error) {
 	return q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := q.decide(ctx, q.AwaitPackages)
+		// A refusal without a status means that the coordinators did not accept the
+		// request. For a pacman database, the cause may be its own files database, which is
+		// signed after it.
 		if status == nil && errors.Is(err, ErrRefused) && files != nil && files.index != nil {
 			return q.checkOnlyFilesFollowed(ctx, files.index, err)
 		}
@@ -180,7 +186,8 @@ func (q *indexRequest) signOrReuse(ctx context.Context) (*IndexResult, error) {
 
 // signAndWrite checks the index locally, calls decide to get it signed, and writes the
 // signatures and the evidence. It then does the same for the files database, if there is
-// one. decide receives that files database, or nil.
+// one. decide receives that files database, or nil, and may return a status together with
+// an error.
 func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	if err := q.index.checkName(); err != nil {
 		return nil, err

@@ -64,6 +64,9 @@ func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]stri
 	if same, err := fileMatches(x.path, x.stored); err != nil || !same {
 		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s changed while it was being signed; nothing was written", x.path), "run the command again"))
 	}
+
+	// files is built in this order: signatures, evidence, and the renewed index, if any.
+	// It is written in reverse, so that the file that clients read first is replaced last.
 	files = append(files, webfile.File(x.format.EvidencePath(x.path), data))
 	var names []string
 	for _, f := range files {
@@ -74,7 +77,7 @@ func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]stri
 		return nil, err
 	}
 	files = append(files, renewed...)
-	slices.Reverse(files) // Replace last the file that clients read first.
+	slices.Reverse(files)
 	// Skip the files that are up to date. Such a file may be a symlink that the
 	// repository's tool relies on.
 	files = slices.DeleteFunc(files, func(f durable.File) bool {

@@ -16,6 +16,16 @@ import (
 // [Client.PublishAll] applies it with one run ([publishRun]) for each index. A run has
 // several rounds, each with its own signed index, if it adds more rpm packages than the
 // signer reads at once.
+//
+// The signer's last signed index can differ from the index in the repository, for example
+// if another job has published from another copy. A publication to a directory then does
+// one of three things:
+//
+//   - By default, it is refused if it would undo the changes of the last signed index.
+//   - With Supersede, it continues the directory's index, and so undoes these changes.
+//   - With Restore, it first resets the directory to the last signed index.
+//
+// For a remote, see [continuation].
 type Publication struct {
 	Dir string
 	// Remote, if set, is the address of a bucket or a Git branch that holds the repository.
@@ -142,6 +152,7 @@ func (c *Client) publishInDirectory(ctx context.Context, p Publication, report f
 			return err
 		}
 	}
+	// Likewise, the user confirms a doubtful restore before any index is signed.
 	if err := reviewRestores(ctx, runs); err != nil {
 		return err
 	}

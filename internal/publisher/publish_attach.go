@@ -67,6 +67,9 @@ type attacher struct {
 // attachSignatures embeds that signature in a copy in scratch, unless a suitable file
 // exists already. The copy has the file name from the decision, and the signature of a
 // current key if the release has one.
+//
+// It keeps the user's paths in run.request.given and run.request.originals, and records in
+// run.isListed which packages the last signed index has already.
 func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDirectory) error {
 	defer run.Progress.Idle()
 	last, err := run.lastSignedRPMs(ctx, run.target)
@@ -135,6 +138,9 @@ func (a *attacher) prepare(ctx context.Context, givenPath string) (string, error
 	if len(signatures) == 0 {
 		return "", a.explainUnsigned(ctx, givenPath, scanned.Path.Built)
 	}
+	// Use the chosen signature. Prefer a file that the repository stores with that key,
+	// then the given file if it has that key and the decided name, and otherwise write a
+	// copy.
 	chosen := a.choose(signatures)
 	if !evidence.IsShort(chosen.Data) {
 		a.signedLong = append(a.signedLong, chosen.fileName)
@@ -182,11 +188,13 @@ func (a *attacher) findListed(givenPath string, scanned *rpmfile.Scanned) (strin
 	if repoPath.Certificate != "" && !slices.Contains(a.currentKeys, repoPath.Certificate) {
 		return "", false
 	}
+	// The given file will do if it has the listed bytes. A file that reprosign has signed
+	// must also have the listed name. Otherwise try the repository's own copy.
 	if scanned.SHA256 == e.Served && (repoPath.Certificate == "" || filepath.Base(givenPath) == repoPath.FileName) {
 		return givenPath, true
 	}
 	stored := filepath.Join(a.request.Dir, filepath.FromSlash(e.File))
-	isIntact, _ := fileMatches(stored, bus.RepositoryFile{SHA256: e.Served, Size: e.Size})
+	isIntact, _ := fileMatches(stored, bus.RepositoryFile{SHA256: e.Served, Size: e.Size}) // An unreadable file is not intact.
 	return stored, isIntact
 }
 
@@ -240,6 +248,8 @@ func (a *attacher) awaitSignatures(ctx context.Context, file string, scanned *rp
 	err = a.poll(ctx, func() (reason string, err error) {
 		var isWaiting bool
 		found, isWaiting, err = a.findSignatures(ctx, file, scanned.Path.Built)
+		// An empty reason ends the poll. Go on only for an unsigned package whose signature
+		// may still arrive.
 		if err != nil || len(found) > 0 || scanned.IsSigned || !isWaiting {
 			return "", err
 		}
@@ -359,7 +369,9 @@ func writeSigned(file string, signature headerSignature, dir string) (string, er
 }
 
 // explainUnsigned returns the error, with advice, for an unsigned package for which no
-// signature was found. Clients would refuse to install such a package.
+// signature was found. Clients would refuse to install such a package. The error tells
+// three causes apart: the package was withdrawn, its release has no header signature, or no
+// signed release has it.
 func (a *attacher) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
 	const refusalFormat = "dnf and zypper install only signed packages, and %s; nothing was published"
 	isWithdrawn, err := a.isWithdrawn(ctx, built)

@@ -21,6 +21,13 @@ var ErrStale = errors.New("does not have the last signed index")
 // to one index. Several jobs may publish the same index, each from its own copy of the
 // repository. The methods of base check that this copy has the last signed index, so that
 // the run does not undo the changes of another job.
+//
+// A run calls [base.begin] before it writes the next index. [indexRequest.submit] calls
+// [base.check] again before each submission, and sends the accepted index along. The
+// coordinators then store the request only if that index is still the last signed one, and
+// no other request is waiting.
+//
+// To supersede the last signed index is to publish without its changes.
 type base struct {
 	*publishRun
 
@@ -38,6 +45,8 @@ type base struct {
 	isWrongPlace bool
 }
 
+// newBase returns the base whose index file is at path. path may be "" if there is no
+// index, or if the caller does not need it.
 func (run *publishRun) newBase(path string) *base {
 	return &base{publishRun: run, indexName: run.target.Name(), path: path}
 }
@@ -56,6 +65,7 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	if err != nil || osfile.Exists(b.path) {
 		return supersedes, err
 	}
+	// The directory has no index, so the run starts a new repository.
 	if neverSigned := b.accepted != nil && b.accepted.Request.IsZero(); neverSigned {
 		b.Progress.Notef("starting a new repository in %s, for %v", b.request.Dir, b.indexName)
 	} else {
@@ -117,6 +127,7 @@ func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err 
 		b.accepted = &bus.IndexBase{}
 		return false, nil
 	}
+	// An earlier call has accepted this index, and no other index was signed since.
 	if b.accepted != nil && b.accepted.Request == last.Request {
 		return false, nil
 	}
@@ -153,9 +164,14 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 		return b.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.place(), repository.ErrDamaged, err.Error()))
 	}
 	files := filesDatabaseOf(x)
+	// The copy is current if x is the last signed file. For pacman, the last signed file
+	// may also be the files database beside x (NAME.files, which is signed after NAME.db),
+	// provided that both list the same packages.
 	if x.stored.SHA256 == last.SHA256 || files != nil && files.stored.SHA256 == last.SHA256 && listSamePackages(x, files) {
 		return nil
 	}
+
+	// x is another file. Use the evidence beside it to ask the coordinators about it.
 	request, decided, ok := b.signedAs(x)
 	if !ok {
 		return b.checkUnknown(ctx, x, b.stalef("it has another version of %v, whose evidence is missing or damaged, so this run may undo the changes of another run", b.indexName))
@@ -173,13 +189,14 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	if status.State != bus.IndexSigned {
 		return b.checkUnknown(ctx, x, errUndoes)
 	}
+	// x was signed, and another file was signed after it. That is another run's index,
+	// except possibly in the pacman case below.
 	if !x.format.FilesDatabase || files != nil {
 		return errUndoes
 	}
-	// This copy has no files database (pacman's NAME.files, which is signed after NAME.db),
-	// so the last signed file may be the files database that belongs to x. Let the signer
-	// check x: it returns a verdict on a signed database only if nothing else has followed
-	// it.
+	// This copy has no files database, so the last signed file may be the files database
+	// that belongs to x. Let the signer check x: it returns a verdict on a signed database
+	// only if nothing else has followed it.
 	q, err := b.newIndexRequest(x, b.indexName)
 	if err != nil {
 		return err
@@ -194,8 +211,9 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	return err
 }
 
-// checkUnknown handles an index x that the coordinators do not know. It returns an error if
-// x belongs to another repository, and otherwise errIfSameRepo, which may be nil.
+// checkUnknown handles an index x that is not known to be signed, because its evidence is
+// unusable or the coordinators have no signature for it. It returns an error if x belongs
+// to another repository, and otherwise errIfSameRepo, which may be nil.
 func (b *base) checkUnknown(ctx context.Context, x *Index, errIfSameRepo error) error {
 	listed, err := x.readEntries()
 	if err != nil {

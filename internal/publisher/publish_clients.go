@@ -69,6 +69,8 @@ func (run *publishRun) checkNames(before, next *repoindex.Release) error {
 	if otherName == publishedName {
 		otherName = next.Codename
 	}
+	// Nothing is newly taken if next has no second name, or if the current file has that
+	// name too.
 	if otherName == publishedName || before != nil && before.IsOf(otherName) {
 		return nil
 	}

@@ -48,6 +48,8 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 // index, or nil if it copies none, as for pacman, whose index has no fields. Without the
 // same Origin and Label, apt would stop updating on the machines of existing clients.
 func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
+	// Inherit only in a directory without an index. A restore adopts the fields itself, and
+	// pacman (the format without ManyVersions) has none.
 	if b.lastIfUnknownToDirectory() == nil || b.request.Restore || !b.format.ManyVersions {
 		return nil
 	}

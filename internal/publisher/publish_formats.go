@@ -165,6 +165,8 @@ func (p Publication) formats() ([]policy.IndexFormat, error) {
 	}
 	var formats []policy.IndexFormat
 	for _, f := range indexformat.All() {
+		// A format counts if one of the files has it or, without files, if a directory has
+		// its index. It must fit into one directory with the first format that was found.
 		isNamed := len(packagesFor(f, files)) > 0
 		hasIndex := func(dir string) bool { return repository.Find(dir, f.Name) != nil }
 		isThere := len(files) == 0 && (hasIndex(p.Dir) || slices.ContainsFunc(p.copies, hasIndex))
@@ -204,6 +206,7 @@ func checkIsPackage(file string) error {
 // when it adds them.
 func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
 	var err error
+	// Only rpm sets SignerReadsPackages.
 	if run.format.SignerReadsPackages {
 		err = run.attachSignatures(ctx, scratch)
 	} else if isOneOfSeveral {
@@ -224,10 +227,11 @@ func checkPackages(files []string) error {
 	return nil
 }
 
-// joinOtherIndexes adjusts a run whose index was never signed, if the directory has the
-// index of another of runs. A job passes the same flags for both indexes. The new index has
-// nothing to restore, so Restore is cleared, and by default it keeps as many versions as
-// the other index.
+// joinOtherIndexes adjusts a run that adds a second index to a repository. It applies if
+// the run's index was never signed, and the directory already has the index of another run
+// in runs. A job passes the same flags for both indexes, but the new index has nothing to
+// restore, so Restore is cleared. By default, the new index keeps as many versions as the
+// other index.
 func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun) error {
 	if len(runs) == 1 {
 		return nil

@@ -43,6 +43,7 @@ func (run *publishRun) reviewGiven(start *startingPoint) error {
 		}
 	}
 	run.warnOfDistributions(start)
+	// Only a pacman database is limited to one architecture.
 	if run.format.ManyArchitectures {
 		return nil
 	}

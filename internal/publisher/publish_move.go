@@ -41,6 +41,7 @@ func (run *publishRun) findMigration(ctx context.Context) (*migration, error) {
 	if err != nil || old == nil {
 		return nil, err
 	}
+	// Without --supersede or --restore, first refuse an index of an unrelated repository.
 	if !run.request.mayReplace() {
 		if err := run.newBase("").checkSameRepository(ctx, old.Packages); err != nil {
 			return nil, err
@@ -92,6 +93,7 @@ func (m *migration) advise(refusal error) error {
 	for _, e := range lacking {
 		p.Add = append(p.Add, filepath.Join(p.Dir, e.File))
 	}
+	// The advice that is added last is printed first.
 	refusal = failure.Advise(refusal, "or %s", keepToolAdvice)
 	command := m.run.publishCommand(p)
 	if command == m.run.publishCommand(m.run.request) {

@@ -39,6 +39,9 @@ func (run *publishRun) open(ctx context.Context) (*repository.Repository, *Index
 	name := run.target.publishedAs(run.format)
 	var earlierNames []string
 	for _, found := range repository.Find(dir, run.format.Name) {
+		// Collect the names under which the run's index was published before a rename.
+		// Refuse if another index of the policy has the run's name, both here and in the
+		// policy.
 		switch owner := ownerOf(found, run.format); {
 		case found.Name != name && owner == run.target.Name():
 			earlierNames = append(earlierNames, found.Name)
@@ -50,6 +53,7 @@ func (run *publishRun) open(ctx context.Context) (*repository.Repository, *Index
 	if err != nil {
 		return nil, nil, err
 	}
+	// Continue takes over the packages and fields of other only if other has a later date.
 	for _, earlierName := range earlierNames {
 		other, _, err := run.openNamed(ctx, earlierName)
 		if err == nil {
@@ -72,10 +76,10 @@ func (run *publishRun) errOtherOwner(name string, owner IndexName) error {
 	return adviseRightPlace(failure.Advise(err, "%s", advice), run.request.Remote)
 }
 
-// ownerOf returns the name of the policy's index that found belongs to, according to the
-// request of its pending index (found.Note) or else its evidence. An index is pending from
-// when it is written until it is published or discarded. ownerOf returns the zero value if
-// neither can be read.
+// ownerOf returns the name of the policy's index that found belongs to. It reads the name
+// from found.Note, the request of a pending index, which is an index that was written but
+// neither published nor discarded. Without such a request, it reads the evidence of the
+// published index. It returns the zero value if neither can be read.
 func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 	request, err := attest.ParseIndexRequest(found.Note)
 	if err != nil {
@@ -195,7 +199,9 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	if err != nil {
 		return nil, fmt.Errorf("reading the request for %s: %w", pending.Path, err)
 	}
-	// The pending index has none of this run's changes, so they must not count when its base is checked.
+	// Finish the pending index as a separate run without changes. It has none of this run's
+	// changes, so they must not count when the index that it continues (its [base]) is
+	// checked.
 	earlier := &publishRun{Client: run.Client, request: Publication{Dir: run.request.Dir}, target: run.target, format: run.format, evidenceWriter: run.evidenceWriter}
 	q, err := earlier.newRequest(x, indexNameOf(request))
 	if err != nil {

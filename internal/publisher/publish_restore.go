@@ -25,6 +25,13 @@ import (
 // coordinator stores, and puts back the package files that the copy lacks. A run applies
 // one [Publication] to one index, and its [base] is the index from which it starts.
 //
+// The steps are, in order:
+//
+//  1. [reviewRestores] shows what would change for clients, and may ask for confirmation.
+//  2. [base.findRestorePoint] gets the last signed index, which must be the reviewed one.
+//  3. [base.resetToLast] resets the next index to it.
+//  4. [publishRun.restoreFiles] puts back the package files, after the run's own changes.
+
 // restoreTimeout is how long a restore waits for rebuilders to upload a file, counted from
 // the arrival of the previous file. It keeps an absent rebuilder from delaying the report
 // of which files are missing.
@@ -286,6 +293,7 @@ func (run *publishRun) missingFilesError(missing []string) error {
 	withCopy := p
 	withCopy.copies = slices.Concat(p.copies, []string{"COPY"})
 	err := refusedf("the server does not have %s of the repository, so nothing was signed: %s", words.Count(len(missing), "file"), abbreviateList(missing))
+	// The advice that is added last is printed first.
 	err = failure.Advise(err, "or leave these packages out, so that clients cannot install them any more: %s", run.restoreCommand(without))
 	return failure.Advise(err, "if you have the files, for example in the web server's copy, name them or their directory in place of COPY: %s", run.restoreCommand(withCopy))
 }

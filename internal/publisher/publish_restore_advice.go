@@ -20,8 +20,9 @@ func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreRevi
 	if slices.ContainsFunc(suspect, (*restoreReview).canSupersede) {
 		refusal = run.adviseSupersede(refusal, run.request)
 	}
-	// Advise each command only once. One rollback covers all indexes of the suite, and
-	// lifting one withdrawal covers all files of a release.
+	// Advise each command only once. One rollback covers all indexes of the suite.
+	// Likewise, when the admins lift (cancel) one withdrawal, that covers all files of a
+	// release.
 	for _, r := range suspect {
 		if prereleases := r.adoptedPrereleases(); len(prereleases) > 0 {
 			refusal = failure.Advise(refusal, "the signer refuses versions below a pre-release that it has signed for the index; "+
@@ -55,8 +56,8 @@ func (c *Client) adviseSupersede(err error, p Publication) error {
 	return failure.Advise(err, "to ignore the last signed index, and continue the index in %s, pass --supersede in place of --restore: %s", p.place(), c.publishCommand(p))
 }
 
-// adviseWithdrawn adds to refusal the advice for e, a package that clients get now, that a
-// publisher has withdrawn, and that no higher version replaces.
+// adviseWithdrawn adds to refusal the advice for the package e. Clients get e now, but a
+// publisher has withdrawn it, and no higher version replaces it.
 func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error {
 	refusal = failure.Advise(refusal, "if %s is good, `%s` shows how the admins lift the withdrawal",
 		describeEntries([]repoindex.Entry{e}), r.run.Invocation.Here("list", "--rests-on", "publisher:"+r.withdrawn[e.SHA256].By))

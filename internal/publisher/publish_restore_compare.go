@@ -96,6 +96,10 @@ func (c *restoreComparison) lostVersions() []repoindex.Entry {
 		isReplaced := c.isWithdrawn(e) && c.hasHigher(next[e.Name], e)
 		return isReplaced || c.isWithdrawnByAdmin(e) || c.isRemoved(e)
 	})
+	// Of the remaining packages, examine those that the next index lacks. Such a package is
+	// lost only if no higher version must stay. It is not lost if the next index has the
+	// same version in another entry, has enough higher versions, or has skipped it in a
+	// rollback.
 	rivals := byName(mustStay)
 	var lost []repoindex.Entry
 	for _, e := range onlyIn(mustStay, c.next()) {

@@ -47,6 +47,8 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 			continue
 		}
 		review, err := run.reviewRestore(ctx)
+		// ErrChanged means that another index was signed during the review. On a remote,
+		// the error restarts the whole command. In a directory, review once more.
 		if errors.Is(err, remote.ErrChanged) && !run.request.site.isRemote() {
 			review, err = run.reviewRestore(ctx) // The signer may just have signed the index of an interrupted run.
 		}
@@ -68,6 +70,7 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 	}
 	text := strings.Join(concerns, "; ")
 	run := suspect[0].run
+	// Without --yes, the restore is refused unless the user can be asked and agrees.
 	switch {
 	case run.request.AcceptsLosses:
 		run.Progress.Warnf("with this restore, %s", text)

@@ -42,6 +42,10 @@ const checkTimeout = time.Minute
 //
 // The repository is either a directory, or the local copy of a remote (a bucket or a Git
 // branch).
+//
+// [publishRun.publish] does the work of one round. Under the repository's lock, it finds
+// the [startingPoint] once, and then calls [publishRun.attempt], repeatedly if the index
+// needs a later date.
 type publishRun struct {
 	*Client
 
@@ -166,7 +170,7 @@ func needsLaterDate(err error) bool {
 }
 
 // attempt writes the next index, gets it signed, and publishes it. If nothing has changed,
-// it keeps the published index.
+// it keeps the published index. isFirst is false in a retry; see [publishRun.writeNext].
 func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
 	x, err := run.writeNext(ctx, start, isFirst)
 	if err != nil {
@@ -204,6 +208,7 @@ func (run *publishRun) writeNext(ctx context.Context, start *startingPoint, isFi
 	if err != nil {
 		return nil, err
 	}
+	// An empty path means that no new index is needed.
 	if err := run.stagePackages(); err != nil || path == "" {
 		return nil, err
 	}
@@ -242,14 +247,19 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 			return err
 		}
 	} else if last := start.base.last; last != nil {
+		// For pacman, this dates the next index after the last signed one. It does nothing
+		// for other formats.
 		run.repo.FollowDateOf(last.content)
 	}
 	if start.migration != nil {
+		// Have the next index replace the other tool's index.
 		run.repo.Succeed(start.migration.old, time.Now())
 	}
 	for _, f := range start.fields {
 		run.repo.SetField(f)
 	}
+	// A directory has no continuation, and a restore has taken its packages from the last
+	// signed index above.
 	if run.continuation == nil || run.request.Restore {
 		return nil
 	}
@@ -260,6 +270,8 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 // [publishRun.checkPublished] if there is one, and otherwise run.resumed.
 func (run *publishRun) keepPublished(ctx context.Context) (*IndexResult, error) {
 	run.repo.RepairModes(run.Progress.Warnf)
+	// Without a new index, Publish applies only the changes to package files, such as added
+	// signatures.
 	if err := run.repo.Publish(); err != nil {
 		return run.resumed, err
 	}
@@ -287,9 +299,9 @@ func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error)
 	defer cancel()
 	result, err := q.preview(checkCtx)
 	switch {
-	case err == nil || ctx.Err() != nil:
+	case err == nil || ctx.Err() != nil: // The index has passed, or the run is canceled.
 		return nil, ctx.Err()
-	case result != nil && result.Verdict != nil:
+	case result != nil && result.Verdict != nil: // The signer refuses some packages.
 		return result, failure.Advise(err, "clients still get the published index; to remove a package from it without a replacement, pass --remove FILE")
 	}
 	run.Progress.Warnf("the published index was not checked for withdrawn packages: %v", err)
@@ -363,9 +375,10 @@ func refuseUnreadableIndex(err error) error {
 	return failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 }
 
-// finish calls decide to get the pending index of r signed, and publishes it. If the index
-// is refused, finish discards it. After any other error the index stays pending, for the
-// next run to finish.
+// finish calls decide to get the pending index of r signed, and publishes it. The pending
+// index is the one that was written and stored with Keep, but is not published yet. If the
+// index is refused, finish discards it. After any other error the index stays pending, for
+// the next run to finish.
 func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	var preparing sync.WaitGroup // These steps examine every package and list, so they run while the signer works.
 	preparing.Go(func() {

@@ -34,9 +34,9 @@ var errRetired = errors.New("signed only by a certificate that the policy no lon
 // has expired. find maps a file name in the repository to its local path.
 //
 // It does nothing for formats other than pacman, and does not create missing signature
-// files. It leaves a file alone unless all its signatures are reprosign's own, which name
-// the signer's logged decision. A signature that cannot be updated causes a warning, and
-// does not block the index.
+// files. It leaves a file alone unless all its signatures are reprosign's own. These can be
+// recognized because they name the signer's logged decision. A signature that cannot be
+// updated causes a warning, and does not block the index.
 func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find func(file string) string) error {
 	if !x.format.HasSignatureFiles() {
 		return nil
@@ -99,6 +99,8 @@ func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, current
 	if packets == nil {
 		return nil
 	}
+	// Prefer a current signature that the file has, then one from the coordinator, and then
+	// the last signature of the file.
 	var failed error
 	best := firstBy(currentFingerprints, packets)
 	if best == nil {

@@ -33,11 +33,12 @@ func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 		}
 	}
 	run.warnOfMissingFiles()
+	// On a remote, download the packages that Write must read.
 	if err := run.request.site.fetch(ctx, run.repo.NeededByWrite()); err != nil {
 		return "", err
 	}
 	if run.needsSignature(run.repo.Current()) {
-		run.repo.Renew()
+		run.repo.Renew() // Force a new index, even with the same packages.
 	}
 	date, err := run.nextDate(ctx)
 	if err != nil {
@@ -47,6 +48,7 @@ func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 	if err != nil || !run.format.HasSignatureFiles() {
 		return path, err
 	}
+	// The signature files are updated even if no new index was needed.
 	x, err := ReadIndex(cmp.Or(path, run.repo.Current()))
 	if err != nil {
 		return "", err
@@ -67,7 +69,10 @@ func (run *publishRun) warnOfMissingFiles() {
 		words.Count(len(missing), "file"), p.place(), abbreviateList(missing), run.restoreCommand(Publication{Dir: p.Dir, Remote: p.Remote, Name: p.Name}))
 }
 
-// changeListing adds and removes the packages that the publication names.
+// changeListing adds and removes the packages that the publication names, in that order,
+// and then drops old versions. A rollback exchanges exactly the files that it names. If
+// several files clash with the repository ([repository.ErrClash]), the error names them
+// all.
 func (run *publishRun) changeListing() error {
 	if run.request.IsRollback {
 		return run.repo.Exchange(run.request.Remove, run.request.Add)
@@ -121,8 +126,8 @@ func (run *publishRun) dropOldVersions(tooOld []string) error {
 	if len(notListed) == 0 {
 		return nil
 	}
-	// run.inspected feeds the warning that clients stay on a higher version. These files need
-	// no second warning.
+	// run.inspected feeds the warning that clients stay on a higher version. These files
+	// need no second warning.
 	run.inspected = slices.DeleteFunc(run.inspected, func(f repository.PackageFile) bool { return slices.Contains(notListed, filepath.Base(f.Path)) })
 	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), abbreviateList(notListed))
 	if len(notListed) < len(run.request.Add) || run.request.isLaterRound || run.request.site.isRemote() {

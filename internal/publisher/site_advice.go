@@ -32,10 +32,10 @@ func (s *Site) warnOfSize() {
 	}
 }
 
-// explainRefusals ends a failed [Site.Check], which tries one run (publication) for each
-// index. It passes the results of the refused runs to report, and returns their errors,
-// joined and with advice. passed holds the runs that the check has accepted. If a newer
-// version of a refused index was signed since the download of the remote, it returns only
+// explainRefusals ends a failed [Site.Check]. It passes the results of the refused runs to
+// report, and returns their errors, joined and with advice. A run is the publication of one
+// index, and passed holds the runs that the check has accepted. If a newer version of a
+// refused index was signed since the download of the remote, explainRefusals returns only
 // the error that restarts the command.
 func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed []*publishRun, report func(*IndexResult) error) error {
 	var errs []error
@@ -142,6 +142,7 @@ func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refu
 	if withdrawnBy == "" {
 		return refusal
 	}
+	// To lift a withdrawal is to cancel it, which takes the admins' approval.
 	return failure.Advise(refusal, "publisher %s has withdrawn the newest version; if that version is good, the admins lift the withdrawal, as this command shows: %s",
 		withdrawnBy, s.client.Invocation.Here("list", "--rests-on", withdrawnBy))
 }

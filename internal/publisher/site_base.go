@@ -22,6 +22,9 @@ func (b *base) beginFromServed() (supersedes bool, err error) {
 	c := b.continuation
 	b.accepted = &bus.IndexBase{Request: b.request.site.lastSigned[b.indexName]}
 	b.last = c.unserved
+	// If the remote serves an index, the run continues it. Otherwise the run starts a new
+	// repository. If an index was signed before, that must lose nothing, unless the user
+	// has passed --supersede.
 	switch {
 	case c.isServed:
 	case c.unserved == nil:
@@ -41,6 +44,8 @@ func (b *base) checkNothingIsLost() error {
 	signedFields, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
 	c := b.continuation
 	isCarried := filesOfEntries(c.carried)
+	// A package of the last signed index is lost unless it is carried over, is withdrawn,
+	// or is replaced by a file that the run adds.
 	lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return isCarried[e.File] || c.isWithdrawn(e) })
 	dropped, err := repository.NotReplacedBy(b.format.Name, lacking, append(signedFields, b.request.fields...), b.request.Add)
 	if err != nil {
@@ -50,6 +55,8 @@ func (b *base) checkNothingIsLost() error {
 	if len(dropped) > 0 {
 		lost = append(lost, summarizePackages(dropped))
 	}
+	// A field is lost unless the run sets the same value. The number of versions to keep
+	// does not count.
 	for _, f := range signedFields {
 		if f.Name != indexrecord.KeepField && deb822.Paragraph(b.request.fields).Get(f.Name) != f.Value {
 			lost = append(lost, "the field "+f.Name)

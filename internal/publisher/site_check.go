@@ -90,6 +90,8 @@ func (run *publishRun) dryRun(ctx context.Context) (*IndexResult, error) {
 		return nil, err
 	}
 	round := run.newRound(0, rounds[0])
+	// refreshAndSign refreshes the evidence directory and calls preview, which signs
+	// nothing.
 	preview := func(ctx context.Context, evidenceWriter *evidencedir.Writer) (*IndexResult, error) {
 		return round.withRepository(ctx, evidenceWriter, round.previewUntilFinal)
 	}
@@ -124,6 +126,7 @@ func (run *publishRun) previewUntilFinal(ctx context.Context, start *startingPoi
 		if err := retry.Sleep(ctx, pause); err != nil {
 			return result, err
 		}
+		// Drop the refused index, so that the next try writes it afresh.
 		if err := run.repo.Discard(); err != nil {
 			return nil, err
 		}
@@ -132,7 +135,8 @@ func (run *publishRun) previewUntilFinal(ctx context.Context, start *startingPoi
 
 // previewNext writes the next index, and returns the signer's verdict on it. If no new
 // index is needed, it checks the published index, and returns a result only for a refusal.
-// It ignores a refusal that the admins are about to resolve.
+// It ignores a refusal that the admins are about to resolve. If a new index is needed, it
+// sets run.needsIndex and the site's willSign.
 func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
 	x, err := run.writeNext(ctx, start, isFirst)
 	if err != nil {

@@ -94,6 +94,8 @@ func (run *publishRun) findContinuation(ctx context.Context) error {
 		}
 	}
 	run.continuation.unserved, err = run.downloadSigned(ctx, run.target, last.Request)
+	// --supersede ignores the last signed index, and --restore adopts all of it, so neither
+	// carries single files over.
 	if err != nil || run.request.Supersede || run.request.Restore {
 		return err
 	}
@@ -156,7 +158,7 @@ func (run *publishRun) findCarried(ctx context.Context) error {
 	for _, e := range c.unserved.Packages {
 		remoteEntry, isOnRemote := onRemote[e.File]
 		switch {
-		case isServed[e.File]:
+		case isServed[e.File]: // A served file is neither carried nor ignored.
 		case isOnRemote && repository.ServedSHA256(remoteEntry) == repository.ServedSHA256(e):
 			c.carried = append(c.carried, remoteEntry)
 		default:

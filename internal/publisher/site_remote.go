@@ -137,6 +137,9 @@ func (c *Client) publishOnRemote(ctx context.Context, p Publication, report func
 	})
 }
 
+// errNoRepository returns the error for a publication that has nothing to publish on an
+// empty remote. If an index was signed before and p does not restore it, the advice is that
+// the repository is probably in another place.
 func (s *Site) errNoRepository(p Publication) error {
 	err := failure.Usagef("%s has no repository, and there is no package to add", s.Remote)
 	if len(s.lastSigned) == 0 || p.Restore {

@@ -18,6 +18,7 @@ import (
 // packages: the signer looks for them only in an index that has no other fault, and a
 // rollback's lower versions are a fault until the admins have signed it.
 func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
+	// Only rpm sets SignerReadsPackages.
 	if !run.format.SignerReadsPackages {
 		return nil
 	}

@@ -69,6 +69,7 @@ func (s *Site) chooseTargets(p Publication) ([]IndexTarget, error) {
 func (s *Site) findSibling(t IndexTarget, isRestore bool) (IndexTarget, bool) {
 	candidates := targetsOf(&s.client.Policy.Policy, "").filter(s.client.mayRequest).filter(t.CanShareDirectoryWith)
 	candidates = candidates.filter(func(other IndexTarget) bool {
+		// If the remote has an index of that format, it must be this very index.
 		if repository.Find(s.Dir, other.Index.Format) != nil {
 			return other.isIn(s.Dir)
 		}

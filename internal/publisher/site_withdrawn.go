@@ -17,6 +17,8 @@ import (
 // files (which only an unserved index lists). findWithdrawn removes the withdrawn files
 // from the carried and ignored files.
 func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
+	// First look up the withdrawals for each index, and collect those of all indexes by
+	// package name.
 	byPackage := map[string]map[attest.Digest]repoevidence.Withdrawn{}
 	for _, run := range runs {
 		c := run.continuation
@@ -38,6 +40,8 @@ func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 			byPackage[e.Name][e.SHA256] = c.withdrawn[e.SHA256]
 		}
 	}
+
+	// Then extend them to the rest of each release, which may be in another index.
 	for _, run := range runs {
 		c := run.continuation
 		for _, e := range slices.Concat(c.served, c.carried) {

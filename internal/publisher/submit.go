@@ -54,6 +54,8 @@ func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 	}
 	s, err := c.submit(ctx, r)
 	_, derives := r.Statement.Recipe.Parameters[attest.DeriveParameter]
+	// Return unless a partial claim was rejected as invalid, and the fallback below
+	// applies.
 	if bus.KindOf(err) != bus.KindInvalid || derives || r.Claim == nil || r.Claim.Files == nil {
 		return s, err
 	}

@@ -34,6 +34,8 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	if err != nil {
 		return Submitted{}, err
 	}
+	// The newest attempt is open, signed or withdrawn, so it is returned. Sending the same
+	// request again only marks it as urgent.
 	if d := query.Describe(old.status); !d.EndedUnsigned() || d.State == "withdrawn" {
 		statement, err := attest.ParseRequest(old.request.Payload)
 		newest := bus.SubmitReply{Release: d.Release, Attempt: d.Attempt}
@@ -49,6 +51,8 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	if c.lacksDerived(statement, old.status) {
 		c.Progress.Warnf("this request does not ask for all derived values that the policy now uses; to get them, submit its source again")
 	}
+	// No claim and no files are sent, so the coordinators must still have those of the old
+	// request.
 	s, err := c.signAndSubmit(ctx, statement, nil, nil)
 	if bus.KindOf(err) == bus.KindInvalid && slices.ContainsFunc(statement.Recipe.Sources, func(s attest.Source) bool { return len(s.URLs) == 0 }) {
 		return s, failure.Advise(err, "retry uploads no files; %s", adviceOnUploads(statement.Recipe))
@@ -216,6 +220,8 @@ func (c *Client) againGit(ctx context.Context, r *Request, withEnvironment bool,
 	if at := slices.IndexFunc(earlier, func(e earlierRelease) bool { return isAlike(e) && e.mayProceed(c.Key) }); at >= 0 {
 		return c.resume(ctx, earlier[at], r.Claim)
 	}
+	// Pinned packages can be reused only if there is an earlier release, r needs such
+	// packages, and the user has given no inputs.
 	if len(earlier) == 0 || !withEnvironment || !r.Statement.Inputs.IsZero() {
 		return nil, nil
 	}

@@ -115,6 +115,7 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 		if r.Err == nil && o.EvidenceDir != "" {
 			r.Err = r.saveEvidence(o.EvidenceDir)
 		}
+		// Check what was written as reprosign verify would check that directory.
 		if dir := o.sidecarDir(r.Target.File); dir != "" && r.Err == nil {
 			r.Err = verify.Written(dir, r.Report.Release, []string{r.Target.File}, c.Trust)
 		}
@@ -163,6 +164,8 @@ func (c *Client) waitFor(ctx context.Context, t query.Target, o WaitOptions) Wai
 		r.Err = err
 	case !bus.Reached(status.State, o.Until):
 		r.Err = r.Release.NotSigned()
+	// Verify if the caller waits for the signature. If it waits for an earlier state,
+	// verify only a release that happens to be signed, and only if there is a trust file.
 	case o.Until == "signed" || bus.Reached(status.State, "signed") && c.Trust.Policy != nil:
 		r.Report, r.bundle, r.Err = c.verifyRelease(ctx, t, status)
 	}
@@ -232,13 +235,14 @@ func (r WaitResult) saveSignature(o WaitOptions) error {
 	if !osfile.NameExists(path) {
 		return userfile.Write(path, armored, false)
 	}
+	// Leave a file alone that does not come from this evidence.
 	if !slices.Contains(verify.DetachedBeside(r.Target.File, name, bundle), path) {
 		return nil
 	}
 	if same, err := fileMatches(path, repositoryFile(armored)); err != nil || same {
 		return err
 	}
-	return userfile.Write(path, armored, true)
+	return userfile.Write(path, armored, true) // true replaces the existing file.
 }
 
 func sameFile(a, b string) bool {
@@ -284,6 +288,8 @@ func saveEvidenceFile(root *os.Root, f export.File) error {
 	if err == nil && (bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data)) {
 		return nil
 	}
+	// The last argument allows replacing the file. Without it, an existing file is an
+	// error.
 	return userfile.WriteIn(root, f.Name, f.Data, err == nil && bytes.Equal(withoutProof(old), withoutProof(f.Data)))
 }
 

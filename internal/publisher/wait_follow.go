@@ -29,10 +29,10 @@ const (
 	usualBuild = 15 * time.Minute
 )
 
-// Follow waits until the newest attempt at t's request has reached the state until (agreed,
-// logged or signed) or has ended, and returns its status. An attempt is one of the releases
-// that the coordinator opens for a request; if it expires, the next attempt may follow.
-// Nothing is verified.
+// Follow waits until the newest attempt at t's request has reached the state that the
+// parameter until names (agreed, logged or signed) or has ended, and returns its status. An
+// attempt is one of the releases that the coordinator opens for a request; if it expires,
+// the next attempt may follow. Nothing is verified.
 //
 // Follow queries the coordinator at least once, even after deadline. At the deadline the
 // error wraps [ErrPending], and also [query.ErrUnknown] if the release was never found.
@@ -42,7 +42,7 @@ func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadl
 	return f.follow(ctx)
 }
 
-// follower holds the state of one call of [Client.Follow].
+// follower holds the state of the wait for one target, in [Client.Follow] or [Client.Wait].
 type follower struct {
 	client       *Client
 	target       query.Target
@@ -181,6 +181,7 @@ func (f *follower) announceAttempt(ctx context.Context) {
 	} else {
 		f.client.Progress.Notef("release %v %s; attempt %d is release %v", f.announced, f.describeEnding(ctx), f.last.Attempt, f.last.Release)
 	}
+	// If the target named the old id, make it name the new one.
 	if f.target.Digest == f.announced {
 		f.target = Submitted{Release: f.last.Release, Request: f.last.Request, Build: f.target.Build}.Target()
 	}
