@@ -106,30 +106,30 @@ func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 		return errors.Join(broken...)
 	}
 	keys := cert.evaluateKeys(primary, subkeys)
-	// head holds the primary key's packets, which the reduced keyring needs even if only a
-	// subkey is permitted.
-	head := keys[0].packets
+	// The reduced keyring needs the primary key's packets even if only a subkey is
+	// permitted.
+	primaryPackets := keys[0].packets
 	if !permitsAll {
 		keys = keys[1:]
 	}
 	k.permitted = append(k.permitted, keys...)
-	// Assemble the reduced certificate: head, followed by each usable subkey.
-	var packets []byte
+	// Assemble the reduced certificate: the primary key, followed by each usable subkey.
+	var reduced []byte
 	for _, key := range keys {
 		fingerprint := fingerprintOf(key.key)
 		switch named := slices.Contains(fingerprints, fingerprint); {
 		case !named && key.refused != nil: // skip an unusable key that is not named itself, such as a subkey for encryption
-		case head == nil || key.packets == nil:
+		case primaryPackets == nil || key.packets == nil:
 			broken = append(broken, fmt.Errorf("key %s %w", fingerprint, key.refused))
 		case key.key == primary:
-			packets = head
-		case packets == nil:
-			packets = slices.Concat(head, key.packets)
+			reduced = primaryPackets
+		case reduced == nil:
+			reduced = slices.Concat(primaryPackets, key.packets)
 		default:
-			packets = append(packets, key.packets...)
+			reduced = append(reduced, key.packets...)
 		}
 	}
-	k.minimal = append(k.minimal, packets...)
+	k.minimal = append(k.minimal, reduced...)
 	return errors.Join(broken...)
 }
 

@@ -30,22 +30,22 @@ func readKeyring(data []byte) ([]certPackets, error) {
 	// findOrAdd returns the part in list that begins with p, and appends it if there is
 	// none.
 	findOrAdd := func(list *[]part, p packet) *part {
-		n := partID{certIndex, p.tag, string(p.body)}
-		if _, ok := indexByID[n]; !ok {
-			indexByID[n], *list = len(*list), append(*list, part{packet: p})
+		id := partID{certIndex, p.tag, string(p.body)}
+		if _, ok := indexByID[id]; !ok {
+			indexByID[id], *list = len(*list), append(*list, part{packet: p})
 		}
-		return &(*list)[indexByID[n]]
+		return &(*list)[indexByID[id]]
 	}
 	for _, p := range packets {
 		switch {
 		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
 			return nil, fmt.Errorf("reading keyring: %w", errSecretKey)
 		case p.tag == tagPublicKey:
-			n := partID{tag: tagPublicKey, body: string(p.body)}
-			if _, ok := indexByID[n]; !ok {
-				indexByID[n], all = len(all), append(all, certPackets{primary: part{packet: p}})
+			id := partID{tag: tagPublicKey, body: string(p.body)}
+			if _, ok := indexByID[id]; !ok {
+				indexByID[id], all = len(all), append(all, certPackets{primary: part{packet: p}})
 			}
-			certIndex = indexByID[n]
+			certIndex = indexByID[id]
 			current = &all[certIndex].primary
 		// Ignore the packets before the first primary key.
 		case all == nil:

@@ -62,11 +62,11 @@ func refusedKey(key *pgp.PublicKey, format string, args ...any) keyringKey {
 func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) error, types ...pgp.SignatureType) (keyringSignature, error) {
 	var newest keyringSignature
 	why := errors.New("there is none")
-	for _, raw := range p.signatures {
-		if !slices.Contains(types, pgp.SignatureType(signatureType(raw.body))) {
+	for _, candidate := range p.signatures {
+		if !slices.Contains(types, pgp.SignatureType(signatureType(candidate.body))) {
 			continue
 		}
-		s, err := parseWithGoCrypto[*pgp.Signature](raw.raw)
+		s, err := parseWithGoCrypto[*pgp.Signature](candidate.raw)
 		if err == nil && (!s.CheckKeyIdOrFingerprint(primary) || newest.Signature != nil && s.CreationTime.Before(newest.CreationTime)) {
 			continue
 		}
@@ -77,7 +77,7 @@ func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) err
 			why = err
 			continue
 		}
-		newest = keyringSignature{s, raw.raw}
+		newest = keyringSignature{s, candidate.raw}
 	}
 	if newest.Signature == nil {
 		return newest, why
@@ -96,18 +96,18 @@ func newestOnUserID(id part, primary *pgp.PublicKey) (keyringSignature, error) {
 // k. A revocation that it cannot verify is an error, because it may be genuine: a
 // certificate can designate another key as its revoker.
 func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(*pgp.Signature) error) error {
-	for _, raw := range signatures {
-		if signatureType(raw.body) != kind {
+	for _, candidate := range signatures {
+		if signatureType(candidate.body) != kind {
 			continue
 		}
-		s, err := parseWithGoCrypto[*pgp.Signature](raw.raw)
+		s, err := parseWithGoCrypto[*pgp.Signature](candidate.raw)
 		if err == nil {
 			err = verify(s)
 		}
 		if err != nil {
 			return fmt.Errorf("has a revocation that cannot be verified: %w", err)
 		}
-		k.revocations, k.packets = append(k.revocations, s), append(k.packets, raw.raw...)
+		k.revocations, k.packets = append(k.revocations, s), append(k.packets, candidate.raw...)
 	}
 	return nil
 }
@@ -115,14 +115,14 @@ func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(
 // selfSignatures returns the self-signatures that describe the primary key, newest first,
 // and their packets. These are the newest certification of each user id that is not
 // revoked, or the direct key signature for a version 6 key.
-func (w certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, packets []byte, err error) {
+func (cert certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, packets []byte, err error) {
 	const version6 = 6
 	if primary.Version == version6 {
-		s, err := newestValid(w.primary, primary, primary.VerifyDirectKeySignature, pgp.SigTypeDirectSignature)
+		s, err := newestValid(cert.primary, primary, primary.VerifyDirectKeySignature, pgp.SigTypeDirectSignature)
 		return []*pgp.Signature{s.Signature}, s.raw, err
 	}
 	why := errors.New("there is no user id")
-	for _, id := range w.userIDs {
+	for _, id := range cert.userIDs {
 		s, err := newestOnUserID(id, primary)
 		switch {
 		case err != nil:
@@ -142,12 +142,12 @@ func (w certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signatur
 
 // evaluatePrimary evaluates the revocations and self-signatures of the primary key, and
 // reports whether its flags allow signing. A key without flags may sign.
-func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bool) {
-	k = keyringKey{key: key, packets: bytes.Clone(w.primary.raw)}
-	if err := k.addRevocations(w.primary.signatures, typeKeyRevocation, key.VerifyRevocationSignature); err != nil {
+func (cert certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bool) {
+	k = keyringKey{key: key, packets: bytes.Clone(cert.primary.raw)}
+	if err := k.addRevocations(cert.primary.signatures, typeKeyRevocation, key.VerifyRevocationSignature); err != nil {
 		return refusedKey(key, "%w", err), false
 	}
-	all, packets, err := w.selfSignatures(key)
+	all, packets, err := cert.selfSignatures(key)
 	if err != nil {
 		return refusedKey(key, "has no valid self-signature: %w", err), false
 	}
@@ -168,7 +168,7 @@ func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bo
 // evaluateSubkey evaluates the subkey key, whose packets are in p: its binding, which is
 // the signature of primary on it, and its revocations. For a signing subkey it also finds a
 // revocation that is misplaced after another key, as gpg does.
-func (w certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.PublicKey) keyringKey {
+func (cert certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.PublicKey) keyringKey {
 	sub := keyringKey{key: key, packets: bytes.Clone(p.raw)}
 	// Despite its name, this method also verifies a binding. It checks only the primary
 	// key's signature, not the back-signature by which the subkey consents to the binding.
@@ -194,7 +194,7 @@ func (w certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.PublicK
 	if hasCriticalNotation(binding.Signature) || hasCriticalNotation(binding.EmbeddedSignature) {
 		sub.refused = errors.New("has a binding with a critical notation")
 	}
-	for _, other := range append([]part{w.primary}, w.subkeys...) {
+	for _, other := range append([]part{cert.primary}, cert.subkeys...) {
 		if bytes.Equal(other.raw, p.raw) {
 			continue
 		}
@@ -208,8 +208,8 @@ func (w certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.PublicK
 // evaluateKeys evaluates the primary key and the given subkeys, and returns them with the
 // primary key first. It omits subkeys that cannot be parsed. A broken subkey affects no
 // other key.
-func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
-	evaluatedPrimary, signs := w.evaluatePrimary(primary)
+func (cert certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
+	evaluatedPrimary, signs := cert.evaluatePrimary(primary)
 	all := []keyringKey{evaluatedPrimary}
 	if !signs && evaluatedPrimary.refused == nil {
 		all[0].refused = errNotForSigning
@@ -219,7 +219,7 @@ func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyr
 		if err != nil {
 			continue // [Keyring.add] has recorded the error
 		}
-		sub := w.evaluateSubkey(evaluatedPrimary, p, key)
+		sub := cert.evaluateSubkey(evaluatedPrimary, p, key)
 		if evaluatedPrimary.refused != nil {
 			sub.refused = fmt.Errorf("is a subkey of %s, which %w", fingerprintOf(primary), evaluatedPrimary.refused)
 		}

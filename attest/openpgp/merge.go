@@ -57,25 +57,25 @@ func (p *Published) merge(file []byte) (*Published, error) {
 	return merged.evaluate()
 }
 
-// clone returns a copy of w into which signatures can be merged without changing w.
-func (w certPackets) clone() certPackets {
-	return certPackets{primary: w.primary, userIDs: slices.Clone(w.userIDs), subkeys: slices.Clone(w.subkeys)}
+// clone returns a copy of cert into which signatures can be merged without changing cert.
+func (cert certPackets) clone() certPackets {
+	return certPackets{primary: cert.primary, userIDs: slices.Clone(cert.userIDs), subkeys: slices.Clone(cert.subkeys)}
 }
 
 // mergeFrom adds the user ids and signatures of another version of the certificate, but no subkeys.
-func (w *certPackets) mergeFrom(other certPackets) {
-	w.primary.mergeFrom(other.primary)
+func (cert *certPackets) mergeFrom(other certPackets) {
+	cert.primary.mergeFrom(other.primary)
 	for _, id := range other.userIDs {
-		i := indexOf(w.userIDs, id)
+		i := indexOf(cert.userIDs, id)
 		if i < 0 {
-			i = len(w.userIDs)
-			w.userIDs = append(w.userIDs, part{packet: id.packet})
+			i = len(cert.userIDs)
+			cert.userIDs = append(cert.userIDs, part{packet: id.packet})
 		}
-		w.userIDs[i].mergeFrom(id)
+		cert.userIDs[i].mergeFrom(id)
 	}
 	for _, subkey := range other.subkeys {
-		if i := indexOf(w.subkeys, subkey); i >= 0 {
-			w.subkeys[i].mergeFrom(subkey)
+		if i := indexOf(cert.subkeys, subkey); i >= 0 {
+			cert.subkeys[i].mergeFrom(subkey)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := gocrypto.ReadEntity(pgp.NewReader(bytes.NewReader(readable)))
+	entity, err := gocrypto.ReadEntity(pgp.NewReader(bytes.NewReader(readable)))
 	if err != nil {
 		return nil, malformed("%w", err)
 	}
@@ -58,14 +58,14 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 			errs = append(errs, s.Serialize(&minimal))
 		}
 	}
-	errs = append(errs, e.PrimaryKey.Serialize(&minimal))
-	keep(e.Revocations...)
-	self := e.SelfSignature // the self-signature on the key itself; only version 6 has it
+	errs = append(errs, entity.PrimaryKey.Serialize(&minimal))
+	keep(entity.Revocations...)
+	self := entity.SelfSignature // the self-signature on the key itself; only version 6 has it
 	if self != nil {
 		keep(self)
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.Identities)) {
-		id := e.Identities[name]
+	for _, name := range slices.Sorted(maps.Keys(entity.Identities)) {
+		id := entity.Identities[name]
 		if !isValidIdentity(id) {
 			continue
 		}
@@ -73,21 +73,21 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 		keep(id.SelfSignature)
 		// Before version 6, the newest self-signature on a user id gives the primary key's flags and expiry.
 		isNewest := self == nil || id.SelfSignature.CreationTime.After(self.CreationTime)
-		if e.SelfSignature == nil && isNewest {
+		if entity.SelfSignature == nil && isNewest {
 			self = id.SelfSignature
 		}
 	}
 	if self == nil {
-		return nil, malformed("key %s has no valid user id", fingerprintOf(e.PrimaryKey))
+		return nil, malformed("key %s has no valid user id", fingerprintOf(entity.PrimaryKey))
 	}
 
 	var k PersonalKey
-	expires := expiryOf(e.PrimaryKey, self)
+	expires := expiryOf(entity.PrimaryKey, self)
 	// A primary key without key flags may sign.
 	if self.FlagSign || !self.FlagsValid {
-		k.signers = append(k.signers, personalSigner{e.PrimaryKey, expires, e.Revocations})
+		k.signers = append(k.signers, personalSigner{entity.PrimaryKey, expires, entity.Revocations})
 	}
-	for _, sub := range e.Subkeys {
+	for _, sub := range entity.Subkeys {
 		// If this flag is set, go-crypto has also verified the back-signature, by which the
 		// subkey confirms that it belongs to the primary key.
 		if !sub.Sig.FlagSign {
@@ -97,7 +97,7 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 		keep(sub.Sig)
 		keep(sub.Revocations...)
 		k.signers = append(k.signers, personalSigner{
-			sub.PublicKey, earlierExpiry(expires, expiryOf(sub.PublicKey, sub.Sig)), slices.Concat(e.Revocations, sub.Revocations),
+			sub.PublicKey, earlierExpiry(expires, expiryOf(sub.PublicKey, sub.Sig)), slices.Concat(entity.Revocations, sub.Revocations),
 		})
 	}
 	if err := errors.Join(errs...); err != nil {

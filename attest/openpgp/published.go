@@ -109,25 +109,25 @@ func mergeCopies(copies [][]byte) (certPackets, error) {
 	return merged, nil
 }
 
-// evaluateKey reduces w to one signing key, and then calls [certPackets.evaluate]. signing
-// is the fingerprint of that key. If it is "", the signing subkey is selected, or the
-// primary key if no subkey can sign.
-func (w certPackets) evaluateKey(signing string) (*Published, error) {
-	if w.primary.raw == nil {
+// evaluateKey reduces cert to one signing key, and then calls [certPackets.evaluate].
+// signing is the fingerprint of that key. If it is "", the signing subkey is selected, or
+// the primary key if no subkey can sign.
+func (cert certPackets) evaluateKey(signing string) (*Published, error) {
+	if cert.primary.raw == nil {
 		return nil, unsuitable("no primary key; a revocation certificate must be merged with its certificate")
 	}
 	if signing != "" {
-		w.subkeys = slices.DeleteFunc(w.subkeys, func(s part) bool { return !s.isKey(signing) })
-		if len(w.subkeys) == 0 && !w.primary.isKey(signing) {
+		cert.subkeys = slices.DeleteFunc(cert.subkeys, func(s part) bool { return !s.isKey(signing) })
+		if len(cert.subkeys) == 0 && !cert.primary.isKey(signing) {
 			return nil, fmt.Errorf("key %s is %w", signing, ErrOtherKey)
 		}
-		return w.evaluate()
+		return cert.evaluate()
 	}
-	w.subkeys = slices.DeleteFunc(w.subkeys, func(s part) bool { return !slices.ContainsFunc(s.signatures, permitsSigning) })
-	if len(w.subkeys) > 1 {
-		return nil, unsuitable("%d signing subkeys; export one of them (gpg --export 'SUBKEY!')", len(w.subkeys))
+	cert.subkeys = slices.DeleteFunc(cert.subkeys, func(s part) bool { return !slices.ContainsFunc(s.signatures, permitsSigning) })
+	if len(cert.subkeys) > 1 {
+		return nil, unsuitable("%d signing subkeys; export one of them (gpg --export 'SUBKEY!')", len(cert.subkeys))
 	}
-	return w.evaluate()
+	return cert.evaluate()
 }
 
 func (p packet) isKey(fingerprint string) bool {
@@ -193,18 +193,18 @@ func splitCertificate(data []byte) (certPackets, error) {
 
 // evaluate verifies the self-signatures and the revocations, and derives the [Certificate] that a
 // signer uses.
-func (w certPackets) evaluate() (*Published, error) {
-	if len(w.encode()) > MaxPublished {
+func (cert certPackets) evaluate() (*Published, error) {
+	if len(cert.encode()) > MaxPublished {
 		return nil, malformed("more than the %d bytes allowed", MaxPublished)
 	}
-	primary, err := parsePublicKey(w.primary.body)
+	primary, err := parsePublicKey(cert.primary.body)
 	if err != nil {
 		return nil, err
 	}
 	// parseCertificate refuses revocations and certifications by other keys, so reduced is
 	// built without them.
-	reduced := certPackets{primary: part{packet: w.primary.packet}}
-	for _, id := range w.userIDs {
+	reduced := certPackets{primary: part{packet: cert.primary.packet}}
+	for _, id := range cert.userIDs {
 		id.signatures = slices.DeleteFunc(slices.Clone(id.signatures), func(s packet) bool { return !issuedBy(s, primary.fingerprint) })
 		revoked, err := isUserIDRevoked(primary, id)
 		if err != nil {
@@ -214,16 +214,16 @@ func (w certPackets) evaluate() (*Published, error) {
 			reduced.userIDs = append(reduced.userIDs, withoutReplacedSHA1(id))
 		}
 	}
-	for _, subkey := range w.subkeys {
+	for _, subkey := range cert.subkeys {
 		subkey.signatures = slices.DeleteFunc(slices.Clone(subkey.signatures), ofType(typeSubRevocation))
 		reduced.subkeys = append(reduced.subkeys, withoutReplacedSHA1(subkey))
 	}
-	p := &Published{certPackets: w}
+	p := &Published{certPackets: cert}
 	p.certificate, err = parseCertificate(reduced.encode())
 	if err != nil {
 		return nil, err
 	}
-	p.revocation, err = w.worstRevocation(p.certificate)
+	p.revocation, err = cert.worstRevocation(p.certificate)
 	if err != nil {
 		return nil, err
 	}
@@ -246,9 +246,9 @@ func withoutReplacedSHA1(p part) part {
 	return p
 }
 
-func (w certPackets) encode() []byte {
+func (cert certPackets) encode() []byte {
 	var raw []byte
-	for _, p := range slices.Concat([]part{w.primary}, w.userIDs, w.subkeys) {
+	for _, p := range slices.Concat([]part{cert.primary}, cert.userIDs, cert.subkeys) {
 		raw = append(raw, p.raw...)
 		for _, s := range p.signatures {
 			raw = append(raw, s.raw...)

@@ -58,12 +58,12 @@ func Revoke(c *Certificate, key crypto.Signer, r Revocation) ([]byte, error) {
 
 // worstRevocation verifies the revocations of the primary key and the signing subkey, and
 // returns the revocation that invalidates the most signatures, or nil if there is none.
-func (w certPackets) worstRevocation(c *Certificate) (*Revocation, error) {
-	signatures := slices.Clone(w.primary.signatures)
+func (cert certPackets) worstRevocation(c *Certificate) (*Revocation, error) {
+	signatures := slices.Clone(cert.primary.signatures)
 	if i := slices.IndexFunc(signatures, func(s packet) bool { return !ofType(typeKeyRevocation)(s) }); i >= 0 {
 		return nil, misplacedError(signatures[i])
 	}
-	for _, subkey := range w.subkeys {
+	for _, subkey := range cert.subkeys {
 		for _, s := range subkey.signatures {
 			if ofType(typeSubRevocation)(s) {
 				signatures = append(signatures, s)

@@ -71,7 +71,7 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 		return Description{}, err
 	}
 	text := map[uint32]string{rpmName: "", rpmVersion: "", rpmRelease: "", rpmArch: "", rpmSource: ""}
-	tags, err := header.readStringTags(r, text)
+	hasTag, err := header.readStringTags(r, text)
 	if err != nil {
 		return Description{}, err
 	}
@@ -81,16 +81,16 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	}
 	d.Source = d.Name
 	d.SourceVersion = d.Version
-	source := text[rpmSource]
+	sourceFile := text[rpmSource]
 	// A missing rpmSource tag is not enough to identify a source rpm, because some
 	// libraries omit it from binary rpms too. The tag rpmIsSource or the lead, which KindOf
 	// reads, must confirm it.
-	if source == "" && (tags[rpmIsSource] || KindOf(r, size) != RPM) {
+	if sourceFile == "" && (hasTag[rpmIsSource] || KindOf(r, size) != RPM) {
 		// A source rpm states the architecture of the machine that packed it.
 		d.Kind = SourceRPM
 		d.Architecture = ""
 	}
-	if name, version, ok := rpmname.SplitSource(source); ok {
+	if name, version, ok := rpmname.SplitSource(sourceFile); ok {
 		d.Source = name
 		d.SourceVersion = version
 	}

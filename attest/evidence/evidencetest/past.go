@@ -98,9 +98,9 @@ func (p *pastWorld) record(tb testing.TB, coordinator attest.SigningKey) {
 func (p *pastWorld) applySteps(tb testing.TB, steps ...step) {
 	tb.Helper()
 	for _, s := range steps {
-		by := p.Coordinator
+		previousCoordinator := p.Coordinator
 		s(tb, p.World)
-		p.record(tb, by)
+		p.record(tb, previousCoordinator)
 	}
 }
 
