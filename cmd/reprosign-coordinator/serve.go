@@ -103,11 +103,11 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	if err != nil {
 		return err
 	}
-	r, err := store.OpenReader(ctx, services.dsn)
+	reader, err := store.OpenReader(ctx, services.dsn)
 	if err != nil {
 		return err
 	}
-	defer r.Close()
+	defer reader.Close()
 	err = conn.EnsureStreams(ctx, streamOptions(s))
 	if err != nil {
 		return err
@@ -118,31 +118,31 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 		savePolicies(ctx, s.State, trust, p.Log)
 		return services.reconfigureBus(ctx, v)
 	}
-	domain, err := coordinator.New(coordinator.Config{
-		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy, Dashboard: s.PublicURL,
+	coord, err := coordinator.New(coordinator.Config{
+		Store: w, Reader: reader, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy, Dashboard: s.PublicURL,
 		Unable: conn.Unable,
 	})
 	if err != nil {
 		return err
 	}
-	if err := domain.Prepare(ctx); err != nil {
+	if err := coord.Prepare(ctx); err != nil {
 		return err
 	}
-	if err := logLost(ctx, domain, s.Policy); err != nil {
+	if err := logLost(ctx, coord, s.Policy); err != nil {
 		return err
 	}
 	// The fields are the policy chain, the bus, the database's reader and writer, and the
 	// API that logs revocations.
-	certificates := certificatePublisher{trust, conn, r, w, domain.API()}
+	certificates := certificatePublisher{trust, conn, reader, w, coord.API()}
 	// A backup from an earlier version may contain revocations that are stored but not yet
 	// in the log.
 	certificates.report(ctx, p.Log, certificates.logRevocations(ctx))
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: trust, Key: openingKey.VerifierKey, Instance: health.ThisInstance(s.Listen),
-		Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: services.dataDirectories(s.State), Log: p.Log,
+		Sequencer: seq, Bus: conn, Reader: reader, Store: w, Directories: services.dataDirectories(s.State), Log: p.Log,
 	})
 	p.Diagnose(examiner.Findings)
-	p.Measure(domain, seq)
+	p.Measure(coord, seq)
 	p.Live("log", seq.Alive)
 	runAnchor, err := openAnchor(s.Anchor, w, p)
 	if err != nil {
@@ -156,14 +156,14 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	group.Go(func() error { return services.supervisePostgres(ctx, p.Log) })
 	group.Go(func() error { return conn.WatchAbility(ctx, readinessCheck(w, seq, trust, openingKey.VerifierKey)) })
 	group.Go(func() error { return seq.Run(ctx) })
-	group.Go(func() error { return domain.Run(ctx) })
+	group.Go(func() error { return coord.Run(ctx) })
 	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })
 	group.Go(func() error { return examiner.Run(ctx) })
 	group.Go(func() error { return certificates.run(ctx, p.Log) })
 	group.Go(func() error { return runAnchor(ctx) })
 	group.Go(func() error { return runWebhooks(ctx) })
-	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })
-	group.Go(func() error { return conn.ServeLog(ctx, domain.API()) })
+	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(coord.API())) })
+	group.Go(func() error { return conn.ServeLog(ctx, coord.API()) })
 	p.Log.InfoContext(ctx, "coordinator ready", slog.Any("coordinator", s.Name), slog.Any("policy", trust.Newest().Serial))
 	ready()
 	return group.Wait()

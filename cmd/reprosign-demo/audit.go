@@ -20,27 +20,27 @@ func (d *demo) auditSignatures(ctx context.Context) error {
 	d.screen.section("Count of signatures")
 	d.screen.live("reading the log")
 	d.screen.explain("The HSM counts its signatures. Each of them must be in the public log, except for those on the certificates\nof the HSM's own keys, one for each key.")
-	a := signatureCounts{Ceremony: d.hsm.ceremony}
+	counts := signatureCounts{Ceremony: d.hsm.ceremony}
 	var err error
-	if a.HSM, err = d.hsmCount(ctx); err != nil {
+	if counts.HSM, err = d.hsmCount(ctx); err != nil {
 		return err
 	}
-	if a.Log, err = d.loggedSignatures(ctx, a.HSM-a.Ceremony); err != nil {
+	if counts.Log, err = d.loggedSignatures(ctx, counts.HSM-counts.Ceremony); err != nil {
 		return fmt.Errorf("checking the log: %w", err)
 	}
-	d.summary.Signatures = a
-	d.expect(a.balanced(), "the HSM counts %d signatures, but %d are in the log and %d on its own certificates", a.HSM, a.Log, a.Ceremony)
-	if a.balanced() {
-		d.screen.good("audit", "the HSM counts %d signatures: %d in the log, and %d on its own certificates", a.HSM, a.Log, a.Ceremony)
+	d.summary.Signatures = counts
+	d.expect(counts.balanced(), "the HSM counts %d signatures, but %d are in the log and %d on its own certificates", counts.HSM, counts.Log, counts.Ceremony)
+	if counts.balanced() {
+		d.screen.good("audit", "the HSM counts %d signatures: %d in the log, and %d on its own certificates", counts.HSM, counts.Log, counts.Ceremony)
 	}
 	// The rebuilders never agree on the release stampedName, so its suite's key must have
 	// signed no file.
-	count, err := d.hsm.operator.Signatures(ctx, d.findRelease(stampedName).suite)
+	stampedCount, err := d.hsm.operator.Signatures(ctx, d.findRelease(stampedName).suite)
 	if err != nil {
 		return err
 	}
-	d.expect(count == 1, "the key of suite %s signed %d times, expected once, for its own certificate", d.findRelease(stampedName).suite, count)
-	if count == 1 {
+	d.expect(stampedCount == 1, "the key of suite %s signed %d times, expected once, for its own certificate", d.findRelease(stampedName).suite, stampedCount)
+	if stampedCount == 1 {
 		d.screen.good("audit", "the key for %s signed its own certificate and nothing else", stampedName)
 	}
 	return nil

@@ -124,9 +124,9 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout,
 		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releaseTimeout, d.workspace.resultPath(logsDir)))
 	defer cancel()
-	seen := map[string]string{}
-	var state string
-	var settled time.Time
+	lastViews := map[string]string{}
+	var printedState string
+	var finalSince time.Time
 	for {
 		reply, err := d.publisher.Status(ctx, bus.StatusRequest{Release: r.id})
 		if ctx.Err() != nil {
@@ -136,18 +136,18 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 			return nil, err
 		}
 		if status := reply.Release; status != nil {
-			waiting := d.printVotes(r, status, seen)
+			waiting := d.printVotes(r, status, lastViews)
 			if name := blockingRebuilder(status); name != "" {
 				return nil, unavailableError(name + " could not build it (" + d.whyNotBuilt(name, r) + ")")
 			}
-			if status.State != state {
-				d.printStates(r, state, status)
-				state = status.State
+			if status.State != printedState {
+				d.printStates(r, printedState, status)
+				printedState = status.State
 			}
-			if status.Final && settled.IsZero() {
-				settled = time.Now()
+			if status.Final && finalSince.IsZero() {
+				finalSince = time.Now()
 			}
-			if status.Final && (len(waiting) == 0 || time.Since(settled) > lateTimeout) {
+			if status.Final && (len(waiting) == 0 || time.Since(finalSince) > lateTimeout) {
 				return status, nil
 			}
 			d.screen.live("%s", progressLine(status, waiting))
@@ -187,8 +187,8 @@ func progressLine(status *bus.ReleaseStatus, waiting []string) string {
 }
 
 // printVotes prints an event for each rebuilder that has a new result, and records the
-// views in seen. It returns the rebuilders whose results are still outstanding.
-func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
+// views in lastViews. It returns the rebuilders whose results are still outstanding.
+func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, lastViews map[string]string) (waiting []string) {
 	for _, v := range status.Votes {
 		// A vote that arrives after the release is final is compared with the others a
 		// moment later.
@@ -196,10 +196,10 @@ func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, seen map[string
 		if v.View == string(policy.ViewPending) || !isCurrent {
 			waiting = append(waiting, v.Rebuilder)
 		}
-		if seen[v.Rebuilder] == v.View || !isCurrent {
+		if lastViews[v.Rebuilder] == v.View || !isCurrent {
 			continue
 		}
-		seen[v.Rebuilder] = v.View
+		lastViews[v.Rebuilder] = v.View
 		switch v.View {
 		case string(policy.ViewPending):
 		case string(policy.ViewAgrees):

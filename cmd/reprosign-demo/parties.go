@@ -127,16 +127,16 @@ func (d *demo) policyPath() string { return d.workspace.resultPath(trustDir, pol
 // policy without suites that lists the keys, and is issued at the time at.
 func (d *demo) generateKeys(at attest.Time) (policy.Policy, error) {
 	d.keys = keyMaker{seeds: map[string]string{}}
-	c := d.installation.CoordinatorSettings()
-	s := d.installation.SignerSettings()
+	coordinator := d.installation.CoordinatorSettings()
+	signer := d.installation.SignerSettings()
 	publisher := d.keys.party("publisher", publisherName, d.workspace.partyPath(publisherName, keyFile), d.workspace.partyPath(publisherName, "nats.seed"))
 	p := policy.Policy{
 		Serial: 1, Issued: at, Expires: at.Add(policyLife),
 		Admins:       policy.Admins{Threshold: len(adminNames)},
-		Log:          policy.Log{Origin: logOrigin, Key: d.keys.key("log", logOrigin, c.LogKey), Operator: logOperator},
+		Log:          policy.Log{Origin: logOrigin, Key: d.keys.key("log", logOrigin, coordinator.LogKey), Operator: logOperator},
 		Witnesses:    policy.Witnesses{Quorum: len(witnessNames)},
-		Coordinators: []policy.Party{d.keys.party("coordinator", c.Name, c.OpeningKey, c.NATS.Seed)},
-		Signers:      []policy.Party{d.keys.party("signer", s.Name, s.Key, s.NATS.Seed)},
+		Coordinators: []policy.Party{d.keys.party("coordinator", coordinator.Name, coordinator.OpeningKey, coordinator.NATS.Seed)},
+		Signers:      []policy.Party{d.keys.party("signer", signer.Name, signer.Key, signer.NATS.Seed)},
 		Publishers:   []policy.Publisher{{Key: publisher.Key, NATS: publisher.NATS, Quota: quota}},
 	}
 	for _, name := range adminNames {

@@ -53,7 +53,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 	if s.Diffoscope.Program == "" {
 		return func(context.Context) error { return nil }, nil
 	}
-	start := func() (*compare.Worker, error) {
+	newWorker := func() (*compare.Worker, error) {
 		c := comparerConfig(s, box)
 		c.Bus = conn
 		c.Log = p.Log
@@ -64,7 +64,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 		}
 		return worker, err
 	}
-	worker, err := start()
+	worker, err := newWorker()
 	if err == nil {
 		return worker.Run, nil
 	}
@@ -74,7 +74,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 	return func(ctx context.Context) error {
 		p.Log.InfoContext(ctx, "this rebuilder does not compare files that differ", slog.Any("reason", err))
 		for retry.Sleep(ctx, comparePollInterval) == nil { // diffoscope may be installed while the agent runs
-			if worker, err := start(); err == nil {
+			if worker, err := newWorker(); err == nil {
 				return worker.Run(ctx)
 			}
 		}

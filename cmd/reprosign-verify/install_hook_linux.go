@@ -131,7 +131,7 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	rebuilt := map[packageFile]bool{}
 	builtOnce := map[packageFile]bool{}
-	var operators []int
+	var operatorCounts []int
 	var repositories []string
 	var unwitnessed, insecure string
 	for _, v := range verdicts {
@@ -142,7 +142,7 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 		if !v.Rebuilt.Reproduced {
 			builtOnce[fileOf(v)] = true
 		}
-		operators = append(operators, v.Rebuilt.Operators)
+		operatorCounts = append(operatorCounts, v.Rebuilt.Operators)
 		if !slices.Contains(repositories, v.Repository) {
 			repositories = append(repositories, v.Repository)
 		}
@@ -157,8 +157,8 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	if len(builtOnce) > 0 {
 		comparison = verifycmd.BuiltOnce(len(builtOnce), len(rebuilt))
 	}
-	if operators != nil {
+	if operatorCounts != nil {
 		a.Printf("%s: verified%s: %s from %s, built by at least %s%s%s", installcheck.OwnPackage, unwitnessed,
-			words.Count(len(rebuilt), "package"), words.And(repositories), words.Count(slices.Min(operators), "operator"), comparison, insecure)
+			words.Count(len(rebuilt), "package"), words.And(repositories), words.Count(slices.Min(operatorCounts), "operator"), comparison, insecure)
 	}
 }
