@@ -49,20 +49,20 @@ the policy in the trust file.`,
 		Args: cobra.MaximumNArgs(2),
 	}
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
-		first, err := checkApproveFlags(cmd, args)
+		isFirstApprover, err := checkApproveFlags(cmd, args)
 		if err != nil {
 			return err
 		}
 		return a.withResult(output, func() (any, error) {
 			// A further approver can sign without a trust file.
-			if first || a.settings.Trust != "" {
+			if isFirstApprover || a.settings.Trust != "" {
 				if approver.Policy, approver.Newest, err = a.knownPolicy(ctx, 3*time.Second); err != nil {
 					return nil, err
 				}
 			}
 			approver.Progress, approver.Confirm = a.showProgress(), a.confirmApproval(yes)
 			var r *approve.Result
-			if first {
+			if isFirstApprover {
 				request.File = optionalArg(args, 0)
 				r, err = approver.Begin(ctx, request)
 			} else {
@@ -101,7 +101,7 @@ func optionalArg(args []string, i int) string {
 }
 
 // checkApproveFlags checks the command line, and reports whether the user acts as the first approver.
-func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error) {
+func checkApproveFlags(cmd *cobra.Command, args []string) (isFirstApprover bool, err error) {
 	given := cmd.Flags().Changed
 	who := "a further approver"
 	required := []string{}
@@ -111,12 +111,12 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 	case given("tag") == (len(args) > 0):
 		return false, failure.Usagef("name either a file, or an approval, or a tag with --tag")
 	case given("tag"):
-		first = true
+		isFirstApprover = true
 		who = "the first approver of a tag"
 		required = []string{"commit", "suite", "reason", "out"}
 		excluded = nil
 	case given("reason") && len(args) == 1:
-		first = true
+		isFirstApprover = true
 		who = "the first approver of a file"
 		required = []string{"suite", "reason", "out"}
 		excluded = []string{"commit", "message", "source"}
@@ -131,7 +131,7 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 			return false, failure.Usagef("--%s is not for %s", name, who)
 		}
 	}
-	return first, nil
+	return isFirstApprover, nil
 }
 
 // knownPolicy returns the newest policy and true if it can get that policy from a

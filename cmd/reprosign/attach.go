@@ -26,7 +26,7 @@ type attachDirDocument struct {
 }
 
 func (a *app) attachCommand() *cobra.Command {
-	var q export.AttachOptions
+	var options export.AttachOptions
 	var output, dir string
 	cmd := &cobra.Command{
 		Use:   "attach {FILE [EVIDENCE] | --dir DIRECTORY}",
@@ -65,26 +65,26 @@ gets a warning.`,
 		if dir != "" {
 			return a.attachAll(ctx, dir, output)
 		}
-		q.File = args[0]
+		options.File = args[0]
 		if len(args) > 1 {
-			q.Evidence = args[1]
-		} else if q.Evidence, err = verify.EvidenceBeside(q.File, ""); err != nil {
+			options.Evidence = args[1]
+		} else if options.Evidence, err = verify.EvidenceBeside(options.File, ""); err != nil {
 			return err
 		}
 		if a.settings.Trust != "" {
-			if q.Trust, err = a.trust(); err != nil {
+			if options.Trust, err = a.trust(); err != nil {
 				return err
 			}
 		}
-		r, err := export.Attach(ctx, q)
+		r, err := export.Attach(ctx, options)
 		if err != nil {
-			return a.explainEvidence(err, q.Evidence)
+			return a.explainEvidence(err, options.Evidence)
 		}
 		return a.printAttached(r, output)
 	})
-	cmd.Flags().StringVar(&q.Out, "out", "", "write the signed file here, and leave FILE as it is")
-	cmd.Flags().BoolVar(&q.Force, "force", false, "replace the file of --out if it exists")
-	cmd.Flags().StringVar(&q.Certificate, "certificate", "", "fingerprint of the one certificate whose signature is attached")
+	cmd.Flags().StringVar(&options.Out, "out", "", "write the signed file here, and leave FILE as it is")
+	cmd.Flags().BoolVar(&options.Force, "force", false, "replace the file of --out if it exists")
+	cmd.Flags().StringVar(&options.Certificate, "certificate", "", "fingerprint of the one certificate whose signature is attached")
 	cmd.Flags().StringVar(&dir, "dir", "", "directory that submit --out or fetch has written")
 	for _, flag := range []string{"out", "force", "certificate"} {
 		cmd.MarkFlagsMutuallyExclusive("dir", flag)

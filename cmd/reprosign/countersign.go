@@ -104,36 +104,36 @@ func (s *countersigning) run(ctx context.Context) error {
 }
 
 func (s *countersigning) signNextPolicy(ctx context.Context) error {
-	f := proposalFlags{keys: s.keys, yes: s.yes, out: policyedit.SignedFile(s.file)}
+	flags := proposalFlags{keys: s.keys, yes: s.yes, out: policyedit.SignedFile(s.file)}
 	if s.policy == nil {
-		return s.signPolicyWithoutTrust(ctx, f.out)
+		return s.signPolicyWithoutTrust(ctx, flags.out)
 	}
-	p := s.newProposal(f)
-	p.Submit = s.policySubmitter()
+	proposal := s.newProposal(flags)
+	proposal.Submit = s.policySubmitter()
 	var err error
 	if s.isOnline {
-		err = p.AskCoordinator(ctx, s.policyLookup(f))
+		err = proposal.AskCoordinator(ctx, s.policyLookup(flags))
 	} else {
-		err = p.ReadCurrent(s.settings.Trust, "trust")
+		err = proposal.ReadCurrent(s.settings.Trust, "trust")
 	}
 	if err != nil {
 		return err
 	}
 	// Record the admin's review, so that the admin's trust file can advance to this policy
 	// later.
-	s.reviewForOwnTrust(&p)
-	r, err := countersign.Policy(ctx, s.file, p, s.isOnline)
+	s.reviewForOwnTrust(&proposal)
+	result, err := countersign.Policy(ctx, s.file, proposal, s.isOnline)
 	if err != nil {
 		return err
 	}
-	switch r.Next {
+	switch result.Next {
 	case countersign.FinishRestore:
 		s.Hintf("%s has enough signatures; it must be beside config.toml on the restored machine, where this finishes the restore: `reprosign restore --in-place%s`",
-			shellPath(r.File), restoredDirFlag(r.File))
+			shellPath(result.File), restoredDirFlag(result.File))
 	case countersign.SwitchLog:
-		s.Hintf("%s has enough signatures; it changes the log's key, so send it back to the admin who runs reprosign log switch", shellPath(r.File))
+		s.Hintf("%s has enough signatures; it changes the log's key, so send it back to the admin who runs reprosign log switch", shellPath(result.File))
 	case countersign.AsUsual:
-		s.reportProposed(f, r.Proposal, r.Result)
+		s.reportProposed(flags, result.Proposal, result.Result)
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (s *countersigning) signExemption(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return s.saveApproval(approval, func() {
+		return s.saveOrReport(approval, func() {
 			s.explainExemption(approval, listable)
 			s.Hintf("tell the first admin, who can now publish, or finish a rollback by running the same command again")
 		})
@@ -186,7 +186,7 @@ func (s *countersigning) signRollback(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return s.saveApproval(approval, func() {
+		return s.saveOrReport(approval, func() {
 			s.Hintf("tell the first admin, who can now finish the rollback by running the same command again")
 		})
 	}
@@ -221,14 +221,14 @@ func (s *countersigning) signLift(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.saveApproval(approval, s.explainLift)
+	return s.saveOrReport(approval, s.explainLift)
 }
 
-// saveApproval writes approval back to s.file if signatures are still missing. Otherwise
-// the approval has been submitted, and saveApproval calls explain and prints the approval's
+// saveOrReport writes approval back to s.file if signatures are still missing. Otherwise
+// the approval has been submitted, and saveOrReport calls explain and prints the approval's
 // digest.
-func (s *countersigning) saveApproval(approval *admin.Approval, explain func()) error {
-	return s.printApproval(approvalFlags{out: s.file, force: true}, approval, explain)
+func (s *countersigning) saveOrReport(approval *admin.Approval, explain func()) error {
+	return s.saveOrReportApproval(approvalFlags{out: s.file, force: true}, approval, explain)
 }
 
 func (s *countersigning) signApproval(ctx context.Context) error {
@@ -243,13 +243,13 @@ func (s *countersigning) signApproval(ctx context.Context) error {
 			return failure.Advise(err, "get your own copy, and pass it: reprosign countersign %s %s --key KEY", shellPath(s.file), words.Shell(approval.Name))
 		}
 	}
-	p := approve.Approver{Keys: s.keys, Dir: ".", Policy: s.policy, Newest: s.isOnline, Progress: s.showProgress(), Confirm: s.confirmApproval(s.yes)}
-	r, err := p.Join(ctx, s.file, ownCopy)
+	approver := approve.Approver{Keys: s.keys, Dir: ".", Policy: s.policy, Newest: s.isOnline, Progress: s.showProgress(), Confirm: s.confirmApproval(s.yes)}
+	result, err := approver.Join(ctx, s.file, ownCopy)
 	if err != nil {
 		return err
 	}
-	if !s.isOnline || r.Tally.Missing > 0 {
-		s.reportApproved(r)
+	if !s.isOnline || result.Tally.Missing > 0 {
+		s.reportApproved(result)
 		return nil
 	}
 	_, err = s.signApproved(ctx, s.file, approve.Signing{Dir: ".", File: ownCopy.File, Timeout: signTimeout})

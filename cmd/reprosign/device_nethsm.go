@@ -34,19 +34,19 @@ type hsmFlags struct {
 }
 
 // defineFirstKeyFlags defines the flags with which init and join prepare a device and its
-// first keys. old receives the flags that name an existing key.
-func (f *hsmFlags) defineFirstKeyFlags(cmd *cobra.Command, a *setup.Answers, old *setup.KeyImport) {
+// first keys. The values of the flags that name an existing key are stored in existingKey.
+func (f *hsmFlags) defineFirstKeyFlags(cmd *cobra.Command, answers *setup.Answers, existingKey *setup.KeyImport) {
 	flags := cmd.Flags()
-	flags.StringVar(&a.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
-	flags.StringVar(&a.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
-	flags.BoolVar(&a.Shared, "shared", false, "let one key sign both files and index; for pacman and rpm, --import-key includes this")
-	keyTypeFlag(cmd, &a.KeyType)
+	flags.StringVar(&answers.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
+	flags.StringVar(&answers.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
+	flags.BoolVar(&answers.Shared, "shared", false, "let one key sign both files and index; for pacman and rpm, --import-key includes this")
+	keyTypeFlag(cmd, &answers.KeyType)
 	f.defineDeviceFlags(cmd)
 	f.holders.define(cmd)
 	f.shares.define(cmd)
 	secretFileFlag(cmd, &f.pin, "hsm-pin", "file with the PIN for gpg-agent or PKCS #11, or with the token for a key program (default: ask at the terminal)")
-	importFlags(cmd, old)
-	existingKeyFlag(cmd, old)
+	importFlags(cmd, existingKey)
+	existingKeyFlag(cmd, existingKey)
 }
 
 // readHolders reads the holders' keys into f.group, if any were given. Call it early, so

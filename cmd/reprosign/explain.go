@@ -222,22 +222,22 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	a.printDiagnosis(x.Diagnosis)
 	a.printGit(release.Git)
 	a.printLimits(release)
-	pending := "no answer from"
+	pendingLabel := "no answer from"
 	if release.State == "building" || release.State == "held" {
-		pending = "waiting for"
+		pendingLabel = "waiting for"
 	}
-	differing := "built different files"
+	differingLabel := "built different files"
 	if x.Differences != nil && len(x.Differences.Files) == 0 && release.ContradictsClaim() {
-		differing = "built other files than the publisher"
+		differingLabel = "built other files than the publisher"
 	}
 	for _, group := range []struct {
 		what  string
 		views []policy.View
 	}{
-		{pending, []policy.View{policy.ViewPending}},
+		{pendingLabel, []policy.View{policy.ViewPending}},
 		{"answered", []policy.View{"reported"}}, // the result is secret until the release is decided
 		{"agreed", []policy.View{policy.ViewAgrees}},
-		{differing, []policy.View{policy.ViewDiffers}},
+		{differingLabel, []policy.View{policy.ViewDiffers}},
 		{"could not build it", []policy.View{policy.ViewBuildFailed, policy.ViewInfraError}},
 		{"not counted, because their operator reported two different builds", []policy.View{policy.ViewEquivocated}},
 	} {
@@ -295,8 +295,8 @@ func (a *app) printWithdrawals(withdrawals []query.Withdrawal) {
 }
 
 // printVoters prints the rebuilders whose vote has one of the given views, on a line
-// labeled what. It prints nothing if there are none.
-func (a *app) printVoters(what string, votes []query.Vote, views []policy.View) {
+// that begins with label. It prints nothing if there are none.
+func (a *app) printVoters(label string, votes []query.Vote, views []policy.View) {
 	var names []string
 	for _, v := range votes {
 		if slices.Contains(views, policy.View(v.View)) {
@@ -304,7 +304,7 @@ func (a *app) printVoters(what string, votes []query.Vote, views []policy.View) 
 		}
 	}
 	if len(names) > 0 {
-		a.Printf("  %s: %s", what, strings.Join(names, ", "))
+		a.Printf("  %s: %s", label, strings.Join(names, ", "))
 	}
 }
 
@@ -382,7 +382,7 @@ func (a *app) printComparison(c bus.ComparisonOf) {
 // builds[i].
 func formatEnvironmentRow(r bus.EnvironmentRow, builds []bus.BuildOf) string {
 	var values []string
-	by := map[string][]string{}
+	rebuildersByValue := map[string][]string{}
 	for i, v := range r.Values[:min(len(r.Values), len(builds))] {
 		if v == "" {
 			continue
@@ -390,10 +390,10 @@ func formatEnvironmentRow(r bus.EnvironmentRow, builds []bus.BuildOf) string {
 		if !slices.Contains(values, v) {
 			values = append(values, v)
 		}
-		by[v] = append(by[v], builds[i].Rebuilder)
+		rebuildersByValue[v] = append(rebuildersByValue[v], builds[i].Rebuilder)
 	}
 	for i, v := range values {
-		values[i] = fmt.Sprintf("%s (%s)", v, strings.Join(by[v], ", "))
+		values[i] = fmt.Sprintf("%s (%s)", v, strings.Join(rebuildersByValue[v], ", "))
 	}
 	return strings.Join(values, ", ")
 }

@@ -69,10 +69,10 @@ type approvalDocument struct {
 	Packages []string            `json:"packages,omitzero"` // only for an exemption by name
 }
 
-// printApproval calls explain, and prints the digest of an approval that the coordinator
-// has accepted. If signatures are missing, it writes the approval for the next admin
-// instead.
-func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain func()) error {
+// saveOrReportApproval writes approval to f.out for the next admin if signatures are still
+// missing. Otherwise the coordinator has accepted the approval. The function then calls
+// explain, and prints the digest of the approval or the JSON output.
+func (a *app) saveOrReportApproval(f approvalFlags, approval *admin.Approval, explain func()) error {
 	if approval.Tally.Missing > 0 {
 		data, err := approval.Envelope.Encode()
 		if err != nil {

@@ -81,10 +81,10 @@ If the database is refused, clients keep the old one. If the command is interrup
 	})
 }
 
-// withHook adds the flags of index sign to cmd, makes cmd run call with a configured hook,
-// and returns cmd. A hook lets a repository tool, such as reprepro, get its index signed by
-// reprosign.
-func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
+// withHook adds the flags of index sign to cmd, makes cmd call action with a configured
+// hook, and returns cmd. A hook lets a repository tool, such as reprepro, get its index
+// signed by reprosign.
+func (a *app) withHook(cmd *cobra.Command, action func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
 	var signFlags indexSignFlags
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		// The hook connects only when it needs the server. From then on, warnings about the
@@ -106,7 +106,7 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 		defer signer.Close()
 		defer func() { stopWatching() }()
 		hook := &repohook.Hook{Signer: signer, Timeout: signFlags.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: func(file string) { a.printUnlisted(file) }}
-		return call(ctx, hook, args)
+		return action(ctx, hook, args)
 	})
 	signFlags.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)

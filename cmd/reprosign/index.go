@@ -45,7 +45,7 @@ func (s *indexSignFlags) defineNameFlags(cmd *cobra.Command) {
 
 // indexClient returns a connected client that has the newest policy, and starts the
 // --timeout period. The caller must close the client's connection.
-func (a *app) indexClient(ctx context.Context, s indexSignFlags) (*publisher.Client, error) {
+func (a *app) indexClient(ctx context.Context, flags indexSignFlags) (*publisher.Client, error) {
 	c, err := a.newPublisher()
 	if err != nil {
 		return nil, err
@@ -53,8 +53,8 @@ func (a *app) indexClient(ctx context.Context, s indexSignFlags) (*publisher.Cli
 	if c.Trust, err = a.trust(); err != nil {
 		return nil, err
 	}
-	a.setDeadline(&s.timeout)
-	c.AwaitPackages = s.wait
+	a.setDeadline(&flags.timeout)
+	c.AwaitPackages = flags.wait
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return nil, err
 	}
@@ -64,24 +64,24 @@ func (a *app) indexClient(ctx context.Context, s indexSignFlags) (*publisher.Cli
 // indexAction is a method of publisher.Client that checks or signs an index.
 type indexAction func(*publisher.Client, context.Context, *publisher.Index, publisher.IndexTarget) (*publisher.IndexResult, error)
 
-// withIndex reads the index in file, connects, applies do to the index, and prints the
+// withIndex reads the index in file, connects, applies action to the index, and prints the
 // verdict.
-func (a *app) withIndex(ctx context.Context, file string, s indexSignFlags, output string, do indexAction) error {
-	x, err := publisher.ReadIndex(file)
+func (a *app) withIndex(ctx context.Context, file string, flags indexSignFlags, output string, action indexAction) error {
+	index, err := publisher.ReadIndex(file)
 	if err != nil {
 		return err
 	}
-	c, err := a.indexClient(ctx, s)
+	c, err := a.indexClient(ctx, flags)
 	if err != nil {
 		return err
 	}
 	defer c.Conn.Close()
 	defer a.watchHealth(ctx, c.Conn)()
-	target, err := c.ChooseIndex(x, s.name)
+	target, err := c.ChooseIndex(index, flags.name)
 	if err != nil {
 		return err
 	}
-	result, err := do(c, ctx, x, target)
+	result, err := action(c, ctx, index, target)
 	return errors.Join(a.printIndex(result, output), err)
 }
 
@@ -343,7 +343,7 @@ reprosign countersign, or with this command. With the last required signature, i
 			if err != nil {
 				return err
 			}
-			return a.printApproval(f, approval, func() { a.explainExemption(approval, listable) })
+			return a.saveOrReportApproval(f, approval, func() { a.explainExemption(approval, listable) })
 		}),
 	}
 	f.define(cmd)

@@ -208,14 +208,14 @@ type itemsDocument struct {
 }
 
 // listDependents implements reprosign list --rests-on. It prints the items that depend on
-// the keys in q.
-func (a *app) listDependents(ctx context.Context, q admin.Reliance, since, output string) error {
+// the keys in reliance.
+func (a *app) listDependents(ctx context.Context, reliance admin.Reliance, since, output string) error {
 	if entry, err := strconv.ParseInt(since, 10, 64); err == nil && entry >= 0 {
-		q.SinceEntry = entry
-	} else if q.Since, err = parseSince(since, time.Now()); err != nil {
+		reliance.SinceEntry = entry
+	} else if reliance.Since, err = parseSince(since, time.Now()); err != nil {
 		return err
 	}
-	items, err := a.adminClient().RestsOn(ctx, q)
+	items, err := a.adminClient().RestsOn(ctx, reliance)
 	if err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func (a *app) printItems(items []bus.Item, output string) error {
 	if output == "json" {
 		return a.PrintJSON(itemsDocument{"reprosign/items/v1", items})
 	}
-	indexes := 0
+	omittedIndexes := 0
 	for _, item := range items {
 		id, withdrawable := admin.WithdrawAs(item)
 		switch {
@@ -270,11 +270,11 @@ func (a *app) printItems(items []bus.Item, output string) error {
 		case item.Kind == bus.ItemRollback:
 			a.Warnf("left out: the rollback %s, which cannot be withdrawn; it is void when the policy declares its keys stolen", id.Short())
 		default:
-			indexes++
+			omittedIndexes++
 		}
 	}
-	if indexes > 0 {
-		a.Warnf("left out: %s; an index cannot be withdrawn, so publish a newer one", words.Count(indexes, "index file"))
+	if omittedIndexes > 0 {
+		a.Warnf("left out: %s; an index cannot be withdrawn, so publish a newer one", words.Count(omittedIndexes, "index file"))
 	}
 	return nil
 }

@@ -83,11 +83,11 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
 	return cmd
 }
 
-// printLogVerified prints r and err, the results of verifying the log at the address log.
-// It returns err, with advice if the log did not verify.
-func (a *app) printLogVerified(log, output string, r *monitor.Report, err error) error {
+// printLogVerified prints r and err, the results of verifying the log at logAddress. It
+// returns err, with advice if the log did not verify.
+func (a *app) printLogVerified(logAddress, output string, r *monitor.Report, err error) error {
 	if output == "json" {
-		if err := a.PrintJSON(logVerifyDocumentOf(log, r, err)); err != nil {
+		if err := a.PrintJSON(logVerifyDocumentOf(logAddress, r, err)); err != nil {
 			return err
 		}
 	} else {
@@ -112,9 +112,9 @@ func (a *app) printLogVerified(log, output string, r *monitor.Report, err error)
 	return err
 }
 
-func logVerifyDocumentOf(log string, r *monitor.Report, err error) logVerifyDocument {
+func logVerifyDocumentOf(logAddress string, r *monitor.Report, err error) logVerifyDocument {
 	doc := logVerifyDocument{
-		Schema: "reprosign/log-verify/v1", Verified: err == nil, Log: words.Plain(log),
+		Schema: "reprosign/log-verify/v1", Verified: err == nil, Log: words.Plain(logAddress),
 		Origin: r.Checkpoint.Origin, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Policy: r.Policy,
 		Decisions: r.Decisions, Evaluated: r.Evaluated, Approved: r.Approved, Signatures: r.Signatures,
 		Steps: verify.StepsOf(r.Steps), Witnesses: verify.WitnessesOf(r.Witnesses), Findings: r.Findings,

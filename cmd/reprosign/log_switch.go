@@ -22,7 +22,7 @@ import (
 )
 
 func (a *app) logSwitchCommand() *cobra.Command {
-	var before, next, output string
+	var currentFile, nextFile, output string
 	var change logkey.Change
 	cmd := &cobra.Command{
 		Use:   "switch URL --policy FILE --next FILE --dir DIR",
@@ -48,7 +48,7 @@ enough of them have cosigned.`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			var err error
-			if change.Policies, err = logkey.ReadPolicies(before, next); err != nil {
+			if change.Policies, err = logkey.ReadPolicies(currentFile, nextFile); err != nil {
 				return err
 			}
 			log, err := monitor.Open(args[0])
@@ -59,7 +59,7 @@ enough of them have cosigned.`,
 			change.Connect, change.Report = a.connect, func(kind logkey.Kind, what string) { a.printSwitchProgress(kind, what, output) }
 			err = logkey.Switch(ctx, log, change)
 			if errors.Is(err, logkey.ErrSameKey) {
-				return failure.Advise(err, "use reprosign submit --policy %s", next)
+				return failure.Advise(err, "use reprosign submit --policy %s", nextFile)
 			}
 			if err != nil {
 				return err
@@ -69,15 +69,15 @@ enough of them have cosigned.`,
 					return a.reportDryRun(change.Policies.Oldest(), change.Policies.Newest()), nil
 				})
 			}
-			a.hintAfterSwitch(change, next)
+			a.hintAfterSwitch(change, nextFile)
 			if newest := change.Policies.Newest(); output == "json" {
 				return a.PrintJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), change.Dir})
 			}
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&before, "policy", "", "the signed policy that is in force")
-	cmd.Flags().StringVar(&next, "next", "", "the signed policy that changes the log")
+	cmd.Flags().StringVar(&currentFile, "policy", "", "the signed policy that is in force")
+	cmd.Flags().StringVar(&nextFile, "next", "", "the signed policy that changes the log")
 	cmd.Flags().StringVar(&change.Dir, "dir", "", "directory for the record; created if it does not exist")
 	cmd.Flags().StringArrayVar(&change.LastSeen, "last", nil, "file with the last checkpoint of the old key, or address of a witness, if the database was lost; may be given several times")
 	cmd.Flags().BoolVar(&change.Wait, "wait", false, "wait until all decided releases are signed")
@@ -99,19 +99,19 @@ type switchDocument struct {
 	Dir    string        `json:"dir"`    // directory with the record of the change
 }
 
-// printSwitchProgress prints the progress message what in the style that suits its kind.
-func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
+// printSwitchProgress prints a progress message in the style that suits its kind.
+func (a *app) printSwitchProgress(kind logkey.Kind, message, output string) {
 	switch {
 	case kind == logkey.Waiting:
-		a.display.Activity(what)
+		a.display.Activity(message)
 	case kind == logkey.Done && output == "text":
-		a.PrintStep("ok", what)
+		a.PrintStep("ok", message)
 	case kind == logkey.Lost:
-		a.Warnf("%s", what)
+		a.Warnf("%s", message)
 	case kind == logkey.Done:
-		a.Donef("%s", what)
+		a.Donef("%s", message)
 	default:
-		a.Hintf("%s", what)
+		a.Hintf("%s", message)
 	}
 }
 
@@ -166,8 +166,8 @@ over the lost withdrawals and file names that it can find.`,
 type nextLogPolicy func(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error)
 
 // nextLogPolicyCommand turns cmd, which has only its help texts, into a command that writes
-// the policy that change returns.
-func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cobra.Command {
+// the policy that makePolicy returns.
+func (a *app) nextLogPolicyCommand(makePolicy nextLogPolicy, cmd cobra.Command) *cobra.Command {
 	var file, verifierKey, out, output string
 	var force bool
 	cmd.Args = cobra.ExactArgs(1)
@@ -184,7 +184,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 		if err != nil {
 			return failure.New(failure.Usage, err)
 		}
-		next, err := change(ctx, log, newest, key)
+		next, err := makePolicy(ctx, log, newest, key)
 		if err != nil {
 			return err
 		}

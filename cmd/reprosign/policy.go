@@ -210,33 +210,33 @@ func checkDocumentOf(c policyedit.Checked) policyCheckDocument {
 }
 
 // printCheck explains a policy and its signatures, and returns the error that the check found.
-func (a *app) printCheck(c policyedit.Checked) error {
-	if c.BadPrevious != nil {
-		return c.BadPrevious
+func (a *app) printCheck(checked policyedit.Checked) error {
+	if checked.BadPrevious != nil {
+		return checked.BadPrevious
 	}
-	explainPolicy(a.Stdout, c.Policy)
-	if c.Before != nil {
+	explainPolicy(a.Stdout, checked.Policy)
+	if checked.Before != nil {
 		// List every field, including the serial and the dates.
-		a.explainChanges(a.Stdout, c.Before.Policy, c.Policy, true)
+		a.explainChanges(a.Stdout, checked.Before.Policy, checked.Policy, true)
 	} else {
-		a.hintPrevious(c.Policy, "--previous")
+		a.hintPrevious(checked.Policy, "--previous")
 	}
-	for _, w := range c.Warnings {
+	for _, w := range checked.Warnings {
 		a.Warnf("%s", w)
 	}
-	if c.Envelope == nil {
+	if checked.Envelope == nil {
 		a.Hintf("the policy is not signed; use reprosign policy sign")
 		return nil
 	}
-	a.Printf("Signed by %s.", cmp.Or(strings.Join(c.Tally.Signed, ", "), "none of its admins"))
-	if c.Unverified != nil || c.Before == nil {
-		return c.Unverified
+	a.Printf("Signed by %s.", cmp.Or(strings.Join(checked.Tally.Signed, ", "), "none of its admins"))
+	if checked.Unverified != nil || checked.Before == nil {
+		return checked.Unverified
 	}
-	a.Printf("Follows policy %d, whose admins have signed it too.", c.Before.Serial)
-	if c.Policy.Previous == c.Before.Envelope.Digest() { // a direct successor may skip serials, as after a restore
+	a.Printf("Follows policy %d, whose admins have signed it too.", checked.Before.Serial)
+	if checked.Policy.Previous == checked.Before.Envelope.Digest() { // a direct successor may skip serials, as after a restore
 		return nil
 	}
-	if first, last := c.Before.Serial+1, c.Serial-1; first == last {
+	if first, last := checked.Before.Serial+1, checked.Serial-1; first == last {
 		a.Printf("Policy %d is between them and is not shown.", first)
 	} else if first < last {
 		a.Printf("Policies %d to %d are between them and are not shown.", first, last)
@@ -280,38 +280,38 @@ type policySigning struct {
 	confirm       func(ctx context.Context, serial uint64) (bool, error) // nil to sign without a prompt
 }
 
-func (a *app) signPolicy(ctx context.Context, file string, s policySigning) error {
-	c, err := policyedit.Check(file, s.previous, backends.Names(), attest.At(time.Now()))
+func (a *app) signPolicy(ctx context.Context, file string, options policySigning) error {
+	checked, err := policyedit.Check(file, options.previous, backends.Names(), attest.At(time.Now()))
 	if err != nil {
 		return err
 	}
-	if c.BadPrevious != nil {
-		return c.BadPrevious
+	if checked.BadPrevious != nil {
+		return checked.BadPrevious
 	}
 	// Explain the policy on standard error, because the signed policy may go to standard
 	// output.
-	if c.Before != nil {
-		a.explainChanges(a.Stderr, c.Before.Policy, c.Policy, s.dryRun)
+	if checked.Before != nil {
+		a.explainChanges(a.Stderr, checked.Before.Policy, checked.Policy, options.dryRun)
 	} else {
-		explainPolicy(a.Stderr, c.Policy)
-		a.hintPrevious(c.Policy, s.previousFlag)
+		explainPolicy(a.Stderr, checked.Policy)
+		a.hintPrevious(checked.Policy, options.previousFlag)
 	}
-	for _, warning := range c.Keys.Warnings {
+	for _, warning := range checked.Keys.Warnings {
 		a.Warnf("%s", warning)
 	}
-	if c.Keys.Refusal != nil {
-		return c.Keys.Refusal
+	if checked.Keys.Refusal != nil {
+		return checked.Keys.Refusal
 	}
-	loaded, err := c.LoadKeys(s.keys, c.Before, a.Notef)
+	adminKeys, err := checked.LoadKeys(options.keys, checked.Before, a.Notef)
 	if err != nil {
 		return err
 	}
-	if s.dryRun {
+	if options.dryRun {
 		a.noteDryRun()
 		return nil
 	}
-	if s.confirm != nil {
-		yes, err := s.confirm(ctx, c.Serial)
+	if options.confirm != nil {
+		yes, err := options.confirm(ctx, checked.Serial)
 		if err != nil {
 			return err
 		}
@@ -319,33 +319,33 @@ func (a *app) signPolicy(ctx context.Context, file string, s policySigning) erro
 			return errors.New("not signed; nothing was written")
 		}
 	}
-	if err := c.Sign(loaded, a.warnSignedAlready); err != nil {
+	if err := checked.Sign(adminKeys, a.warnSignedAlready); err != nil {
 		return err
 	}
-	content, err := c.Content()
+	content, err := checked.Content()
 	if err != nil {
 		return err
 	}
-	if err := a.writeOut(s.out, content, s.force); err != nil {
+	if err := a.writeOut(options.out, content, options.force); err != nil {
 		return err
 	}
-	a.hintSignatures(c.Draft, c.Before, s.previousFlag)
+	a.hintSignatures(checked.Draft, checked.Before, options.previousFlag)
 	return nil
 }
 
-// hintSignatures prints which signatures the policy d still needs. before is the previous
-// policy, and may be nil.
-func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft, previousFlag string) {
-	missing := missingSignatures(d, before)
+// hintSignatures prints which signatures draft still needs. before is the previous policy,
+// and may be nil.
+func (a *app) hintSignatures(draft policyedit.Draft, before *policyedit.Draft, previousFlag string) {
+	missing := missingSignatures(draft, before)
 	for _, line := range missing {
-		a.Notef("policy %d needs %s", d.Serial, line)
+		a.Notef("policy %d needs %s", draft.Serial, line)
 	}
 	switch {
 	case missing != nil:
 		a.Hintf("send them the signed policy; each runs `reprosign countersign FILE --key KEY`")
-	case d.Serial > 1 && before == nil:
-		a.Hintf("policy %d is signed by its own admins; pass %s to check the admins of the previous policy too", d.Serial, previousFlag)
+	case draft.Serial > 1 && before == nil:
+		a.Hintf("policy %d is signed by its own admins; pass %s to check the admins of the previous policy too", draft.Serial, previousFlag)
 	default:
-		a.Donef("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
+		a.Donef("policy %d has the signatures that it needs; its digest is %v", draft.Serial, draft.Envelope.Digest())
 	}
 }

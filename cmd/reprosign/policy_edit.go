@@ -157,8 +157,8 @@ const sinceAdvice = "find the last release before the earliest possible time of 
 	"reprosign list shows the dates, reprosign status RELEASE the entry; with --since 0 the key never counted"
 
 func (a *app) policyEditCommand() *cobra.Command {
-	var p proposalFlags
-	var e editFlags
+	var flags proposalFlags
+	var edits editFlags
 	cmd := &cobra.Command{
 		Use:   "edit [FILE]",
 		Short: "Change or renew the policy: create the next one, sign it, and submit it when enough admins have signed",
@@ -179,33 +179,33 @@ func (a *app) policyEditCommand() *cobra.Command {
 		Args: cobra.MaximumNArgs(1),
 	}
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
-		if err := e.git.read(); err != nil {
+		if err := edits.git.read(); err != nil {
 			return err
 		}
-		if err := e.applySuiteFlag(); err != nil {
+		if err := edits.applySuiteFlag(); err != nil {
 			return err
 		}
-		if len(args) == 1 && !e.isZero() {
+		if len(args) == 1 && !edits.isZero() {
 			err := failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
 			return failure.Mark(err, console.ErrUnexpectedArgument)
 		}
-		if err := e.parseSince(); err != nil {
+		if err := edits.parseSince(); err != nil {
 			return failure.Advise(err, sinceAdvice)
 		}
-		p.continued, p.theft = len(args) == 1, e.theft
-		return a.withProposal(ctx, p, func(next policyedit.Proposal) (policyedit.Result, error) {
-			if p.continued {
-				return next.Continue(ctx, args[0])
+		flags.continued, flags.theft = len(args) == 1, edits.theft
+		return a.withProposal(ctx, flags, func(proposal policyedit.Proposal) (policyedit.Result, error) {
+			if flags.continued {
+				return proposal.Continue(ctx, args[0])
 			}
-			change, err := a.changeOf(ctx, e, next)
+			change, err := a.changeOf(ctx, edits, proposal)
 			if err != nil {
 				return policyedit.Result{}, err
 			}
-			return next.Edit(ctx, change)
+			return proposal.Edit(ctx, change)
 		})
 	})
-	e.define(cmd)
-	a.defineProposalFlags(cmd, &p)
+	edits.define(cmd)
+	a.defineProposalFlags(cmd, &flags)
 	return cmd
 }
 
@@ -257,7 +257,7 @@ func (e *editFlags) define(cmd *cobra.Command) {
 
 // changeOf returns the change that the flags e describe. If they describe none, the
 // returned change opens the policy in the user's editor.
-func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposal) (policyedit.Change, error) {
+func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Proposal) (policyedit.Change, error) {
 	if e.isZero() {
 		return func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) }, nil
 	}
@@ -268,12 +268,12 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 	}
 	// A stolen key may appear only in an earlier policy, so the changes need the whole
 	// chain.
-	known, err := next.Known()
-	e.operators.Known = known
+	chain, err := proposal.Known()
+	e.operators.Known = chain
 	// reviewRPM changes nothing. It runs last, and warns of new keys that rpm or dnf cannot
 	// handle.
-	reviewRPM := setup.WarnOfRPMKeys(&next.Current.Policy, e.rotation.Signer, a.Warnf)
-	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM), err
+	reviewRPM := setup.WarnOfRPMKeys(&proposal.Current.Policy, e.rotation.Signer, a.Warnf)
+	return policyedit.All(e.theft.Change(e.operators, chain), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM), err
 }
 
 // showRequest prints a join request for the admin to confirm. It includes the role, because

@@ -210,49 +210,49 @@ func (a *app) policyLookup(f proposalFlags) policyedit.Lookup {
 	}
 }
 
-// reportProposed prints the state of the proposed policy r and the next steps, and returns
-// the JSON output.
-func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedit.Result) editDocument {
-	file := shellPath(r.File)
-	// r.Present is set if the policy in force already has the requested change.
-	if r.Present == "" {
-		a.warnDismissedSigners(p.Current.Policy, r.Policy)
+// reportProposed prints the state of the proposed policy in result, and the next steps. It
+// returns the JSON output.
+func (a *app) reportProposed(f proposalFlags, proposal policyedit.Proposal, result policyedit.Result) editDocument {
+	file := shellPath(result.File)
+	// result.Present is set if the policy in force already has the requested change.
+	if result.Present == "" {
+		a.warnDismissedSigners(proposal.Current.Policy, result.Policy)
 	}
 	switch {
-	case r.Present != "":
-		a.Printf("Nothing to do: policy %d has %s.", r.Serial, r.Present)
-	case r.State == policyedit.Shown:
-		if len(p.Keys) == 0 {
+	case result.Present != "":
+		a.Printf("Nothing to do: policy %d has %s.", result.Serial, result.Present)
+	case result.State == policyedit.Shown:
+		if len(proposal.Keys) == 0 {
 			a.Hintf("no key would sign; name one with --key %s", a.adminKeyArg(f))
 		}
 		a.noteDryRun()
-	case r.State == policyedit.Unsigned:
+	case result.State == policyedit.Unsigned:
 		state := "is not signed"
-		if r.Unchanged {
+		if result.Unchanged {
 			state = "has this change and is not signed"
 		}
-		a.Warnf("nothing has changed yet: no admin has signed policy %d, so policy %d stays in force", r.Serial, p.Current.Serial)
-		a.Hintf("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellPath(r.Out), a.adminKeyArg(f))
-	case r.State == policyedit.PartlySigned:
-		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: p.Current.Policy}) {
-			a.Printf("Policy %d needs %s.", r.Serial, line)
+		a.Warnf("nothing has changed yet: no admin has signed policy %d, so policy %d stays in force", result.Serial, proposal.Current.Serial)
+		a.Hintf("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, result.File), shellPath(result.Out), a.adminKeyArg(f))
+	case result.State == policyedit.PartlySigned:
+		for _, line := range missingSignatures(result.Draft, &policyedit.Draft{Policy: proposal.Current.Policy}) {
+			a.Printf("Policy %d needs %s.", result.Serial, line)
 		}
-		a.Printf("Send them %s. Each runs: reprosign countersign %s --key KEY", file, shellPath(filepath.Base(r.File)))
+		a.Printf("Send them %s. Each runs: reprosign countersign %s --key KEY", file, shellPath(filepath.Base(result.File)))
 		a.Printf("KEY is the file with that admin's key: private/admin/NAME.pem in the directory of reprosign init or join.")
-		if p.Submit != nil {
+		if proposal.Submit != nil {
 			a.Printf("When you have the file back with their signatures, submit it:")
-			a.Printf("  %s", a.continueCommand(f, r.File))
+			a.Printf("  %s", a.continueCommand(f, result.File))
 		}
-	case r.State == policyedit.Signed:
-		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to a publisher, who runs `reprosign policy edit %s`", file, shellPath(filepath.Base(r.File)))
-	case r.Unchanged:
-		a.Printf("Policy %d is in force.", r.Serial)
+	case result.State == policyedit.Signed:
+		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to a publisher, who runs `reprosign policy edit %s`", file, shellPath(filepath.Base(result.File)))
+	case result.Unchanged:
+		a.Printf("Policy %d is in force.", result.Serial)
 	default:
-		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.commandPrefix())
-		a.hintOutdatedTrust(p.Current.Policy, r.Policy)
-		a.hintConsequences(f, p.Current.Policy, r)
+		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", result.Serial, file, a.commandPrefix())
+		a.hintOutdatedTrust(proposal.Current.Policy, result.Policy)
+		a.hintConsequences(f, proposal.Current.Policy, result)
 	}
-	return editDocument{schemaPolicyEdit, r.Serial, r.File, r.State}
+	return editDocument{schemaPolicyEdit, result.Serial, result.File, result.State}
 }
 
 // warnDismissedSigners warns about each signer that the new policy removes, or whose key it
@@ -277,18 +277,18 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	}
 	// Collect the keys that this policy newly declares stolen, and the earliest log entry
 	// from which one of them no longer counts.
-	var keys strings.Builder
+	var restsOnFlags strings.Builder
 	since := int64(math.MaxInt64)
 	for _, s := range r.Stolen {
-		if _, known := before.StolenAt(s.Key, s.Since); !known {
-			keys.WriteString(" --rests-on " + shellPath(s.Key.String()))
+		if _, alreadyDeclared := before.StolenAt(s.Key, s.Since); !alreadyDeclared {
+			restsOnFlags.WriteString(" --rests-on " + shellPath(s.Key.String()))
 			since = min(since, s.Since)
 		}
 	}
-	if keys.Len() == 0 {
+	if restsOnFlags.Len() == 0 {
 		return
 	}
-	a.Hintf("to see what depends on the stolen key: %s list%s --since %d", a.commandPrefix(), keys.String(), since)
+	a.Hintf("to see what depends on the stolen key: %s list%s --since %d", a.commandPrefix(), restsOnFlags.String(), since)
 	a.Hintf("to keep a release that you know to be good, have it rebuilt with submit --again")
 	a.Hintf("an affected release has the state stolen until other keys confirm it, or you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.commandPrefix(), a.adminKeyArg(f))
 	a.Hintf("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")

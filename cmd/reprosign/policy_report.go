@@ -67,34 +67,34 @@ func (a *app) hintPrevious(p policy.Policy, flag string) {
 
 func (a *app) warnSignedAlready(admin string) { a.Warnf("%s has signed already", admin) }
 
-// missingSignatures returns lines that say whose signatures d still needs. A policy needs
+// missingSignatures returns lines that say whose signatures draft still needs. A policy needs
 // enough signatures from two groups: its own admins, and the admins of before, the previous
 // policy, which may be nil. Each group that lacks signatures gets a line, unless it would
 // repeat the other group's line.
-func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []string) {
+func missingSignatures(draft policyedit.Draft, before *policyedit.Draft) (lines []string) {
 	var replaced []string
 	var lastListed policyedit.Tally
 	if before != nil {
-		replaced = replacedAdmins(before.Admins, d.Admins)
+		replaced = replacedAdmins(before.Admins, draft.Admins)
 	}
 	add := func(admins policy.Admins, whose, oldOrNew string) {
-		t := policyedit.Count(admins, d.Envelope)
-		if t.Missing == 0 {
+		tally := policyedit.Count(admins, draft.Envelope)
+		if tally.Missing == 0 {
 			return
 		}
-		for i, name := range t.Pending {
+		for i, name := range tally.Pending {
 			if slices.Contains(replaced, name) {
-				t.Pending[i] += " (with the " + oldOrNew + " key)"
+				tally.Pending[i] += " (with the " + oldOrNew + " key)"
 			}
 		}
 		// The admins usually stay the same, and one signature then counts for both groups.
-		if lastListed.Missing == t.Missing && slices.Equal(lastListed.Pending, t.Pending) {
+		if lastListed.Missing == tally.Missing && slices.Equal(lastListed.Pending, tally.Pending) {
 			return
 		}
-		lastListed = t
-		lines = append(lines, fmt.Sprintf("%s from %s: %s", words.Count(t.Missing, "more signature"), whose, strings.Join(t.Pending, ", ")))
+		lastListed = tally
+		lines = append(lines, fmt.Sprintf("%s from %s: %s", words.Count(tally.Missing, "more signature"), whose, strings.Join(tally.Pending, ", ")))
 	}
-	add(d.Admins, "its own admins", "new")
+	add(draft.Admins, "its own admins", "new")
 	if before != nil {
 		add(before.Admins, "the admins of the previous policy", "old")
 	}

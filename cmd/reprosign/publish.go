@@ -12,8 +12,8 @@ import (
 )
 
 func (a *app) publishCommand() *cobra.Command {
-	var s indexSignFlags
-	var p publisher.Publication
+	var signFlags indexSignFlags
+	var publication publisher.Publication
 	var output string
 	var prune time.Duration
 	var yes bool
@@ -88,59 +88,59 @@ reprosign trust export --url writes a .repo file.`,
 			if !cmd.Flags().Changed("remote") {
 				return cobra.MinimumNArgs(1)(cmd, args)
 			}
-			_, err := remote.Parse(p.Remote)
+			_, err := remote.Parse(publication.Remote)
 			return err
 		},
 		PreRun: func(cmd *cobra.Command, _ []string) {
-			// --prune 0 deletes files at once, so only a nil p.Prune can mean that the flag
-			// is absent.
+			// --prune 0 deletes files at once, so only a nil publication.Prune can mean
+			// that the flag is absent.
 			if cmd.Flags().Changed("prune") {
-				p.Prune = &prune
+				publication.Prune = &prune
 			}
 		},
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			c, err := a.indexClient(ctx, s)
+			c, err := a.indexClient(ctx, signFlags)
 			if err != nil {
 				return err
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			p.Add = args
-			if p.Remote == "" {
-				p.Dir = args[0]
-				p.Add = args[1:]
+			publication.Add = args
+			if publication.Remote == "" {
+				publication.Dir = args[0]
+				publication.Add = args[1:]
 			}
-			p.Name = s.name
-			p.Confirm = a.confirmFunc(yes)
-			p.AcceptsLosses = yes
+			publication.Name = signFlags.name
+			publication.Confirm = a.confirmFunc(yes)
+			publication.AcceptsLosses = yes
 			// PublishAll reports no result if no index needed a change.
 			hasResult := false
 			printer := indexPrinter{app: a, output: output}
 			defer printer.flush()
-			err = c.PublishAll(ctx, p, func(result *publisher.IndexResult) error {
+			err = c.PublishAll(ctx, publication, func(result *publisher.IndexResult) error {
 				hasResult = true
 				return printer.print(result)
 			})
 			switch {
 			case hasResult || err != nil:
-			case p.Remote != "":
-				a.Donef("%s needs no new index; only the evidence for clients was updated, where necessary", p.Remote)
+			case publication.Remote != "":
+				a.Donef("%s needs no new index; only the evidence for clients was updated, where necessary", publication.Remote)
 			default:
-				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", p.Dir)
+				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", publication.Dir)
 			}
 			return err
 		}),
 	}
-	cmd.Flags().StringVar(&p.Remote, "remote", "", "`address` of the repository in place of DIR: a bucket of rclone as NAME:PATH, or a branch as git+URL#BRANCH:PATH")
-	cmd.Flags().StringArrayVar(&p.Remove, "remove", nil, "package file to remove; may be given several times")
-	cmd.Flags().StringArrayVar(&p.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
-	cmd.Flags().StringVar(&p.Keep, "keep", "", "list the newest `N` versions of each deb or rpm, or all; later runs remember it (in a new repository 1, or 5 with --remote)")
+	cmd.Flags().StringVar(&publication.Remote, "remote", "", "`address` of the repository in place of DIR: a bucket of rclone as NAME:PATH, or a branch as git+URL#BRANCH:PATH")
+	cmd.Flags().StringArrayVar(&publication.Remove, "remove", nil, "package file to remove; may be given several times")
+	cmd.Flags().StringArrayVar(&publication.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
+	cmd.Flags().StringVar(&publication.Keep, "keep", "", "list the newest `N` versions of each deb or rpm, or all; later runs remember it (in a new repository 1, or 5 with --remote)")
 	cmd.Flags().BoolVar(&yes, "yes", false, "accept the changes that need a confirmation, and do not ask at a terminal")
-	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
-	cmd.Flags().BoolVar(&p.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
+	cmd.Flags().BoolVar(&publication.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
+	cmd.Flags().BoolVar(&publication.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
 	durationFlag(cmd, &prune, "prune", 0, "delete package files that no index has listed for this long, such as 7d")
 	cmd.Flags().Lookup("prune").DefValue = "" // without the flag, nothing is deleted
-	s.define(cmd)
+	signFlags.define(cmd)
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd

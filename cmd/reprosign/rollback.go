@@ -13,8 +13,8 @@ import (
 )
 
 func (a *app) rollbackCommand() *cobra.Command {
-	var q admin.Rollback
-	var s indexSignFlags
+	var request admin.Rollback
+	var signFlags indexSignFlags
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "rollback NAME[=VERSION]|FILE… [--remote REMOTE | --dir REPOSITORY]",
@@ -42,34 +42,34 @@ The command requires a publisher's configuration. Without --key, it uses the adm
   reprosign rollback hello_1.0_amd64.deb --dir /srv/apt`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			if err := a.adoptSettings(q.Keys); err != nil {
+			if err := a.adoptSettings(request.Keys); err != nil {
 				return err
 			}
 			if a.settings.Role != string(bus.RolePublisher) {
 				return failure.Advise(failure.Usagef("role is %q, and a rollback requires a publisher's configuration", a.settings.Role),
 					"ask a publisher to run this command; until then, you can keep the bad version out of every later index with reprosign withdraw")
 			}
-			c, err := a.indexClient(ctx, s)
+			c, err := a.indexClient(ctx, signFlags)
 			if err != nil {
 				return err
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			q.Packages = args
-			q.Index = s.name
-			if q.Keys == nil {
-				q.OwnKeys = a.ownAdminKeys(c.Policy)
+			request.Packages = args
+			request.Index = signFlags.name
+			if request.Keys == nil {
+				request.OwnKeys = a.ownAdminKeys(c.Policy)
 			}
-			return a.confirmingAdminClient(yes).RollBack(ctx, c, q, func(result *publisher.IndexResult) error { return a.printIndex(result, "text") })
+			return a.confirmingAdminClient(yes).RollBack(ctx, c, request, func(result *publisher.IndexResult) error { return a.printIndex(result, "text") })
 		}),
 	}
-	cmd.Flags().StringVar(&q.Dir, "dir", "", "directory of the repository, if reprosign publish manages it")
-	cmd.Flags().StringVar(&q.Remote, "remote", "", "bucket or Git branch with the repository, as for reprosign publish")
-	cmd.Flags().StringArrayVar(&q.Keys, "key", nil, "file with an admin's key; may be given several times")
-	cmd.Flags().StringVar(&q.Reason, "reason", "", "what is wrong with the bad version; this is public")
+	cmd.Flags().StringVar(&request.Dir, "dir", "", "directory of the repository, if reprosign publish manages it")
+	cmd.Flags().StringVar(&request.Remote, "remote", "", "bucket or Git branch with the repository, as for reprosign publish")
+	cmd.Flags().StringArrayVar(&request.Keys, "key", nil, "file with an admin's key; may be given several times")
+	cmd.Flags().StringVar(&request.Reason, "reason", "", "what is wrong with the bad version; this is public")
 	cmd.Flags().BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
-	s.defineNameFlags(cmd)
-	durationFlag(cmd, &s.timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
+	signFlags.defineNameFlags(cmd)
+	durationFlag(cmd, &signFlags.timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }

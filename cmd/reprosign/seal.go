@@ -48,19 +48,19 @@ An existing file is never replaced, and FILE is not deleted.`,
 				return err
 			}
 			defer clear(content)
-			o, err := sealed.Seal(cmp.Or(label, filepath.Base(out)), content, g)
+			opened, err := sealed.Seal(cmp.Or(label, filepath.Base(out)), content, g)
 			if err != nil {
 				return err
 			}
-			defer o.Close()
+			defer opened.Close()
 			// Ctrl-C also ends the command that writes to the pipe, which looks like the end of the content.
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			if err := o.Save(out); err != nil {
+			if err := opened.Save(out); err != nil {
 				return err
 			}
-			a.explainSealed(out, o.File)
+			a.explainSealed(out, opened.File)
 			return nil
 		}),
 	}
@@ -116,12 +116,12 @@ Compare that fingerprint with the fingerprint that you were given.`,
 			if err != nil {
 				return err
 			}
-			o, err := f.Open(ctx, a.shares(shares))
+			opened, err := f.Open(ctx, a.shares(shares))
 			if err != nil {
 				return err
 			}
-			defer o.Close()
-			return a.writeSecret(out, o.Content)
+			defer opened.Close()
+			return a.writeSecret(out, opened.Content)
 		}),
 	}
 	shares.define(cmd)

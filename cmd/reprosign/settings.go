@@ -144,15 +144,15 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	if err := console.OneOf("role", s.Role, string(bus.RolePublisher), string(bus.RoleRebuilder)); err != nil {
 		return nil, err
 	}
-	c := bus.Config{
+	busConfig := bus.Config{
 		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Once: true, Patience: time.Duration(s.NATS.Patience),
 		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.reportWaiting,
 	}
-	conn, err := bus.Connect(ctx, c)
-	if refusal, ok := errors.AsType[*proxy.Error](err); ok && refusal.Status == http.StatusForbidden && bus.OverHTTPS(c.URL) != "" {
-		a.Hintf("if the proxy allows only port 443, try --nats-url %s", bus.OverHTTPS(c.URL))
+	conn, err := bus.Connect(ctx, busConfig)
+	if refusal, ok := errors.AsType[*proxy.Error](err); ok && refusal.Status == http.StatusForbidden && bus.OverHTTPS(busConfig.URL) != "" {
+		a.Hintf("if the proxy allows only port 443, try --nats-url %s", bus.OverHTTPS(busConfig.URL))
 	}
-	if patience := max(c.Patience, time.Until(a.deadline)); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
+	if patience := max(busConfig.Patience, time.Until(a.deadline)); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
 		if a.deadline.IsZero() {
 			a.Warnf("%v; retrying for %v", err, patience)
 		}
@@ -160,13 +160,13 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		if start := a.startAdvice(); start != "" {
 			a.Hintf("%s", start)
 		}
-		within, cancel := context.WithTimeout(ctx, patience)
+		retryCtx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		c.Once = false
-		conn, err = bus.Connect(within, c)
+		busConfig.Once = false
+		conn, err = bus.Connect(retryCtx, busConfig)
 	}
-	if errors.Is(err, bus.ErrNotAdded) && c.Identity.Role == bus.RolePublisher {
-		conn, err = a.awaitAdmission(ctx, c, err)
+	if errors.Is(err, bus.ErrNotAdded) && busConfig.Identity.Role == bus.RolePublisher {
+		conn, err = a.awaitAdmission(ctx, busConfig, err)
 	}
 	if errors.Is(err, bus.ErrNotAdded) {
 		for _, advice := range slices.Backward(a.keyOwner().UnknownKeysAdvice()) { // The outermost is printed first.
@@ -198,18 +198,18 @@ func (a *app) keyOwner() setup.KeyOwner {
 // The bus loads a new policy only a moment after policy edit has returned. If the retries
 // fail for a few seconds, awaitAdmission returns refusal, the original error, unless ctx is
 // done.
-func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (*bus.Conn, error) {
+func (a *app) awaitAdmission(ctx context.Context, busConfig bus.Config, refusal error) (*bus.Conn, error) {
 	timeout := 7 * time.Second
 	if !a.deadline.IsZero() {
 		timeout = min(timeout, time.Until(a.deadline))
 	}
-	within, cancel := context.WithTimeout(ctx, timeout)
+	retryCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c.Once = false
-	c.Connecting = func(error) {
-		a.reportWaiting(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", c.Identity))
+	busConfig.Once = false
+	busConfig.Connecting = func(error) {
+		a.reportWaiting(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", busConfig.Identity))
 	}
-	conn, err := bus.Connect(within, c)
+	conn, err := bus.Connect(retryCtx, busConfig)
 	if err != nil && ctx.Err() == nil {
 		return nil, refusal
 	}

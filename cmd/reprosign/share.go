@@ -273,25 +273,25 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 	if err != nil {
 		return err
 	}
-	g, err := a.holderGroup(holders, old.Group)
+	newGroup, err := a.holderGroup(holders, old.Group)
 	if err != nil {
 		return err
 	}
-	if dropped := slices.DeleteFunc(old.Names(), func(name string) bool { return slices.Contains(g.Names(), name) }); len(dropped) > 0 {
+	if dropped := slices.DeleteFunc(old.Names(), func(name string) bool { return slices.Contains(newGroup.Names(), name) }); len(dropped) > 0 {
 		a.Warnf("--holder does not name %s, who will get no new share", strings.Join(dropped, ", "))
 	}
-	o, err := old.Open(ctx, a.shares(shares))
+	opened, err := old.Open(ctx, a.shares(shares))
 	if err != nil {
 		return err
 	}
-	defer o.Close()
-	if err := o.Reseal(o.Content, g); err != nil {
+	defer opened.Close()
+	if err := opened.Reseal(opened.Content, newGroup); err != nil {
 		return err
 	}
-	if err := o.Save(path); err != nil {
+	if err := opened.Save(path); err != nil {
 		return err
 	}
-	a.explainSealed(path, o.File)
+	a.explainSealed(path, opened.File)
 	a.Warnf("old copies, including copies in backups, have the same content and still open with the old shares of %s", old.Group)
 	a.Hintf("delete the old copies when the holders have checked the new file; if that is not enough, replace the secret itself")
 	return nil

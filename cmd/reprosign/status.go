@@ -102,77 +102,77 @@ func (a *app) printStatusOfAll(ctx context.Context, conn *bus.Conn, target query
 }
 
 func (a *app) printStatus(ctx context.Context, conn *bus.Conn, target query.Target, output string) error {
-	r, err := target.Show(ctx, conn, a.Notef)
+	status, err := target.Show(ctx, conn, a.Notef)
 	if err != nil {
 		return err
 	}
-	d, err := query.DescribeFully(ctx, conn, r)
+	release, err := query.DescribeFully(ctx, conn, status)
 	if err != nil {
 		return err
 	}
-	d.Build = target.Build
-	if err := a.inquiry(conn).Complete(ctx, d); err != nil {
+	release.Build = target.Build
+	if err := a.inquiry(conn).Complete(ctx, release); err != nil {
 		a.Warnf("the likely cause and the page of the release are not known: %v", err)
 	}
-	for _, warning := range query.RevocationWarnings(ctx, conn, d) {
+	for _, warning := range query.RevocationWarnings(ctx, conn, release) {
 		a.Warnf("%s", warning)
 	}
 	if output == "json" {
-		return a.PrintJSON(d)
+		return a.PrintJSON(release)
 	}
-	a.printRelease(d)
-	new(query.MissingAgents).Warn(ctx, conn, r, a.Warnf)
+	a.printRelease(release)
+	new(query.MissingAgents).Warn(ctx, conn, status, a.Warnf)
 	return nil
 }
 
-func (a *app) printRelease(d *query.Release) {
-	a.Printf("%s: %s", d.Title(), query.Verdict(d.State, d.Insecure))
+func (a *app) printRelease(release *query.Release) {
+	a.Printf("%s: %s", release.Title(), query.Verdict(release.State, release.Insecure))
 	// A request that has no release, such as a queued one, is shown under its own digest.
-	unopened := d.Release == d.Request
+	unopened := release.Release == release.Request
 	if unopened {
-		a.Printf("  request   %v", d.Request)
+		a.Printf("  request   %v", release.Request)
 	} else {
-		a.Printf("  release   %v, attempt %d", d.Release, d.Attempt)
+		a.Printf("  release   %v, attempt %d", release.Release, release.Attempt)
 	}
-	if d.Newest != d.Release {
-		a.Printf("  newest    %v", d.Newest)
+	if release.Newest != release.Release {
+		a.Printf("  newest    %v", release.Newest)
 	}
-	a.printGit(d.Git)
-	a.printLimits(d)
-	a.Printf("  policy    %d, which requires %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
-	a.Printf("  reason    %s", d.Reason)
-	a.printOutcome(d)
+	a.printGit(release.Git)
+	a.printLimits(release)
+	a.Printf("  policy    %d, which requires %d of %s", release.Policy.Serial, release.Policy.N, words.Count(release.Policy.M, "operator"))
+	a.Printf("  reason    %s", release.Reason)
+	a.printOutcome(release)
 	if unopened {
-		a.Printf("  submitted %v", d.Opened)
+		a.Printf("  submitted %v", release.Opened)
 	} else {
-		a.Printf("  opened    %v, deadline %v", d.Opened, d.Deadline)
+		a.Printf("  opened    %v, deadline %v", release.Opened, release.Deadline)
 	}
-	for _, v := range d.Votes {
-		if d.Final && policy.View(v.View) == policy.ViewPending {
+	for _, v := range release.Votes {
+		if release.Final && policy.View(v.View) == policy.ViewPending {
 			v.View = "no answer"
 		}
 		a.Printf("  %-12s %s (%s)", v.View, v.Rebuilder, v.Operator)
 	}
-	for _, f := range d.Artifacts {
+	for _, f := range release.Artifacts {
 		a.Printf("  %v  %s, %s", f.SHA256, f.Name, words.Count(len(f.Signatures), "signature"))
 	}
-	if d.Log != nil {
-		a.Printf("  log       entry %d in a tree of %d", d.Log.Index, d.Log.Size)
+	if release.Log != nil {
+		a.Printf("  log       entry %d in a tree of %d", release.Log.Index, release.Log.Size)
 	}
-	a.Hintf("%s", d.Advice())
+	a.Hintf("%s", release.Advice())
 }
 
 // printLimits prints the limits of what a release proves: the inputs that the build uses
 // besides its tag, and the files that were built only once.
-func (a *app) printLimits(d *query.Release) {
-	if o := d.Outside; o != nil {
+func (a *app) printLimits(release *query.Release) {
+	if o := release.Outside; o != nil {
 		a.Printf("  uses      %s", o.Dependencies)
 		if o.Files != "" {
 			a.Printf("            the build also uses %s", o.Files)
 		}
 	}
-	if d.BuiltOnce != nil {
-		a.Printf("  %s: %s", reproduced.BuiltOnce, strings.Join(d.BuiltOnce, ", "))
+	if release.BuiltOnce != nil {
+		a.Printf("  %s: %s", reproduced.BuiltOnce, strings.Join(release.BuiltOnce, ", "))
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 )
 
 func (a *app) submitCommand() *cobra.Command {
-	var s publisher.Source
+	var source publisher.Source
 	var policyFile string
 	var dryRun, yes, listed bool
 	var flags submitFlags
@@ -89,53 +89,53 @@ queue and the quota, and rebuilders build the release next. This also works for 
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			switch {
-			case cmd.Flags().Changed("commit") && s.Commit == "": // an unset shell variable must not disable the check
+			case cmd.Flags().Changed("commit") && source.Commit == "": // an unset shell variable must not disable the check
 				return failure.Usagef("--commit is empty")
 			case dryRun && policyFile == "":
 				return failure.Usagef("--dry-run requires --policy; reprosign build tries a release")
-			// --recipe (s.Name) and --policy exclude each other, so the concatenation is
+			// --recipe (source.Name) and --policy exclude each other, so the concatenation is
 			// whichever was passed.
-			case len(args) == 1 && s.Name+policyFile != "":
-				err := failure.Usagef("%s and %s were both passed; submit only one of them", args[0], s.Name+policyFile)
+			case len(args) == 1 && source.Name+policyFile != "":
+				err := failure.Usagef("%s and %s were both passed; submit only one of them", args[0], source.Name+policyFile)
 				return failure.Mark(err, console.ErrUnexpectedArgument)
 			case len(args) == 1:
-				s.Name = args[0]
+				source.Name = args[0]
 			case dryRun:
 				return a.tryPolicy(ctx, policyFile, flags.output)
 			case policyFile != "":
 				return a.submitPolicy(ctx, policyFile, flags.output)
-			case s.Name == "":
+			case source.Name == "":
 				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or pass --policy")
 			}
 			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the user must see the warnings that precede the question
-				s.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
+				source.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
 			}
-			s.Archives.Cache = cmp.Or(s.Archives.Cache, a.defaultCache())
-			s.Archives.Trust = a.settings.Trust
+			source.Archives.Cache = cmp.Or(source.Archives.Cache, a.defaultCache())
+			source.Archives.Trust = a.settings.Trust
 			if listed {
-				return a.submitListed(ctx, s, flags)
+				return a.submitListed(ctx, source, flags)
 			}
-			return a.submit(ctx, s, flags)
+			return a.submit(ctx, source, flags)
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&s.Statement.Suite, "suite", "", "suite that the release belongs to")
-	f.StringVar(&s.Statement.Source, "source", "", "source name")
-	f.StringVar(&s.Statement.Version, "version", "", "version")
-	f.StringVar(&s.Statement.Architecture, "arch", "", "architecture, named as in the policy")
-	f.StringVar(&s.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
-	f.StringVar(&s.Commit, "commit", "", "full id of the commit that the Git tag must name")
-	f.IntVar((*int)(&s.Rules), "rules", 0, "version of the built-in rules for a Git tag (default as in the commit's earlier release, or else the version that the project requires)")
-	debianFlags(cmd, &s.Debian, "default the directory of the .dsc")
-	archiveFlags(cmd, &s.Archives)
-	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
-	f.BoolVar(&s.Again, "again", false, "request a new release even if an earlier one is signed, has failed or was withdrawn")
+	f.StringVar(&source.Statement.Suite, "suite", "", "suite that the release belongs to")
+	f.StringVar(&source.Statement.Source, "source", "", "source name")
+	f.StringVar(&source.Statement.Version, "version", "", "version")
+	f.StringVar(&source.Statement.Architecture, "arch", "", "architecture, named as in the policy")
+	f.StringVar(&source.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
+	f.StringVar(&source.Commit, "commit", "", "full id of the commit that the Git tag must name")
+	f.IntVar((*int)(&source.Rules), "rules", 0, "version of the built-in rules for a Git tag (default as in the commit's earlier release, or else the version that the project requires)")
+	debianFlags(cmd, &source.Debian, "default the directory of the .dsc")
+	archiveFlags(cmd, &source.Archives)
+	f.BoolVar(&source.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
+	f.BoolVar(&source.Again, "again", false, "request a new release even if an earlier one is signed, has failed or was withdrawn")
 	f.BoolVar(&listed, "listed", false, "have all operators rebuild the versions of a Git project that your repositories list")
 	f.BoolVar(&yes, "yes", false, "request a tag without asking about warnings; without a terminal, the command never asks")
-	f.StringVar(&s.Inputs, "inputs", "", "file that describes the build inputs, for example a .buildinfo")
-	f.StringArrayVar(&s.Claim, "claim", nil, "file of your own build, a pattern for such files, or their directory; may be given several times")
-	f.StringVar(&s.ClaimSet, "claim-set", "", "file with the artifact set of your own build, in canonical JSON")
-	f.BoolVar(&s.Statement.ClaimPublic, "claim-public", false, "the files that you claim are public already")
+	f.StringVar(&source.Inputs, "inputs", "", "file that describes the build inputs, for example a .buildinfo")
+	f.StringArrayVar(&source.Claim, "claim", nil, "file of your own build, a pattern for such files, or their directory; may be given several times")
+	f.StringVar(&source.ClaimSet, "claim-set", "", "file with the artifact set of your own build, in canonical JSON")
+	f.BoolVar(&source.Statement.ClaimPublic, "claim-public", false, "the files that you claim are public already")
 	f.StringVar(&policyFile, "policy", "", "signed policy to submit")
 	dryRunFlag(cmd, &dryRun)
 	flags.define(cmd)
@@ -153,14 +153,14 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	return cmd
 }
 
-// submit requests the releases for the source s, and then waits for them or prints their
-// state, as flags specifies.
-func (a *app) submit(ctx context.Context, s publisher.Source, flags submitFlags) error {
+// submit requests the releases for source. It then waits for them if flags.wait is set, and
+// otherwise prints their state.
+func (a *app) submit(ctx context.Context, source publisher.Source, flags submitFlags) error {
 	c, err := a.publisherFor(&flags)
 	if err != nil {
 		return err
 	}
-	prepared, err := c.Prepare(s)
+	prepared, err := c.Prepare(source)
 	if err != nil {
 		return err
 	}
@@ -185,10 +185,10 @@ func (a *app) submit(ctx context.Context, s publisher.Source, flags submitFlags)
 	// The files of the user's own build (--claim) need no download, and are compared with
 	// the rebuilt files if they differ.
 	flags.Local = prepared.Claimed
-	flags.noEnvironment = s.NoEnvironment
-	if recipe.IsDSC(s.Name) {
-		flags.dsc = s.Name
-		flags.noEnvironment = s.NoEnvironment || !c.HasArchives(s.Statement.Suite)
+	flags.noEnvironment = source.NoEnvironment
+	if recipe.IsDSC(source.Name) {
+		flags.dsc = source.Name
+		flags.noEnvironment = source.NoEnvironment || !c.HasArchives(source.Statement.Suite)
 	}
 	batch, err := c.SubmitSource(ctx, prepared)
 	if signed, ok := errors.AsType[*publisher.SignedOtherwiseError](err); ok {

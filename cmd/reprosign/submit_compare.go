@@ -9,14 +9,14 @@ import (
 )
 
 // printClaimDifferences prints how the publisher's claim (the files of its own build, in
-// flags.Local) differs from the rebuilders' files of the release d. If a release from Git
-// cannot be compared completely, it suggests the command that builds and compares the files
-// locally.
-func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d *query.Release, flags submitFlags) {
+// flags.Local) differs from the files that the rebuilders built for release. If a release
+// from Git cannot be compared completely, it suggests the command that builds and compares
+// the files locally.
+func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, release *query.Release, flags submitFlags) {
 	if len(flags.Local) == 0 {
 		return
 	}
-	files, err := c.CompareWholeClaim(ctx, d, flags.Local)
+	files, err := c.CompareWholeClaim(ctx, release, flags.Local)
 	for _, file := range files {
 		a.Say("differs", file.Path+", compared with the rebuilders' file")
 		for _, line := range file.Lines() {
@@ -27,10 +27,10 @@ func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d 
 		a.Warnf("your files are not compared with the rebuilders' files: %v", err)
 	}
 	incomplete := err != nil || slices.ContainsFunc(files, func(file publisher.Comparison) bool { return file.Err != nil })
-	if !incomplete || d.Git == nil {
+	if !incomplete || release.Git == nil {
 		return
 	}
-	environment := []string{"--suite", d.Suite}
+	environment := []string{"--suite", release.Suite}
 	if flags.noEnvironment {
 		environment = []string{"--no-environment"}
 	}

@@ -59,22 +59,22 @@ func urgentFlag(cmd *cobra.Command, urgent *bool) {
 	cmd.Flags().BoolVar(urgent, "urgent", false, fmt.Sprintf("skip the queue, and have it built first; allowed for %d releases in 24 hours", backlog.MaxUrgent))
 }
 
-// publisherFor validates the flags w, and returns an unconnected client that is configured
-// for them.
-func (a *app) publisherFor(w *submitFlags) (*publisher.Client, error) {
+// publisherFor validates flags, and returns an unconnected client that is configured for
+// them.
+func (a *app) publisherFor(flags *submitFlags) (*publisher.Client, error) {
 	var trust evidence.Trust
 	var err error
 	switch {
-	case w.wait:
-		trust, err = a.prepareWait(&w.waitFlags)
-	case w.EvidenceDir != "":
+	case flags.wait:
+		trust, err = a.prepareWait(&flags.waitFlags)
+	case flags.EvidenceDir != "":
 		err = failure.Usagef("--evidence is for a release that is signed; add --wait")
-	case w.OutDir != "":
+	case flags.OutDir != "":
 		err = failure.Usagef("--out is for a release that is signed; add --wait, or run reprosign fetch later")
-	case w.BinarySignatures:
+	case flags.BinarySignatures:
 		err = failure.Usagef("--binary-signatures requires --wait and --out")
 	default:
-		err = console.OneOf("output", w.output, "text", "json")
+		err = console.OneOf("output", flags.output, "text", "json")
 	}
 	if err != nil {
 		return nil, err
@@ -84,37 +84,37 @@ func (a *app) publisherFor(w *submitFlags) (*publisher.Client, error) {
 		return nil, err
 	}
 	c.Trust = trust
-	c.Urgent = w.urgent
+	c.Urgent = flags.urgent
 	return c, nil
 }
 
-// followSubmitted waits for the releases in b if --wait is set. Otherwise it prints their
-// current state, which may be final, because the same request may have been submitted long
-// ago.
-func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, b publisher.Batch, w submitFlags) error {
-	if w.wait {
-		c.SetTimeout(w.timeout) // downloads and uploads do not count
-		results, err := importer.Wait(ctx, c, b, w.WaitOptions)
+// followSubmitted waits for the releases in batch if --wait is set. Otherwise it prints
+// their current state, which may be final, because the same request may have been submitted
+// long ago.
+func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, batch publisher.Batch, flags submitFlags) error {
+	if flags.wait {
+		c.SetTimeout(flags.timeout) // downloads and uploads do not count
+		results, err := importer.Wait(ctx, c, batch, flags.WaitOptions)
 		if err != nil {
 			return err
 		}
-		c.ReviewFetched(b, results, w.Local)
+		c.ReviewFetched(batch, results, flags.Local)
 		results = a.explainResults(ctx, c, results)
-		a.linkResults(ctx, c, w.waitFlags, results)
+		a.linkResults(ctx, c, flags.waitFlags, results)
 		for _, r := range results {
 			if r.Release != nil && r.Release.ContradictsClaim() {
-				a.printClaimDifferences(ctx, c, r.Release, w)
+				a.printClaimDifferences(ctx, c, r.Release, flags)
 			}
 		}
 		for i := range results {
-			results[i].Err = w.adviseCleanBuild(c.Invocation, results[i])
+			results[i].Err = flags.adviseCleanBuild(c.Invocation, results[i])
 		}
-		return a.printResults(w.waitFlags, results)
+		return a.printResults(flags.waitFlags, results)
 	}
 	var failures []error
-	for _, s := range b.Releases {
+	for _, s := range batch.Releases {
 		status, err := s.Target().Find(ctx, c.Conn)
-		if err := a.printSubmitted(s, status, err, w.output); err != nil {
+		if err := a.printSubmitted(s, status, err, flags.output); err != nil {
 			failures = append(failures, explainError(ctx, a.inquiry(c.Conn), err))
 		}
 	}

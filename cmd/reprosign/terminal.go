@@ -198,22 +198,22 @@ func (p *progress) endTransfers() {
 // reportWaiting prints why the command as a whole is waiting.
 func (a *app) reportWaiting(reason string) { a.reportWaitingOn("", reason) }
 
-// reportWaitingOn prints why the command is waiting for what, unless reason is the same as
-// last time.
-func (a *app) reportWaitingOn(what, reason string) {
+// reportWaitingOn prints why the command is waiting for subject, unless it has just printed
+// the same reason for that subject. An empty subject stands for the whole command.
+func (a *app) reportWaitingOn(subject, reason string) {
 	reason = strings.TrimPrefix(reason, "waiting ") // the line begins with that word already
 	p := &a.progress
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.reasons[what] == reason {
+	if p.reasons[subject] == reason {
 		return
 	}
 	if p.reasons == nil {
 		p.reasons = map[string]string{}
 	}
-	p.reasons[what] = reason
-	if what != "" {
-		reason = what + ": " + reason
+	p.reasons[subject] = reason
+	if subject != "" {
+		reason = subject + ": " + reason
 	}
 	a.Say("waiting", reason)
 }

@@ -80,7 +80,7 @@ func (a *app) trust() (evidence.Trust, error) { return a.verifySettings().ReadTr
 func (a *app) trustExportCommand() *cobra.Command {
 	var options export.Options
 	var to exportFlags
-	var host string
+	var remoteAddress string
 	cmd := &cobra.Command{
 		Use:   "export --trust FILE --dir DIR",
 		Short: "Write the newest trust file, the keys, and keyring packages",
@@ -141,7 +141,7 @@ another server than the repository (--web-url).`,
 		if !cmd.Flags().Changed("remote") {
 			return a.exportAndPrint(ctx, options, to, true)
 		}
-		address, err := remote.Parse(host)
+		address, err := remote.Parse(remoteAddress)
 		if err != nil {
 			return err
 		}
@@ -158,7 +158,7 @@ another server than the repository (--web-url).`,
 	cmd.Flags().StringVar(&options.LogURL, "log-url", "", "URL of the log, for the tlog-policy (default none)")
 	cmd.Flags().StringArrayVar(&options.URLs, "url", nil, "address of the repository, for an installation page; with several indexes, SUITE.INDEX=URL for each (default as before)")
 	cmd.Flags().StringVar(&options.WebURL, "web-url", "", "address at which you serve the page and the keys (default as before, or the repository's address)")
-	cmd.Flags().StringVar(&host, "remote", "", "bucket or Git branch to which to upload the installation page, such as store:packages or git+URL#BRANCH:PATH")
+	cmd.Flags().StringVar(&remoteAddress, "remote", "", "bucket or Git branch to which to upload the installation page, such as store:packages or git+URL#BRANCH:PATH")
 	to.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "trust", "dashboard")...)
 	return cmd
@@ -245,18 +245,18 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 }
 
 // hintCommit prints into which projects the directory dir must be committed. A Git tag then
-// builds the keyring package k from that directory, which delivers new keys to users as an
-// ordinary upgrade.
-func (a *app) hintCommit(dir string, k export.TagKeyring) {
-	if len(k.Others) == 0 {
-		a.Hintf("copy %s into %s and commit it, so that the next tag builds %s", dir, cmp.Or(k.Owner, "your project"), k.Package)
+// builds the package keyring.Package from that directory. The package delivers new keys to
+// users as an ordinary upgrade.
+func (a *app) hintCommit(dir string, keyring export.TagKeyring) {
+	if len(keyring.Others) == 0 {
+		a.Hintf("copy %s into %s and commit it, so that the next tag builds %s", dir, cmp.Or(keyring.Owner, "your project"), keyring.Package)
 		return
 	}
-	a.Hintf("copy %s into the projects %s, and commit it", dir, words.And(append([]string{k.Owner}, k.Others...)))
-	a.Hintf("a change of keys needs a tag of %s, because only that product builds %s, for the customers of all products", k.Owner, k.Package)
-	if k.HasNewOwner {
-		a.Warnf("if another product has already published %s, customers get new keys only from a tag of %s with a higher version than that package", k.Package, k.Owner)
-		a.Hintf("look up the highest version with `apt-cache policy %[1]s` or `dnf list %[1]s`, and choose a higher one for the next tag of %[2]s", k.Package, k.Owner)
+	a.Hintf("copy %s into the projects %s, and commit it", dir, words.And(append([]string{keyring.Owner}, keyring.Others...)))
+	a.Hintf("a change of keys needs a tag of %s, because only that product builds %s, for the customers of all products", keyring.Owner, keyring.Package)
+	if keyring.HasNewOwner {
+		a.Warnf("if another product has already published %s, customers get new keys only from a tag of %s with a higher version than that package", keyring.Package, keyring.Owner)
+		a.Hintf("look up the highest version with `apt-cache policy %[1]s` or `dnf list %[1]s`, and choose a higher one for the next tag of %[2]s", keyring.Package, keyring.Owner)
 	}
 }
 

@@ -229,14 +229,14 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 	timeout := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
 	ctx, cancel := context.WithTimeout(ctx, timeout+inquiryTimeout)
 	defer cancel()
-	q := a.inquiry(c.Conn)
-	q.Until = time.Now().Add(timeout)
-	q.Waiting = func(d *query.Release, expected string) {
+	inquiry := a.inquiry(c.Conn)
+	inquiry.Until = time.Now().Add(timeout)
+	inquiry.Waiting = func(d *query.Release, expected string) {
 		a.reportWaitingOn(d.Title(), "it will not be signed; waiting at most "+timeout.Round(time.Second).String()+" for "+expected)
 	}
 	for i := range results {
 		r := &results[i]
-		r.Err = explainError(ctx, q, r.Err)
+		r.Err = explainError(ctx, inquiry, r.Err)
 		if ended, ok := errors.AsType[*query.NotSignedError](r.Err); ok {
 			r.Release = ended.Release
 		}
@@ -277,20 +277,20 @@ func explainError(ctx context.Context, q query.Inquiry, err error) error {
 }
 
 // printOutcome prints the diagnosis, the likely cause and the page of a release, if they are known.
-func (a *app) printOutcome(d *query.Release) {
-	if d.Diagnosis.Text != "" {
-		a.Printf("  diagnosis %s", d.Diagnosis.Text)
+func (a *app) printOutcome(release *query.Release) {
+	if release.Diagnosis.Text != "" {
+		a.Printf("  diagnosis %s", release.Diagnosis.Text)
 	}
 	switch {
-	// Without a known cause, d.Cause only says which files differ.
-	case !reason.NamesCause(d.Cause):
-		a.Printf("  cause     unknown. %s", d.Cause)
-	case d.Cause != "":
-		a.Printf("  cause     %s", d.Cause)
-	case d.Differences != nil && d.Differences.NotCompared != "":
-		a.Printf("  cause     unknown. %s", d.Differences.NotCompared)
+	// Without a known cause, release.Cause only says which files differ.
+	case !reason.NamesCause(release.Cause):
+		a.Printf("  cause     unknown. %s", release.Cause)
+	case release.Cause != "":
+		a.Printf("  cause     %s", release.Cause)
+	case release.Differences != nil && release.Differences.NotCompared != "":
+		a.Printf("  cause     unknown. %s", release.Differences.NotCompared)
 	}
-	if d.Page != "" {
-		a.Printf("  page      %s", d.Page)
+	if release.Page != "" {
+		a.Printf("  page      %s", release.Page)
 	}
 }

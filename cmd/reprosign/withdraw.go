@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) withdrawCommand() *cobra.Command {
-	var q admin.Withdrawal
+	var request admin.Withdrawal
 	var output string
 	var yes bool
 	cmd := &cobra.Command{
@@ -50,32 +50,32 @@ Without --by, the command looks up the key's name in the policy of --trust and i
   reprosign withdraw "$RELEASE" --reason "wrong suite" --only-release --as publisher --by press --key press.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			if err := console.OneOf("as", string(q.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
+			if err := console.OneOf("as", string(request.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
 				return err
 			}
-			if err := q.SetTarget(args[0]); err != nil {
+			if err := request.SetTarget(args[0]); err != nil {
 				return err
 			}
-			q.Key = a.settings.Key
-			if err := a.adoptSettings([]string{q.Key}); err != nil {
+			request.Key = a.settings.Key
+			if err := a.adoptSettings([]string{request.Key}); err != nil {
 				return err
 			}
-			w, err := a.confirmingAdminClient(yes).Withdraw(ctx, q)
+			withdrawn, err := a.confirmingAdminClient(yes).Withdraw(ctx, request)
 			if err != nil {
 				return err
 			}
 			if output == "json" {
-				return a.PrintJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, w.File, string(w.Role), w.By, words.Plain(w.Reason), w.OnlyRelease, w.Stopped})
+				return a.PrintJSON(withdrawDocument{"reprosign/withdraw/v1", withdrawn.Release, withdrawn.File, string(withdrawn.Role), withdrawn.By, words.Plain(withdrawn.Reason), withdrawn.OnlyRelease, withdrawn.Stopped})
 			}
-			a.printWithdrawn(w)
+			a.printWithdrawn(withdrawn)
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&q.Reason, "reason", "", "the reason, which is public")
-	cmd.Flags().StringVar((*string)(&q.Role), "as", "", "role of the author: admin or publisher")
-	cmd.Flags().StringVar(&q.By, "by", "", "name of the author in the policy")
-	cmd.Flags().BoolVar(&q.OnlyRelease, "only-release", false, "allow the files in other releases")
-	cmd.Flags().BoolVar(&q.OnlyFile, "only-file", false, "withdraw exactly this file, and no release")
+	cmd.Flags().StringVar(&request.Reason, "reason", "", "the reason, which is public")
+	cmd.Flags().StringVar((*string)(&request.Role), "as", "", "role of the author: admin or publisher")
+	cmd.Flags().StringVar(&request.By, "by", "", "name of the author in the policy")
+	cmd.Flags().BoolVar(&request.OnlyRelease, "only-release", false, "allow the files in other releases")
+	cmd.Flags().BoolVar(&request.OnlyFile, "only-file", false, "withdraw exactly this file, and no release")
 	cmd.Flags().BoolVar(&yes, "yes", false, "stop other releases without asking; without a terminal, the command never asks")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
@@ -185,7 +185,7 @@ the releases that have a freed file. On a terminal, it then asks. A withdrawal t
 			if err != nil {
 				return err
 			}
-			return a.printApproval(f, approval, a.explainLift)
+			return a.saveOrReportApproval(f, approval, a.explainLift)
 		}),
 	}
 	f.define(cmd)
