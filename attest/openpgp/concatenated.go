@@ -89,6 +89,7 @@ var errNoEndLine = malformed("an armored block has no END line")
 // salvagePackets returns the packets of a file that may be damaged: those before the
 // damage, and those in readable armored blocks after it. It may return a packet twice.
 func salvagePackets(file []byte) []packet {
+	// Errors are ignored, because readSections also returns what precedes the damage.
 	sections, _ := readSections(file)
 	// A truncated packet or block hides the data after it, so each block is also parsed
 	// separately.

@@ -42,7 +42,7 @@ func splitExported(data []byte) ([]exportedPart, error) {
 			return nil, errPublicKey
 		case p.tag == tagSecretKey && len(list) > 0:
 			return nil, errTwoKeys
-		case p.tag == tagSecretKey || p.tag == tagSecretSubkey && len(list) > 0:
+		case p.tag == tagSecretKey || p.tag == tagSecretSubkey && len(list) > 0: // the primary key, or a subkey after it
 			key, err := readExportedKey(p)
 			if err != nil {
 				return nil, err
@@ -50,9 +50,9 @@ func splitExported(data []byte) ([]exportedPart, error) {
 			list = append(list, key)
 		case len(list) == 0:
 			return nil, malformed("packet of type %d before the primary key", p.tag)
-		case p.tag != tagSignature:
+		case p.tag != tagSignature: // such as a user id or a picture
 			list = append(list, exportedPart{certificate: bytes.Clone(p.raw), omittable: p.tag == tagUserAttribute})
-		case !isSignedByOther(p, list[0].key):
+		case !isSignedByOther(p, list[0].key): // a signature to keep; list[0] is the primary key
 			last := &list[len(list)-1]
 			last.certificate = append(last.certificate, p.raw...)
 			revokesUserID := len(p.body) > 1 && p.body[1] == typeUserRevocation

@@ -34,8 +34,9 @@ var ErrNotVouched = errors.New("no permitted key has signed this")
 // [Superseded] or [Retired].
 type Keyring struct {
 	permitted []keyringKey
-	// rejected holds an error for each key of the file, by key id. It is reported if a
-	// signature names a key that is not in permitted.
+	// rejected holds an error for each key of the file, by key id, even for the permitted
+	// keys. The error is reported only if a signature names a key that is not in
+	// permitted.
 	rejected map[uint64]error
 	// minimal is the reduced keyring that Write writes.
 	minimal []byte
@@ -59,6 +60,7 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	for _, cert := range all {
 		broken = append(broken, k.add(cert, fingerprints))
 	}
+	// Broken keys are an error only if the reduced keyring has no key at all.
 	if k.minimal != nil {
 		return k, nil
 	}
@@ -74,14 +76,18 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	return Keyring{}, fmt.Errorf("reading keyring: %w: %w", ErrNotVouched, why)
 }
 
-// add adds the keys of cert that fingerprints permits. It returns an error if a key whose
-// own fingerprint is listed is too broken to be written to the reduced keyring.
+// add adds the keys of cert that fingerprints permits to k.permitted, and their packets to
+// the reduced keyring k.minimal. It returns an error if a key whose own fingerprint is
+// listed is too broken to be written to the reduced keyring.
 func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 	primary, primaryErr := parseKeyPart(cert.primary)
 	primaryFingerprint, _ := identifyKey(cert.primary)
 	permitsAll := slices.Contains(fingerprints, primaryFingerprint)
 	var broken []error
 	var subkeys []part // the permitted subkeys; the others are not evaluated, to save time
+
+	// Give every key its entry in k.rejected, and select the permitted subkeys. If the
+	// primary key is unreadable, so are its subkeys.
 	for _, p := range append([]part{cert.primary}, cert.subkeys...) {
 		fingerprint, id := identifyKey(p)
 		named := slices.Contains(fingerprints, fingerprint)
@@ -105,6 +111,8 @@ func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 	if primaryErr != nil || !permitsAll && subkeys == nil {
 		return errors.Join(broken...)
 	}
+
+	// Evaluate the permitted keys. keys[0] is the primary key.
 	keys := cert.evaluateKeys(primary, subkeys)
 	// The reduced keyring needs the primary key's packets even if only a subkey is
 	// permitted.
@@ -113,17 +121,18 @@ func (k *Keyring) add(cert certPackets, fingerprints []string) error {
 		keys = keys[1:]
 	}
 	k.permitted = append(k.permitted, keys...)
+
 	// Assemble the reduced certificate: the primary key, followed by each usable subkey.
 	var reduced []byte
 	for _, key := range keys {
 		fingerprint := fingerprintOf(key.key)
 		switch named := slices.Contains(fingerprints, fingerprint); {
 		case !named && key.refused != nil: // skip an unusable key that is not named itself, such as a subkey for encryption
-		case primaryPackets == nil || key.packets == nil:
+		case primaryPackets == nil || key.packets == nil: // too broken to be written; see keyringKey.packets
 			broken = append(broken, fmt.Errorf("key %s %w", fingerprint, key.refused))
 		case key.key == primary:
 			reduced = primaryPackets
-		case reduced == nil:
+		case reduced == nil: // the first subkey, if the primary key itself is not permitted
 			reduced = slices.Concat(primaryPackets, key.packets)
 		default:
 			reduced = append(reduced, key.packets...)
@@ -282,6 +291,8 @@ func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, accept 
 		if !ok || s.SigType != kind || s.IssuerKeyId == nil {
 			continue
 		}
+		// Start with the reason for a key that is not permitted. If a permitted key has
+		// this id, the loop either accepts the signature or replaces the reason.
 		why := k.rejected[*s.IssuerKeyId]
 		if why == nil {
 			why = fmt.Errorf("key %s is not in the keyring", (&PersonalSignature{s}).Issuer())

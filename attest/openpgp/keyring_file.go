@@ -25,8 +25,8 @@ func readKeyring(data []byte) ([]certPackets, error) {
 	}
 	var all []certPackets
 	indexByID := map[partID]int{}
-	var certIndex int
-	var current *part // nil inside an ignored part, such as a picture
+	var certIndex int // index in all of the certificate that is being read
+	var current *part // receives the next signatures; nil inside an ignored part, such as a picture
 	// findOrAdd returns the part in list that begins with p, and appends it if there is
 	// none.
 	findOrAdd := func(list *[]part, p packet) *part {
@@ -57,8 +57,9 @@ func readKeyring(data []byte) ([]certPackets, error) {
 			current = nil
 		case p.tag == tagSignature:
 			owner := current
-			// Old key servers reordered signatures. Attach a misplaced revocation to the
-			// primary key, so that it is not lost.
+			// Old key servers reordered signatures. So that no revocation is lost, the
+			// primary key gets every revocation of a primary key, and each revocation of a
+			// subkey that follows a user id or an ignored part.
 			if kind := signatureType(p.body); kind == typeKeyRevocation || kind == typeSubRevocation && (owner == nil || owner.tag == tagUserID) {
 				owner = &all[certIndex].primary
 			}

@@ -51,6 +51,8 @@ func parseKeyPart(p part) (*pgp.PublicKey, error) {
 	return key, nil
 }
 
+// refusedKey returns a key whose signatures are all refused for the given reason, and that
+// has no packets to write.
 func refusedKey(key *pgp.PublicKey, format string, args ...any) keyringKey {
 	return keyringKey{key: key, refused: fmt.Errorf(format, args...)}
 }
@@ -67,6 +69,8 @@ func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) err
 			continue
 		}
 		s, err := parseWithGoCrypto[*pgp.Signature](candidate.raw)
+		// Skip a signature that names another issuer, or that is older than the newest
+		// valid signature so far. Of two with the same time, the later packet wins.
 		if err == nil && (!s.CheckKeyIdOrFingerprint(primary) || newest.Signature != nil && s.CreationTime.Before(newest.CreationTime)) {
 			continue
 		}
@@ -93,8 +97,8 @@ func newestOnUserID(id part, primary *pgp.PublicKey) (keyringSignature, error) {
 }
 
 // addRevocations verifies the revocations of type kind among signatures, and adds them to
-// k. A revocation that it cannot verify is an error, because it may be genuine: a
-// certificate can designate another key as its revoker.
+// k.revocations and k.packets. A revocation that it cannot verify is an error, because it
+// may be genuine: a certificate can designate another key as its revoker.
 func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(*pgp.Signature) error) error {
 	for _, candidate := range signatures {
 		if signatureType(candidate.body) != kind {
@@ -190,10 +194,12 @@ func (cert certPackets) evaluateSubkey(primary keyringKey, p part, key *pgp.Publ
 		sub.refused = errNotForSigning
 		return sub
 	}
+	// binding.EmbeddedSignature is the back-signature, which can expire too.
 	sub.expires = earlierExpiry(sub.expires, signatureEnd(binding.EmbeddedSignature))
 	if hasCriticalNotation(binding.Signature) || hasCriticalNotation(binding.EmbeddedSignature) {
 		sub.refused = errors.New("has a binding with a critical notation")
 	}
+	// Look for revocations of this subkey that are misplaced after another key.
 	for _, other := range append([]part{cert.primary}, cert.subkeys...) {
 		if bytes.Equal(other.raw, p.raw) {
 			continue

@@ -58,6 +58,8 @@ func listKey(key *pgp.PublicKey, own part, issuer fingerprint, selfSigned ...par
 	_, err := parsePublicKey(own.body)
 	k := ListedKey{Fingerprint: fingerprintOf(key), Created: key.CreationTime.UTC(), Supported: err == nil, Revoked: slices.ContainsFunc(own.signatures, revokesKey)}
 	for _, p := range selfSigned {
+		// Use the newest signature that names the primary key as its issuer and does not
+		// revoke a key. Skip a part without such a signature, and a revoked user id.
 		signatures := slices.DeleteFunc(slices.Clone(p.signatures), func(s packet) bool { return !issuedBy(s, issuer) || revokesKey(s) })
 		if len(signatures) == 0 || slices.ContainsFunc(signatures, ofType(typeUserRevocation)) {
 			continue

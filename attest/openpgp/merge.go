@@ -123,6 +123,7 @@ func (p *Published) CheckReplaces(earlier *Published) error {
 	if c.primary.fingerprint != was.primary.fingerprint || c.signing.fingerprint != was.signing.fingerprint {
 		return fmt.Errorf("key %s is %w %s", c.Fingerprint(), ErrOtherKey, was.Fingerprint())
 	}
+	// Each signature that the primary key made in earlier must be on the same part of p.
 	all := slices.Concat([]part{p.primary}, p.userIDs, p.subkeys)
 	for _, old := range slices.Concat([]part{earlier.primary}, earlier.userIDs, earlier.subkeys) {
 		i := indexOf(all, old)

@@ -63,6 +63,9 @@ func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 		return nil, err
 	}
 	c := &Certificate{raw: raw, primary: primary, signing: primary}
+
+	// The user ids describe the primary key, and must all give it the same key flags. The
+	// primary key is valid from the oldest self-signature on any of them.
 	var flags byte
 	for i, id := range p.userIDs {
 		if err := checkUserID(string(id.body)); err != nil {
@@ -85,6 +88,9 @@ func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 		c.applyLifetime(primary, newest)
 		c.userIDs = append(c.userIDs, string(id.body))
 	}
+
+	// Without a subkey, the primary key must both certify and sign. Otherwise it needs
+	// only to certify, and the subkey signs.
 	if len(p.subkeys) == 0 {
 		if flags&flagSign == 0 {
 			return nil, unsuitable("no key that can sign (key flags 0x%02X); add a subkey with gpg --quick-add-key %s ed25519 sign", flags, primary.fingerprint)

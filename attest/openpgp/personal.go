@@ -53,6 +53,8 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	// Write the reduced certificate for Binary while collecting the signing keys.
 	var minimal bytes.Buffer
 	var errs []error
+	// keep writes signatures to minimal. The errors of all writes are checked together at
+	// the end.
 	keep := func(signatures ...*pgp.Signature) {
 		for _, s := range signatures {
 			errs = append(errs, s.Serialize(&minimal))
@@ -60,7 +62,9 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	}
 	errs = append(errs, entity.PrimaryKey.Serialize(&minimal))
 	keep(entity.Revocations...)
-	self := entity.SelfSignature // the self-signature on the key itself; only version 6 has it
+	// self becomes the self-signature that gives the primary key's flags and expiry. Only
+	// version 6 has such a signature on the key itself.
+	self := entity.SelfSignature
 	if self != nil {
 		keep(self)
 	}
@@ -71,7 +75,7 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 		}
 		errs = append(errs, id.UserId.Serialize(&minimal))
 		keep(id.SelfSignature)
-		// Before version 6, the newest self-signature on a user id gives the primary key's flags and expiry.
+		// Before version 6, self is the newest self-signature on a valid user id.
 		isNewest := self == nil || id.SelfSignature.CreationTime.After(self.CreationTime)
 		if entity.SelfSignature == nil && isNewest {
 			self = id.SelfSignature
@@ -214,7 +218,7 @@ func (k *PersonalKey) Includes(earlier *PersonalKey) bool {
 	for _, was := range earlier.signers {
 		earlierEnd, err := was.signingEnd()
 		if err != nil {
-			continue
+			continue // earlier accepts no signature by this weak or revoked key
 		}
 		kept := slices.ContainsFunc(k.signers, func(s personalSigner) bool {
 			end, err := s.signingEnd()

@@ -37,6 +37,9 @@ func readablePackets(data []byte) ([]byte, error) {
 			parts = append(parts, part{packet: p})
 		}
 	}
+
+	// Keep the primary key, and each other part that can be parsed and has a signature
+	// left.
 	var readable []byte
 	for _, p := range parts {
 		if _, err := pgp.Read(bytes.NewReader(p.raw)); err != nil {
@@ -70,6 +73,7 @@ var signatureTypes = map[byte][]pgp.SignatureType{
 // the key would seem valid.
 func (p part) readableSignatures() ([]byte, error) {
 	var readable []byte
+	// Only a subkey needs a binding, so other parts count as bound from the start.
 	bound := p.tag != tagPublicSubkey
 	for _, s := range p.signatures {
 		kind := signatureType(s.body)

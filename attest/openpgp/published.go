@@ -27,7 +27,7 @@ var errSeveral = unsuitable("several certificates; export one, by its fingerprin
 type Published struct {
 	certPackets
 	certificate *Certificate
-	revocation  *Revocation
+	revocation  *Revocation // nil if neither the primary key nor the signing subkey is revoked
 }
 
 // certPackets holds the unverified packets of a certificate, split into its primary key,
@@ -76,8 +76,9 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The copies may have different signing subkeys. Choosing the first copy's is harmless
-	// only if the key is revoked.
+	// Several copies are accepted only if the key is revoked. The copies may have
+	// different signing subkeys, and mergeCopies keeps only the subkeys of the first copy.
+	// That choice is harmless only for a revoked key.
 	if len(copies) > 1 && p.revocation == nil {
 		return nil, errSeveral
 	}
@@ -100,7 +101,7 @@ func mergeCopies(copies [][]byte) (certPackets, error) {
 			merged = other
 		case bytes.Equal(other.primary.body, merged.primary.body):
 			merged.mergeFrom(other)
-		case other.primary.raw == nil || merged.primary.raw == nil:
+		case other.primary.raw == nil || merged.primary.raw == nil: // one of the two has no primary key
 			return certPackets{}, unsuitable("a signature beside the certificate does not revoke its primary key; it may be the revocation of another key")
 		default:
 			return certPackets{}, errSeveral
@@ -123,6 +124,7 @@ func (cert certPackets) evaluateKey(signing string) (*Published, error) {
 		}
 		return cert.evaluate()
 	}
+	// No key was chosen, so keep the subkeys that claim to be able to sign.
 	cert.subkeys = slices.DeleteFunc(cert.subkeys, func(s part) bool { return !slices.ContainsFunc(s.signatures, permitsSigning) })
 	if len(cert.subkeys) > 1 {
 		return nil, unsuitable("%d signing subkeys; export one of them (gpg --export 'SUBKEY!')", len(cert.subkeys))

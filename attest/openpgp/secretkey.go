@@ -75,7 +75,8 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Assemble the public certificate, without photo ids and revoked user ids.
+	// Assemble the public certificate, without photo ids and revoked user ids. Keys are
+	// always included.
 	var public []byte
 	for _, part := range list {
 		if part.key != nil || !part.omittable {

@@ -40,6 +40,8 @@ func (d Description) Check(fileName string, request attest.Request) error {
 		}
 		return nil
 	}
+	// The wider rules apply to a tag that is built with version 2 of the built-in rules or
+	// a later version. Other requests for a tag get the checks below.
 	if tagpackage.Applies(request.Recipe) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
 		return d.checkBuiltFromTag(fileName, request)
 	}
@@ -57,6 +59,7 @@ func (d Description) Check(fileName string, request attest.Request) error {
 	if normalizeVersion(d.SourceVersion) != normalizeVersion(request.Version) && !d.isRPMOfTag(request) {
 		return contradiction("version", request.Version, d.SourceVersion)
 	}
+	// A source package has an empty architecture.
 	if a := Architecture(d.Architecture); d.Architecture != "" && a != Independent && a != Architecture(request.Architecture) {
 		return contradiction("architecture", request.Architecture, d.Architecture)
 	}

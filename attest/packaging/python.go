@@ -27,6 +27,8 @@ func readWheel(r io.ReaderAt, size int64) (Description, error) {
 	if err != nil {
 		return Description{}, err
 	}
+	// Read METADATA and WHEEL from the top-level directories NAME.dist-info. files is
+	// keyed by these two names.
 	files := map[string]headers{}
 	for _, f := range z.File {
 		dir, name := path.Split(f.Name)
@@ -156,6 +158,8 @@ func (d Description) matchWheelName(fileName string) (expected string, ok bool) 
 	if !isWheel || len(parts) != 5 && len(parts) != 6 {
 		return expected, false
 	}
+	// The last part can list several platforms, separated by dots. Each of them must be
+	// for the architecture of d.
 	isOtherArchitecture := func(tag string) bool { return platformArchitecture(tag) != d.Architecture }
 	return expected, normalizeProjectName(parts[0]) == normalizeProjectName(d.Name) && normalizeProjectVersion(parts[1]) == normalizeProjectVersion(d.Version) &&
 		!slices.ContainsFunc(strings.Split(parts[len(parts)-1], "."), isOtherArchitecture)

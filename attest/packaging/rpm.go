@@ -60,6 +60,7 @@ func readRPMHeader(r io.ReaderAt, at, size int64) (rpmHeader, error) {
 	return h, nil
 }
 
+// readRPM reads the description of a binary or source rpm from its main header.
 func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	signatures, err := readRPMHeader(r, rpmLead, size)
 	if err != nil {
@@ -70,6 +71,7 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	if err != nil {
 		return Description{}, err
 	}
+	// The keys select the tags whose values readStringTags fills in.
 	text := map[uint32]string{rpmName: "", rpmVersion: "", rpmRelease: "", rpmArch: "", rpmSource: ""}
 	hasTag, err := header.readStringTags(r, text)
 	if err != nil {
@@ -79,6 +81,8 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	if text[rpmVersion] == "" || text[rpmRelease] == "" || text[rpmArch] == "" {
 		return Description{}, errors.New("it has no version, release or architecture")
 	}
+	// The package is its own source, unless the file name of its source rpm can be split
+	// into a name and a version below.
 	d.Source = d.Name
 	d.SourceVersion = d.Version
 	sourceFile := text[rpmSource]

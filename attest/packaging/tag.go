@@ -18,6 +18,8 @@ func (d Description) checkBuiltFromTag(fileName string, request attest.Request) 
 	switch {
 	case !p.IsOfSource(request.Source):
 		return &Contradiction{File: fileName, What: "source", Requested: request.Source, Found: d.Source}
+	// The source's version may be the requested version itself, another spelling of it, or
+	// rpm's spelling with any release number.
 	case d.SourceVersion != request.Version && !p.IsOfVersion(request.Version) && !d.isRPMOfTag(request):
 		return &Contradiction{File: fileName, What: "version", Requested: request.Version, Found: d.SourceVersion}
 	case !hasExpectedName && (!fitsTagScheme || d.Version != d.SourceVersion):

@@ -47,7 +47,7 @@ type pastWorld struct {
 	*World
 
 	first    World // copy of the world with the keys of the first policy
-	firstLog Log
+	firstLog Log   // copy of the log, for its first key and witnesses
 	policies []*attest.Envelope
 	records  []int64 // log entry of each policy
 	bundle   *evidence.Bundle
@@ -108,6 +108,8 @@ func (p *pastWorld) applySteps(tb testing.TB, steps ...step) {
 // first policy, and can append to the current log.
 func (p *pastWorld) forge(tb testing.TB) {
 	tb.Helper()
+	// p.first shares its *Log with p. So the forgery goes into the current log, which
+	// signs with the old keys meanwhile.
 	key, witnesses := p.Log.Key, p.Log.Witnesses
 	p.Log.Key, p.Log.Witnesses = p.firstLog.Key, p.firstLog.Witnesses
 	p.decide(tb, &p.first, 2)

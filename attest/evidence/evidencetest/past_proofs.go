@@ -19,6 +19,8 @@ import (
 func agedProofs(tb testing.TB) (all []Aged) {
 	tb.Helper()
 	const whyStale = "proof is not signed by the log key and the witnesses"
+	// The attacker logs a decision after the policy has ended, for a release and for an
+	// index.
 	for _, o := range []Options{{}, {Index: policy.IndexPacman}} {
 		p := newPast(tb, o, replaceKeys(signerKey))
 		genuine := p.prove(tb, 1)
@@ -102,6 +104,7 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 // and the chain of policies that leads back from it. It includes the cases of [agedReuse].
 func agedChains(tb testing.TB) []Aged {
 	tb.Helper()
+	// Renewals that replace no key. The policies get the serials 1, 2, 1003 and 1004.
 	skipSerials := editRules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })
 	p := newPast(tb, Options{}, nextYear)
 	all := []Aged{p.aged("the bare next policy", nil, p.bareTrust())}
@@ -114,6 +117,9 @@ func agedChains(tb testing.TB) []Aged {
 		p.aged("policies between are missing", nil, p.bareTrust()).refused(evidence.ErrNeedsProof, "has the policy before policy 1004"),
 		p.aged("policies between are in the proof", p.prove(tb, 1), p.bareTrust()))
 
+	// Policy 2 replaces the signer's key, policy 3 the witnesses, and policy 4 the log's
+	// key. olderProof has a checkpoint from the time of policy 2, and newerProof has a
+	// checkpoint from the time of policy 4.
 	p = newPast(tb, Options{}, replaceKeys(signerKey))
 	pinFirst, pinSecond, olderProof := evidence.Trust{Policy: p.policies[0]}, p.bareTrust(), p.prove(tb, 1)
 	p.applySteps(tb, replaceKeys(witnessKeys(3)), replaceKeys(logKey))
@@ -129,6 +135,7 @@ func agedChains(tb testing.TB) []Aged {
 		p.aged("two inclusions, the newest policy pinned", combinedProof, p.bareTrust()),
 		p.aged("two inclusions, a policy between pinned", combinedProof, pinSecond))
 
+	// The next cases verify evidence against a chain that its policy is not part of.
 	rival := newPast(tb, Options{Threshold: 3})
 	all = append(all, rival.aged("a second policy 1 of the same admins", nil, p.trustWithHistory()).refused(policy.ErrStale, "does not follow"))
 

@@ -35,9 +35,9 @@ type Release struct {
 	DecisionIndex int64
 	OpeningProof  translog.Proof
 	DecisionProof translog.Proof
-	secureBoot    []evidence.Signature
-	opening       attest.Opening
-	decided       attest.Decision
+	secureBoot    []evidence.Signature // only with [Options].Derived
+	opening       attest.Opening       // payload of Opening
+	decided       attest.Decision      // payload of Decision
 }
 
 // Release opens the given attempt for the world's request, and takes it through voting,
@@ -236,6 +236,8 @@ func (r *Release) Parts() evidence.Parts {
 		Certificates: []*openpgp.Certificate{w.Certificate},
 	}
 	for i, a := range r.Artifacts {
+		// r.Signatures covers every artifact, but of the derived values only an rpm header
+		// may have an OpenPGP signature in a bundle.
 		if !attest.DetachedBinary.Signs(a.Name) {
 			continue
 		}

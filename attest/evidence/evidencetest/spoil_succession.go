@@ -99,6 +99,8 @@ func rivalPolicy() Spoil {
 		tb.Helper()
 		return P256Key(tb, "mallory", "signer")
 	}
+	// Sound makes the rival policy, and a release that the rival's signer has decided.
+	// Spoil runs later, and puts both into the valid bundle.
 	var rival *attest.Envelope
 	var forged Release
 	return Spoil{
