@@ -62,6 +62,8 @@ func openDatabase(ctx context.Context, s settings.Coordinator, log *slog.Logger)
 // role that reads the public views.
 const dashboardLogin = "reprosign_dashboard_login"
 
+// createDashboardLogin creates dashboardLogin, and writes its DSN to dashboard.dsn in the
+// directory state.
 func (l *localServices) createDashboardLogin(ctx context.Context, state string) error {
 	if err := store.AdmitReader(ctx, l.dsn, dashboardLogin); err != nil {
 		return err
@@ -94,6 +96,8 @@ func (l *localServices) supervisePostgres(ctx context.Context, log *slog.Logger)
 	}
 }
 
+// startPostgres starts the private PostgreSQL server, creates the database if it is
+// missing, and sets l.postgres and l.dsn.
 func (l *localServices) startPostgres(ctx context.Context, s settings.Coordinator, log *slog.Logger) error {
 	// A move or a restore of the installation blocks the state directory against a start.
 	err := config.CheckBlocked(s.State)
@@ -140,7 +144,9 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 	}
 	l.configured = p.Policy
 	l.natsURL = l.nats.ClientURL()
-	if strings.HasPrefix(s.NATS.Listen, ":") { // no TLS certificate is valid for 0.0.0.0
+	// A server that listens on all interfaces has 0.0.0.0 in its URL, and no TLS
+	// certificate is valid for that address.
+	if strings.HasPrefix(s.NATS.Listen, ":") {
 		l.natsURL = strings.Replace(l.natsURL, "0.0.0.0", "127.0.0.1", 1)
 	}
 	return writeSetting(s.State, "nats.url", l.natsURL)
@@ -150,7 +156,8 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 // of p. If the parties have changed, it restarts the server. A reload would be a data race
 // in nats-server 2.15.2, which compares accounts while their clients modify them.
 func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) error {
-	// A separate bus updates itself, and a needless restart would interrupt every client.
+	// An external bus is not configured from here. A private bus is left running if the
+	// parties are the same, because a restart interrupts every client.
 	if l.nats == nil || bus.SameParties(&l.configured, &p.Policy) {
 		return nil
 	}
@@ -163,7 +170,9 @@ func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) e
 		return fmt.Errorf("address of the bus: %w", err)
 	}
 	l.nats.Shutdown()
-	l.configured = policy.Policy{} // until the server runs again
+	// The stopped server admits nobody. If the start below fails, the next call must not
+	// return early.
+	l.configured = policy.Policy{}
 	nats, err := natsbox.Start(ctx, text, natsbox.Options{Dir: l.options.StoreDir, Listen: address.Host, Logger: l.log})
 	if err != nil {
 		return err

@@ -145,13 +145,16 @@ func supersedes(offered, stored []byte, fingerprint string) bool {
 	if bytes.Equal(offered, stored) {
 		return false
 	}
-	if attest.IsX509(fingerprint) { // it has only one version
+	if attest.IsX509(fingerprint) {
+		// The fingerprint of an X.509 certificate is the digest of all its bytes, so the
+		// certificate has only one version.
 		return strings.EqualFold(attest.SHA256(offered).String(), fingerprint)
 	}
 	next, err := openpgp.ParsePublished(offered)
 	if err != nil || next.Certificate().Fingerprint() != fingerprint {
 		return false
 	}
+	// An error means that no readable version is stored, so the offered version wins.
 	earlier, err := openpgp.ParsePublished(stored)
 	return err != nil || next.CheckReplaces(earlier) == nil
 }

@@ -20,6 +20,7 @@ func checkRequired(s settings.Coordinator) error {
 		{Setting: "name", Value: s.Name, What: "the coordinator's opening key in the policy"},
 		{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
 		{Setting: "opening_key", Value: s.OpeningKey, What: "the file with the opening key"},
+		// One of log_key and next_log_key is enough.
 		{Setting: "log_key", Value: s.LogKey + s.NextLogKey, What: "the file with the log's checkpoint key"},
 		{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
 	}

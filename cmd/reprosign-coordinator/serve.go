@@ -52,6 +52,8 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 	if err != nil {
 		return err
 	}
+	// Register the readiness checks for the database and the bus. Each fails until its
+	// resource has been opened below.
 	setDatabaseCheck, connect := p.Expect("database"), p.Bus(bus.RoleCoordinator, s.Name)
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
 		services, err := openDatabase(ctx, s, p.Log)
@@ -68,10 +70,13 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 		if err := awaitSchema(ctx, w, p.Log); err != nil {
 			return err
 		}
+		// Refuse a database that is an old copy: it lacks the pinned policy, although the
+		// log has accepted that policy before.
 		if err := accepted.CheckDatabase(ctx, w, s.Policy, trust.Newest()); err != nil {
 			return err
 		}
-		// The private bus must admit the parties of the newest stored policy.
+		// Add the stored policies to trust first, because the private bus must admit the
+		// parties of the newest policy.
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}
@@ -84,7 +89,8 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 			return err
 		}
 		defer conn.Close()
-		// While connecting, this coordinator may have waited for the policy that adds it.
+		// connect waits until the bus admits this coordinator. The policy that adds it may
+		// have been stored meanwhile.
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}
@@ -112,6 +118,9 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	if err != nil {
 		return err
 	}
+
+	// Keep the copy of the policies in the state directory up to date: now, after each
+	// change of policy, and at the end.
 	savePolicies(ctx, s.State, trust, p.Log)
 	defer savePolicies(ctx, s.State, trust, p.Log) // onPolicy runs asynchronously, and may miss a last change
 	onPolicy := func(ctx context.Context, v *policy.Version) error {
@@ -125,6 +134,9 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	if err != nil {
 		return err
 	}
+
+	// Before any loop starts, store the pinned policies, and log what a restore from a
+	// backup would otherwise lose.
 	if err := coord.Prepare(ctx); err != nil {
 		return err
 	}
@@ -137,6 +149,9 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	// A backup from an earlier version may contain revocations that are stored but not yet
 	// in the log.
 	certificates.report(ctx, p.Log, certificates.logRevocations(ctx))
+
+	// The examiner reports health findings, which describe what is wrong with the
+	// installation. Register it, the metrics and the liveness check with p.
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: trust, Key: openingKey.VerifierKey, Instance: health.ThisInstance(s.Listen),
 		Sequencer: seq, Bus: conn, Reader: reader, Store: w, Directories: services.dataDirectories(s.State), Log: p.Log,
@@ -152,8 +167,10 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	if err != nil {
 		return err
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return services.supervisePostgres(ctx, p.Log) })
+	// While the readiness check fails, this coordinator leaves its work to other replicas.
 	group.Go(func() error { return conn.WatchAbility(ctx, readinessCheck(w, seq, trust, openingKey.VerifierKey)) })
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return coord.Run(ctx) })

@@ -82,6 +82,9 @@ func check(ctx context.Context, c *program.Checkup, s settings.Dashboard) {
 	c.Report("database", "its schema is up to date", err)
 }
 
+// run waits for the database, and then serves the dashboard until ctx is done. configFile
+// is the path of the settings, or "". If the setting install_page is empty, the link to
+// that page is read from a file beside configFile.
 func run(ctx context.Context, s settings.Dashboard, configFile string) error {
 	p, err := program.New(s.Log, s.Metrics)
 	if err != nil {

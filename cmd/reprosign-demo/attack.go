@@ -19,6 +19,9 @@ var errNotRefused = errors.New("it was not refused")
 // attack runs a series of attacks against the demo's running system, using the parties'
 // real credentials, and checks that the HSM signs nothing meanwhile. Each attack function
 // returns the reason for which it was refused, or an error such as errNotRefused.
+//
+// The attacks use two earlier releases: d.signed, which was signed, and the release named
+// stampedName, on which the rebuilders disagree.
 func (d *demo) attack(ctx context.Context) error {
 	d.screen.section("Attempts to cheat")
 	d.screen.explain("First with credentials stolen from the coordinator, then with a rebuilder's credentials, then with a changed file.")
@@ -65,6 +68,8 @@ type stolenVotes struct {
 	votes map[string]bus.Vote // by rebuilder
 }
 
+// steal reads the task and all votes of r from the rebuilders' spools, the directories in
+// which they keep their work.
 func (d *demo) steal(r *release) (stolenVotes, error) {
 	stolen := stolenVotes{votes: map[string]bus.Vote{}}
 	for _, name := range rebuilderNames {

@@ -19,8 +19,10 @@ import (
 const certificateLife = 365 * 24 * time.Hour
 
 // hsm is the demo's software HSM after the key ceremony, which sets the device up and
-// generates its keys. operator accesses it with the signer's credentials.
+// generates its keys.
 type hsm struct {
+	// operator accesses the device with the signer's credentials. "Operator" is the HSM's
+	// name for the role that may sign; it has nothing to do with rebuilders.
 	operator *nethsm.Device
 	// ceremony is the number of signatures made during the key ceremony.
 	ceremony uint64
@@ -64,6 +66,8 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 	if err := config.WriteSecretFile(d.installation.HSMOperator(), []byte(rand.Text())); err != nil {
 		return err
 	}
+	// Only the signer's passphrase is stored. The others are needed only for this
+	// ceremony.
 	random := func() ceremony.Passphrase {
 		text := rand.Text()
 		return func() (string, error) { return text, nil }

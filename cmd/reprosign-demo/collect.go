@@ -14,7 +14,9 @@ import (
 )
 
 // collect downloads the signed files, signatures and evidence of r into the demo's results
-// directory, verifies them, and records them in entry.
+// directory, and verifies them. It records them in entry, and sets r.evidence and
+// r.artifact. A failed verification is recorded as a failed check, not returned as an
+// error.
 func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatus, entry *releaseSummary) error {
 	d.screen.live("fetching and verifying the signed files")
 	dist := d.workspace.resultPath(distDir)
@@ -35,8 +37,9 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 		kept := artifactSummary{
 			File: filepath.Join(artifactsDir, a.Name), SHA256: a.SHA256.String(), Signature: filepath.Join(signaturesDir, a.Name+".sig"),
 		}
-		// If the result was compared with Debian's published file (r.claim), keep that
-		// file, to show that the signature fits it too.
+		// Copy the file and its signature to the results. If the result was compared with
+		// Debian's published file (r.claim), copy that file instead of the rebuilt one, to
+		// show that the signature fits it too.
 		for from, to := range map[string]string{
 			cmp.Or(r.claim, filepath.Join(dist, a.Name)): kept.File,
 			filepath.Join(extractedDir, a.Name+".sig"):   kept.Signature,

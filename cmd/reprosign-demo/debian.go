@@ -55,6 +55,7 @@ func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 				archives[i].URLs = urls
 			}
 		}
+		// archives is nil if this machine lacks the keys of that release.
 		if archives != nil {
 			return archives, nil
 		}
@@ -87,7 +88,14 @@ func (d *demo) debianRelease(environment bool) *release {
 }
 
 // debianSource downloads the newest source of the package and the binary package that
-// Debian published, and returns the arguments for reprosign submit.
+// Debian published. It returns the arguments for reprosign submit, in one of three forms:
+//
+//   - the .dsc file without a claim, if the result is not compared with Debian's file;
+//   - a package URL, if the rebuilders install build environments;
+//   - otherwise the .dsc file, with Debian's file as the claim.
+//
+// In the last two cases it sets r.claim. If a download fails, it returns an
+// [unavailableError], and records that error in d.mirrorErr.
 func (d *demo) debianSource(ctx context.Context, r *release) ([]string, error) {
 	dsc, published, err := d.downloadDebian(ctx, r)
 	if err != nil {

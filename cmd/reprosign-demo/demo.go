@@ -75,6 +75,7 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	d.close(ctx)
 	switch cause := context.Cause(ctx); {
 	case parent.Err() != nil:
+		// A signal is the normal way to end a finished demo whose dashboard stays open.
 		if !o.once && d.summary.complete {
 			return d.result()
 		}

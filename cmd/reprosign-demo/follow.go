@@ -56,6 +56,9 @@ func (d *demo) releaseAll(ctx context.Context) error {
 	return nil
 }
 
+// release submits r, waits for its final state, and adds it to the summary. If r was
+// signed, it also fetches and verifies the files. An unexpected final state is recorded as
+// a failed check, not returned as an error.
 func (d *demo) release(ctx context.Context, r *release) error {
 	if err := d.submit(ctx, r); err != nil {
 		return err
@@ -118,7 +121,8 @@ func (d *demo) publisherArgs(command ...string) []string {
 }
 
 // watch polls the release r and prints its progress, and returns its final status. It also
-// waits, for up to lateTimeout, for rebuilders whose votes are no longer needed.
+// waits, for up to lateTimeout, for rebuilders whose votes are no longer needed. It
+// returns an [unavailableError] if faults of the rebuilders' machines prevent a quorum.
 func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error) {
 	defer d.screen.clearLive()
 	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout,
@@ -132,6 +136,7 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
+		// If the coordinator is unavailable, poll again.
 		if err != nil && bus.KindOf(err) != bus.KindUnavailable {
 			return nil, err
 		}
@@ -191,7 +196,8 @@ func progressLine(status *bus.ReleaseStatus, waiting []string) string {
 func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, lastViews map[string]string) (waiting []string) {
 	for _, v := range status.Votes {
 		// A vote that arrives after the release is final is compared with the others a
-		// moment later.
+		// moment later. Until then its view is viewReported, so wait for the result
+		// instead of printing that view.
 		isCurrent := v.View != viewReported || !status.Final
 		if v.View == string(policy.ViewPending) || !isCurrent {
 			waiting = append(waiting, v.Rebuilder)

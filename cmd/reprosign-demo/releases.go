@@ -37,9 +37,11 @@ type release struct {
 	checkout string // directory of the Git checkout, for a release from a tag
 	claim    string // path of the published file that the result should equal
 
+	// These fields are set as the release proceeds. All but id stay empty unless it is
+	// signed.
 	id          attest.Digest
-	evidence    string        // path of the bundle below the results
-	artifact    string        // name of the signed file
+	evidence    string        // path of the evidence file, including the results directory
+	artifact    string        // name of the signed file; of the last file if there are several
 	signedAfter time.Duration // since the start of the demo
 }
 

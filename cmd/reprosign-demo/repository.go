@@ -32,6 +32,7 @@ func (d *demo) addIndex(s *policy.Suite) {
 // to add a package that nobody rebuilt.
 func (d *demo) publish(ctx context.Context) error {
 	r := d.findRelease(debianName)
+	// There is nothing to publish if the Debian release was skipped or not signed.
 	if r == nil || r.artifact == "" {
 		return nil
 	}
@@ -49,6 +50,9 @@ func (d *demo) publish(ctx context.Context) error {
 	if err := d.install(ctx, r); err != nil {
 		return err
 	}
+
+	// The attack: the signer must refuse an index with an "uncovered" package, which has
+	// no decision in the log.
 	if err := d.packUncovered(ctx); err != nil {
 		return err
 	}

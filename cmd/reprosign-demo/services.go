@@ -100,7 +100,8 @@ func (d *demo) startDashboard(ctx context.Context) error {
 	return nil
 }
 
-// startRebuilders starts the four rebuilders concurrently.
+// startRebuilders installs the build script of the irreproducible release, and starts the
+// four rebuilders concurrently.
 func (d *demo) startRebuilders(ctx context.Context) error {
 	if err := os.WriteFile(filepath.Join(d.shared, stampedCommand), []byte(stampedBuild), publicDir); err != nil {
 		return err
@@ -138,6 +139,8 @@ func (d *demo) startRebuilder(ctx context.Context, name string) (err error) {
 	return d.serve(ctx, name, "reprosign-rebuilder", s.Listen, s)
 }
 
+// rebuilderSettings returns the settings that reprosign join would write for the named
+// rebuilder, without a CA file for the bus. It creates nothing.
 func (d *demo) rebuilderSettings(name string) settings.Rebuilder {
 	return setup.Place{Dir: d.workspace.partyPath(name)}.RebuilderSettings(name, d.installation.BusURL(), "", setup.Tools{})
 }

@@ -75,8 +75,8 @@ func describeIsolation(box *sandbox.Sandbox) string {
 	return string(box.Level())
 }
 
-// checkKey reports to c whether the attestation key can sign, and whether the policy
-// version lets it vote now.
+// checkKey reports to c whether the attestation key, which signs the votes, can sign, and
+// whether version, the newest policy, lets it vote now.
 func checkKey(ctx context.Context, c *program.Checkup, s settings.Rebuilder, version *policy.Version) {
 	key, available, err := loadKey(s)
 	if err == nil {

@@ -47,8 +47,10 @@ func comparerConfig(s settings.Rebuilder, box *sandbox.Sandbox) compare.Config {
 }
 
 // newComparer returns a function that serves the coordinators' requests to compare files,
-// until its context ends. If diffoscope is disabled, that function returns at once. An
-// unusable diffoscope is an error unless the setting is autoDiffoscope.
+// until its context ends. If diffoscope is disabled, that function returns at once.
+//
+// An unusable diffoscope is an error unless the setting is autoDiffoscope. With that
+// setting, the function waits until diffoscope becomes usable.
 func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (func(context.Context) error, error) {
 	if s.Diffoscope.Program == "" {
 		return func(context.Context) error { return nil }, nil
@@ -73,7 +75,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 	}
 	return func(ctx context.Context) error {
 		p.Log.InfoContext(ctx, "this rebuilder does not compare files that differ", slog.Any("reason", err))
-		for retry.Sleep(ctx, comparePollInterval) == nil { // diffoscope may be installed while the agent runs
+		for retry.Sleep(ctx, comparePollInterval) == nil { // diffoscope may be installed while the rebuilder runs
 			if worker, err := newWorker(); err == nil {
 				return worker.Run(ctx)
 			}

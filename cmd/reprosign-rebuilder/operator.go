@@ -29,7 +29,8 @@ type operator struct {
 	config   rebuilder.Config
 	conn     *bus.Conn // set by withAgent, before anything is built
 
-	// keyAvailable returns an error if the attestation key cannot sign at the moment.
+	// keyAvailable returns an error if the attestation key, which signs the votes, cannot
+	// sign at the moment.
 	keyAvailable func(context.Context) error
 }
 
@@ -49,6 +50,8 @@ func loadOperator(s settings.Rebuilder, p *program.Program) (*operator, error) {
 	if o.config.Key, o.keyAvailable, err = loadKey(s); err != nil {
 		return nil, err
 	}
+	// o.conn is still nil here. The back-ends call the function only after withAgent has
+	// connected.
 	o.config.Backends, err = enabledBackends(s, func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {
 		return o.conn.OpenFile(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 	})

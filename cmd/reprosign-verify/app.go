@@ -61,7 +61,8 @@ func (a *app) execute(ctx context.Context, args []string) error {
 	// No action has run, so cobra has either rejected the arguments or run a built-in
 	// command such as help. If args contain --trust, the caller meant to verify a file,
 	// which may be named "help" or like a subcommand. Fail in that case, so that a script
-	// does not take the exit status 0 for a verification.
+	// does not take the exit status 0 for a verification. The advice fits if a built-in
+	// command succeeded, or if cobra chose a subcommand that has no flag --trust.
 	if slices.ContainsFunc(args, isTrustFlag) && (err == nil || cmd.Flags().Lookup("trust") == nil) {
 		if err == nil {
 			err = errors.New("nothing was verified")

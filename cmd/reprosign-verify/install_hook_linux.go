@@ -55,10 +55,12 @@ func (a *app) refreshAfterDownload(ctx context.Context, m *installcheck.Machine)
 // results. An error makes the package manager abort.
 func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, manager policy.IndexFormat) error {
 	verdicts, err := m.Check(ctx, manager, a.stdin)
+	// ErrOnlyWarn means that the packages were not checked, but may be installed anyway.
 	if errors.Is(err, installcheck.ErrOnlyWarn) {
 		a.Warnf("%v", err)
 		return nil
 	}
+	// The package manager has planned the transaction with indexes that do not verify.
 	if indexes, ok := errors.AsType[installcheck.RefusedIndexes](err); ok {
 		for _, refusal := range indexes {
 			a.Report(refusal)
@@ -108,7 +110,7 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 					a.Hintf("%s", hint)
 				}
 			}
-		case v.Err != nil:
+		case v.Err != nil: // the check failed, but the package is installed anyway
 			a.Warnf("%s is not verified: %v", title, v.Err)
 		case v.Allowed:
 			a.Printf("%s: %s is not verified: you have allowed this file", installcheck.OwnPackage, title)
@@ -133,7 +135,7 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	builtOnce := map[packageFile]bool{}
 	var operatorCounts []int
 	var repositories []string
-	var unwitnessed, insecure string
+	var unwitnessed, insecure string // parts of the line; empty unless they apply to a package
 	for _, v := range verdicts {
 		if v.Rebuilt == nil {
 			continue
