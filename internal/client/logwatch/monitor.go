@@ -110,13 +110,13 @@ func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
 }
 
 // prepareMonitor returns the monitor's configuration, and a program that serves metrics at
-// the address metrics, unless that is empty.
-func prepareMonitor(s settings.Monitor, metrics string) (monitor.Config, *program.Program, error) {
+// metricsAddress, unless that is empty.
+func prepareMonitor(s settings.Monitor, metricsAddress string) (monitor.Config, *program.Program, error) {
 	c, err := monitorConfig(s)
 	if err != nil {
 		return c, nil, err
 	}
-	p, err := program.New(s.Log, metrics)
+	p, err := program.New(s.Log, metricsAddress)
 	if err != nil {
 		return c, nil, err
 	}

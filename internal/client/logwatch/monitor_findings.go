@@ -33,15 +33,15 @@ func Findings(s settings.Monitor, now time.Time) []health.Finding {
 	return health.Merge(findings)
 }
 
-// findingsOf returns the findings for the log l from the state directory state. The alarms
-// whose condition still holds come first, then those about past events, each newest first.
-// [health.Merge] keeps the first of each kind.
-func findingsOf(state string, l settings.WatchedLog, now time.Time) ([]health.Finding, error) {
+// findingsOf returns the findings for the log l from the alarms stored in stateDir. The
+// alarms whose condition still holds come first, then those about past events, each newest
+// first. [health.Merge] keeps the first of each kind.
+func findingsOf(stateDir string, l settings.WatchedLog, now time.Time) ([]health.Finding, error) {
 	source, err := sourceOf(l)
 	if err != nil {
 		return nil, err
 	}
-	standing, happened, err := monitor.StoredAlarms(state, source)
+	standing, happened, err := monitor.StoredAlarms(stateDir, source)
 	happened = slices.DeleteFunc(happened, func(a monitor.Alarm) bool { return now.Sub(a.At.Time()) > shownFor[levelOf(a.Kind)] })
 	var findings []health.Finding
 	for _, a := range slices.Backward(slices.Concat(happened, standing)) {

@@ -37,14 +37,14 @@ type Inquiry struct {
 	Waiting func(d *Release, expected string)
 }
 
-// Release fetches the current status of the release known, and describes it with
+// Release fetches the current status of lastSeen's release, and describes it with
 // [DescribeFully] and [Inquiry.Complete]. If the diagnosis is pending, it first waits for
 // an expected vote, at most until q.Until.
-func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) {
-	if err := q.awaitDiagnosis(ctx, known); err != nil {
+func (q Inquiry) Release(ctx context.Context, lastSeen *Release) (*Release, error) {
+	if err := q.awaitDiagnosis(ctx, lastSeen); err != nil {
 		return nil, err
 	}
-	status, err := Submitted(known.Release, attest.Digest{}).Find(ctx, q.Conn)
+	status, err := Submitted(lastSeen.Release, attest.Digest{}).Find(ctx, q.Conn)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) 
 	if err != nil {
 		return nil, err
 	}
-	d.Build = known.Build
+	d.Build = lastSeen.Build
 	return d, q.Complete(ctx, d)
 }
 

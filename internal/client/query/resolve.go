@@ -144,12 +144,12 @@ func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpo
 	return all, nil
 }
 
-// resolve implements [Target.Identify]. It returns a single target, unless bothParts is set
-// and t names both builds of a Debian source.
-func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, note func(format string, args ...any)) ([]Target, error) {
+// resolve implements [Target.Identify]. It returns a single target, unless bothBuilds is
+// set and t names both builds of a Debian source.
+func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothBuilds bool, note func(format string, args ...any)) ([]Target, error) {
 	switch {
 	case t.Unresolved():
-		return t.search(ctx, s, purpose, bothParts, note)
+		return t.search(ctx, s, purpose, bothBuilds, note)
 	case purpose == ToWait:
 		return []Target{t}, nil
 	}
@@ -159,7 +159,7 @@ func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothPa
 
 // search is [Target.resolve] for a name or a short id. It looks for other items only if no
 // release matches.
-func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, note func(format string, args ...any)) ([]Target, error) {
+func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothBuilds bool, note func(format string, args ...any)) ([]Target, error) {
 	found, err := s.Search(ctx, t.query.String())
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
@@ -177,7 +177,7 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 			return []Target{t}, err
 		}
 	}
-	matches, err := t.choose(found, purpose, bothParts)
+	matches, err := t.choose(found, purpose, bothBuilds)
 	if err != nil {
 		return nil, withNotes(err, found.Notes)
 	}
@@ -268,9 +268,9 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, note func(format strin
 }
 
 // choose selects the matches that t means. It returns an error if there are none, if they
-// are ambiguous, or if the match is not certain enough for purpose. bothParts is as in
+// are ambiguous, or if the match is not certain enough for purpose. bothBuilds is as in
 // [Target.resolve].
-func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.Match, error) {
+func (t Target) choose(found bus.Found, purpose Purpose, bothBuilds bool) ([]bus.Match, error) {
 	same := search.SameBuild
 	if purpose == ToChange {
 		same = func(a, b bus.Match) bool { return a.Request == b.Request }
@@ -285,7 +285,7 @@ func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.
 		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
 			"until a release is decided, it is found only by its id and by its source; reprosign list shows releases")
 	// the builds of one source version; accept them all
-	case bothParts && len(search.Distinct(matches, search.SameSource)) == 1:
+	case bothBuilds && len(search.Distinct(matches, search.SameSource)) == 1:
 	case len(matches) > 1:
 		return nil, ambiguousError(matches, "%s has %d matches", t.Given, len(matches))
 	// a single match is enough; the remaining cases apply to ToChange

@@ -25,14 +25,14 @@ type Justified struct {
 	WhyLate string `json:"-"`
 }
 
-// Complaint checks the file at the path complaint, which comes from a rebuilder's spool
-// directory, against the evidence at the path bundle. An unjustified complaint yields a
+// Complaint checks the file at complaintPath, which comes from a rebuilder's spool
+// directory, against the evidence at bundlePath. An unjustified complaint yields a
 // [failure.Unverified] error.
 //
 // The evidence may be of a decision that the log's witnesses saw too late, provided that it
 // has no signatures; see [evidence.Reevaluate].
-func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error) {
-	b, err := ReadBundle(bundle)
+func Complaint(complaintPath, bundlePath string, trust evidence.Trust) (Justified, error) {
+	b, err := ReadBundle(bundlePath)
 	if err != nil {
 		return Justified{}, err
 	}
@@ -40,7 +40,7 @@ func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error
 	if err != nil {
 		return Justified{}, err
 	}
-	file, err := readComplaint(complaint)
+	file, err := readComplaint(complaintPath)
 	if err != nil {
 		return Justified{}, err
 	}
@@ -49,7 +49,7 @@ func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error
 		Complaint: file.Complaint, Receipt: file.Receipt, Statement: file.Statement, Listed: b.Votes,
 	}.Judge()
 	if err != nil {
-		return Justified{}, invalid(complaint, err)
+		return Justified{}, invalid(complaintPath, err)
 	}
 	statement, err := attest.ParseRebuild(file.Statement.Payload)
 	if err != nil {

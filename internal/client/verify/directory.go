@@ -116,26 +116,26 @@ func (d *directory) list() error {
 	if _, err := os.ReadDir(d.path); err != nil {
 		return fmt.Errorf("listing the files to verify: %w", err)
 	}
-	return filepath.WalkDir(d.path+string(filepath.Separator), func(at string, entry fs.DirEntry, unreadable error) error {
-		if unreadable == nil && entry.IsDir() {
+	return filepath.WalkDir(d.path+string(filepath.Separator), func(filePath string, entry fs.DirEntry, readErr error) error {
+		if readErr == nil && entry.IsDir() {
 			return nil
 		}
-		return d.add(at, entry, unreadable)
+		return d.add(filePath, entry, readErr)
 	})
 }
 
-// add records the file at the path at. A file that is unreadable or not regular is recorded
-// as failed.
-func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
-	name, err := filepath.Rel(d.path, at)
+// add records the file at filePath. It records the file as failed if readErr is not nil, or
+// if the file is not regular. A regular file is left unclassified, with an empty Kind.
+func (d *directory) add(filePath string, entry fs.DirEntry, readErr error) error {
+	name, err := filepath.Rel(d.path, filePath)
 	if err != nil {
 		return err
 	}
 	f := &GateFile{Path: words.Plain(name), name: name}
 	switch {
-	case unreadable != nil:
+	case readErr != nil:
 		f.Kind = KindOther
-		f.err = unreadable
+		f.err = readErr
 	case entry.Type()&fs.ModeSymlink != 0:
 		f.Kind = KindOther
 		f.err = failure.Advise(refusedf("it is a symbolic link"), "remove it, or replace it by the file")

@@ -12,28 +12,28 @@ import (
 )
 
 // DecidedName returns the name that the release's decision uses for the file that users get
-// under the name published, or "" if the release has no such file.
+// as publishedName, or "" if the release has no such file.
 //
 // The two names can differ. A decision may qualify the short name that the build gave a
 // file, as in hello@1.2@amd64@SHA256SUMS, and GitHub changes some characters in the names
 // of release assets.
-func DecidedName(report *evidence.Report, published string) string {
-	return findName(report.Decision.Artifacts, func(a attest.Agreed) string { return a.Name }, published)
+func DecidedName(report *evidence.Report, publishedName string) string {
+	return findName(report.Decision.Artifacts, func(a attest.Agreed) string { return a.Name }, publishedName)
 }
 
-// findName returns the name of the element of set that users get under the name published,
-// or "". It compares the short names first, and then the [AssetName] of each file, which
-// counts only if exactly one file has it. It skips derived values, such as rpm headers,
-// because they are not files.
-func findName[T any](set []T, nameOf func(T) string, published string) string {
+// findName returns the name of the element of set that users get as publishedName, or "".
+// It compares the short names first, and then the [AssetName] of each file, which counts
+// only if exactly one file has it. It skips derived values, such as rpm headers, because
+// they are not files.
+func findName[T any](set []T, nameOf func(T) string, publishedName string) string {
 	for _, a := range set {
-		if name := nameOf(a); !attest.IsDerived(name) && outputname.Short(name) == published {
+		if name := nameOf(a); !attest.IsDerived(name) && outputname.Short(name) == publishedName {
 			return name
 		}
 	}
 	var found []string
 	for _, a := range set {
-		if name := nameOf(a); !attest.IsDerived(name) && AssetName(name) == published {
+		if name := nameOf(a); !attest.IsDerived(name) && AssetName(name) == publishedName {
 			found = append(found, name)
 		}
 	}
@@ -78,6 +78,6 @@ func nameOfFile(report *evidence.Report, path string) string {
 	return base
 }
 
-func hasArtifact(report *evidence.Report, published string) bool {
-	return DecidedName(report, published) != ""
+func hasArtifact(report *evidence.Report, publishedName string) bool {
+	return DecidedName(report, publishedName) != ""
 }

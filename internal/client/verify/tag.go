@@ -8,16 +8,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Tag verifies the evidence at the path bundle, and then checks the Git tag called name
-// against it. Nobody rebuilds a tag, so its evidence is an approval that several people
-// signed, and the tag passes only if approvals.Accept is set. read must return the raw tag
+// Tag verifies the evidence at bundlePath, and then checks the Git tag called name against
+// it. Nobody rebuilds a tag, so its evidence is an approval that several people signed, and
+// the tag passes only if approvals.Accept is set. readObject must return the raw tag
 // object.
-func Tag(name string, read func() ([]byte, error), bundle string, trust evidence.Trust, want Expected, approvals Approvals) Result {
-	object, err := read()
+func Tag(name string, readObject func() ([]byte, error), bundlePath string, trust evidence.Trust, want Expected, approvals Approvals) Result {
+	object, err := readObject()
 	if err != nil {
 		return unverified(err)
 	}
-	report, err := openTagEvidence(bundle, trust)
+	report, err := openTagEvidence(bundlePath, trust)
 	if err != nil {
 		return unverified(err)
 	}

@@ -28,9 +28,9 @@ type Tool struct {
 // generator's name.
 const maxHeader = 4 << 10
 
-// versionAfter returns a pattern that captures the version number after the pattern before.
-func versionAfter(before string) *regexp.Regexp {
-	return regexp.MustCompile(before + `(\d{1,8}(?:\.\d{1,8}){1,3})`)
+// versionAfter returns a pattern that captures the version number after prefixPattern.
+func versionAfter(prefixPattern string) *regexp.Regexp {
+	return regexp.MustCompile(prefixPattern + `(\d{1,8}(?:\.\d{1,8}){1,3})`)
 }
 
 var (

@@ -151,11 +151,11 @@ func (r *report) compare(a, b masked, f *file) {
 }
 
 // firstDifferent returns the first pair of items in which a and b differ, each with up to
-// before preceding items as context.
-func firstDifferent(a, b []string, before int) example {
+// maxContext preceding items.
+func firstDifferent(a, b []string, maxContext int) example {
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {
-			from := max(0, i-before)
+			from := max(0, i-maxContext)
 			return example{strings.Join(a[from:i+1], " "), strings.Join(b[from:i+1], " ")}
 		}
 	}

@@ -88,27 +88,28 @@ func storeByDigest(dir string, release *repoindex.Release) error {
 	return nil
 }
 
-// keepReplacedLists links lists from the directory published into the directory next, and
-// records when each was replaced. It skips the lists in inNext, which the next index has
-// itself, and the lists that were replaced more than keep ago.
-func keepReplacedLists(published, next string, lists []string, inNext map[string]bool, keep time.Duration) error {
+// keepReplacedLists links lists from publishedDir into nextDir, and records in nextDir when
+// each was replaced. A list without a record in publishedDir counts as replaced now. It
+// skips the lists in inNext, which the next index has itself, and the lists whose retention
+// period has ended.
+func keepReplacedLists(publishedDir, nextDir string, lists []string, inNext map[string]bool, retention time.Duration) error {
 	now := time.Now()
-	recorded := readTimes(filepath.Join(published, replacedLists))
+	recorded := readTimes(filepath.Join(publishedDir, replacedLists))
 	kept := map[string]time.Time{}
 	for _, name := range lists {
 		since, known := recorded[name]
 		if !known {
 			since = now.UTC()
 		}
-		if inNext[name] || now.Sub(since) > keep {
+		if inNext[name] || now.Sub(since) > retention {
 			continue
 		}
-		if err := linkOrCopy(filepath.Join(published, name), filepath.Join(next, name)); err != nil {
+		if err := linkOrCopy(filepath.Join(publishedDir, name), filepath.Join(nextDir, name)); err != nil {
 			return err
 		}
 		kept[name] = since
 	}
-	return writeTimes(filepath.Join(next, replacedLists), kept)
+	return writeTimes(filepath.Join(nextDir, replacedLists), kept)
 }
 
 // listsByDigest returns the paths below an index of all lists that are stored by their digests. It

@@ -62,12 +62,12 @@ func (r *Repository) SetField(f deb822.Field) {
 	}
 }
 
-// withField returns a copy of fields with set applied, reduced to freeFields and
+// withField returns a copy of fields with update applied, reduced to freeFields and
 // [keepField] (the number of versions to list) in their standard order. It drops empty
 // values except for Suite and Codename, where a missing field would default to the index's
 // own name.
-func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
-	all := append(deb822.Paragraph{set}, fields...)
+func withField(fields deb822.Paragraph, update deb822.Field) deb822.Paragraph {
+	all := append(deb822.Paragraph{update}, fields...)
 	var chosen deb822.Paragraph
 	for _, name := range slices.Concat(freeFields, []string{keepField}) {
 		f := deb822.Field{Name: name, Value: all.Get(name)}

@@ -123,7 +123,7 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	// Compare with the index entries too, because stagePackage compares only with the file
 	// in the pool, which may be missing during a restore. Also, a version that stays listed
 	// may have the same file name, because that name has no epoch.
-	hasSameFile := func(l indexEntry) bool { return l.file == p.file }
+	hasSameFile := func(entry indexEntry) bool { return entry.file == p.file }
 	mayReplaceFile := !r.toRestore && slices.ContainsFunc(old, hasSameFile)
 	if !isListed && !mayReplaceFile && slices.ContainsFunc(r.entriesNamed(p.name), hasSameFile) {
 		return otherContentError(p.file)
@@ -138,12 +138,12 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	if isListed {
 		return nil
 	}
-	for _, l := range old {
-		if l.file != p.file {
-			r.replaced = append(r.replaced, l.file)
+	for _, entry := range old {
+		if entry.file != p.file {
+			r.replaced = append(r.replaced, entry.file)
 		}
-		if r.format.CompareVersions(l.version, p.version) > 0 {
-			r.downgrades = append(r.downgrades, Downgrade{path.Base(p.file), path.Base(l.file)})
+		if r.format.CompareVersions(entry.version, p.version) > 0 {
+			r.downgrades = append(r.downgrades, Downgrade{path.Base(p.file), path.Base(entry.file)})
 		}
 	}
 	r.insertEntry(p, old)
@@ -154,9 +154,9 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 // findGiven returns an entry in old, the entries that p would replace, whose file was added
 // in the same run and differs from p's.
 func (r *Repository) findGiven(p indexEntry, old []indexEntry) (indexEntry, bool) {
-	for _, l := range old {
-		if l.file != p.file && slices.Contains(r.given, l.file) {
-			return l, true
+	for _, entry := range old {
+		if entry.file != p.file && slices.Contains(r.given, entry.file) {
+			return entry, true
 		}
 	}
 	return indexEntry{}, false

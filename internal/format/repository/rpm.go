@@ -200,11 +200,11 @@ func (w rpm) prepare(next string) error {
 	if err != nil {
 		return err
 	}
-	isOwn := map[string]bool{}
+	inNext := map[string]bool{}
 	for _, f := range repomd.Files() {
-		isOwn[f.Name] = true
+		inNext[f.Name] = true
 	}
-	if err := keepReplacedLists(published, next, earlier, isOwn, keepRPMLists); err != nil {
+	if err := keepReplacedLists(published, next, earlier, inNext, keepRPMLists); err != nil {
 		return err
 	}
 	return durable.SyncDirectory(next)

@@ -12,15 +12,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Extend sets the expiry of the certificate in file to until, with a signature from the
+// Extend makes the certificate in file valid until expiry, with a signature from the
 // device. The certificate may already have expired. Extend writes the result to the new
 // file out, or replaces file if out is empty.
-func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out string) error {
-	if !until.After(y.Now) {
-		return fmt.Errorf("--until %s is in the past; choose a date after today", date(until))
+func (y Ceremony) Extend(ctx context.Context, file string, expiry time.Time, out string) error {
+	if !expiry.After(y.Now) {
+		return fmt.Errorf("--until %s is in the past; choose a date after today", date(expiry))
 	}
-	if until.Unix() > math.MaxUint32 {
-		return fmt.Errorf("--until %s is too late: OpenPGP has only dates between 1970 and 2106", date(until))
+	if expiry.Unix() > math.MaxUint32 {
+		return fmt.Errorf("--until %s is too late: OpenPGP has only dates between 1970 and 2106", date(expiry))
 	}
 	c, err := y.readMerged(file)
 	if err != nil {
@@ -29,9 +29,9 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	if err := c.CheckNotRevoked(); err != nil {
 		return err
 	}
-	switch err := c.Certificate().CheckExtend(until); {
+	switch err := c.Certificate().CheckExtend(expiry); {
 	case errors.Is(err, openpgp.ErrSubkey):
-		return y.errExtendOffline(c, until)
+		return y.errExtendOffline(c, expiry)
 	case err != nil:
 		return fmt.Errorf("certificate %s: %w", file, err)
 	}
@@ -44,7 +44,7 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 		return err
 	}
 	extended := Certificate{File: out}
-	extended.Published, err = c.Extend(y.recordingKey(k, "extension"), y.Now, until)
+	extended.Published, err = c.Extend(y.recordingKey(k, "extension"), y.Now, expiry)
 	if err != nil {
 		return err
 	}
@@ -57,8 +57,8 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 }
 
 // errExtendOffline returns an error that explains how to extend c with gpg, for a
-// certificate whose primary key is not in the device. The commands omit keys that do not
-// expire before until, because gpg would shorten their validity.
+// certificate whose primary key is not in the device. The commands omit keys that are
+// already valid until expiry or longer, because gpg would shorten their validity.
 func (y Ceremony) errExtendOffline(c Certificate, until time.Time) error {
 	gpg := "gpg"
 	// Backdate the extension, or the verifier sqv would reject signatures dated between the

@@ -92,7 +92,7 @@ func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
 }
 
 // checkMerged returns an error if merged would invalidate signatures that are valid under
-// before, or under a version that the signer has. It also rejects an expired or revoked
+// original, or under a version that the signer has. It also rejects an expired or revoked
 // result, unless the merge has changed the revocation in effect.
 func (y Ceremony) checkMerged(merged, before Certificate) error {
 	if err := merged.Published.CheckReplaces(before.Published); err != nil {
@@ -119,7 +119,7 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 }
 
 // warnOfLapse warns if gpg extended a certificate only after it had expired: that is, if
-// before had expired by the time of merged's newest self-signature.
+// original had expired by the time of merged's newest self-signature.
 func (y Ceremony) warnOfLapse(merged, before Certificate) {
 	end, expired := before.expired(merged.Certificate().Renewed())
 	if expired && !merged.Revoked() {

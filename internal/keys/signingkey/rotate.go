@@ -115,14 +115,14 @@ func prepareDirectory(dir string, files ...string) error {
 	return nil
 }
 
-// addCertification returns subject's certificate with a certification by the key by. It
-// returns the certificate unchanged if by's primary key is not in the device, or if both
-// have the same primary key.
-func (y Ceremony) addCertification(subject, by rotationKey) (*openpgp.Published, error) {
-	if by.hasOfflinePrimary() || by.primaryFingerprint() == subject.primaryFingerprint() {
+// addCertification returns subject's certificate with a certification by certifier. It
+// returns the certificate unchanged if certifier's primary key is not in the device, or if
+// both have the same primary key.
+func (y Ceremony) addCertification(subject, certifier rotationKey) (*openpgp.Published, error) {
+	if certifier.hasOfflinePrimary() || certifier.primaryFingerprint() == subject.primaryFingerprint() {
 		return subject.Published, nil
 	}
-	return subject.AddCertification(by.Published.Certificate(), y.recordingKey(by.key, "certification"), y.Now)
+	return subject.AddCertification(certifier.Published.Certificate(), y.recordingKey(certifier.key, "certification"), y.Now)
 }
 
 func (y Ceremony) signAnnouncement(old, next rotationKey) ([]byte, error) {
