@@ -124,39 +124,39 @@ func (d *Device) readPassphrases(ctx context.Context) error {
 // planRestore switches d to the target device and chooses the backup. It returns the
 // restore's progress record and the backup's content. backup is nil if an interrupted
 // restore has already uploaded it.
-func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoreProgress, backup []byte, err error) {
+func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (progress restoreProgress, backup []byte, err error) {
 	interrupted, err := d.readRestoreProgress()
 	if err != nil {
-		return p, nil, err
+		return progress, nil, err
 	}
-	old := d.Settings.NetHSM
-	p = interrupted
-	p.URL = cmp.Or(o.URL, interrupted.URL, old.URL)
-	p.Trust = joinPins(cmp.Or(o.Trust, interrupted.Trust, old.Trust), interrupted.Trust, old.Trust)
-	p.Moved = interrupted.Moved || p.URL != old.URL || p.Trust != old.Trust
-	if err := d.useDevice(p.URL, p.Trust); err != nil {
-		return p, nil, err
+	configured := d.Settings.NetHSM
+	progress = interrupted
+	progress.URL = cmp.Or(o.URL, interrupted.URL, configured.URL)
+	progress.Trust = joinPins(cmp.Or(o.Trust, interrupted.Trust, configured.Trust), interrupted.Trust, configured.Trust)
+	progress.Moved = interrupted.Moved || progress.URL != configured.URL || progress.Trust != configured.Trust
+	if err := d.useDevice(progress.URL, progress.Trust); err != nil {
+		return progress, nil, err
 	}
 	state, err := d.state(ctx)
 	switch {
 	case err != nil:
-		return p, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
+		return progress, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
 	case state != unprovisioned && interrupted.File == "":
-		return p, nil, inUseError(p.URL, state)
+		return progress, nil, inUseError(progress.URL, state)
 	case state != unprovisioned && o.File == "":
-		return p, nil, nil
+		return progress, nil, nil
 	}
-	b, err := d.chooseBackup(&p, cmp.Or(o.File, interrupted.File))
+	b, err := d.chooseBackup(&progress, cmp.Or(o.File, interrupted.File))
 	switch {
 	case err != nil:
-		return p, nil, err
+		return progress, nil, err
 	case state == unprovisioned:
-		return p, b.Data, nil
-	case p.SHA256 != interrupted.SHA256:
-		return p, nil, failure.Advise(failure.Usagef("the NetHSM at %s has the backup %s already", p.URL, interrupted.File),
+		return progress, b.Data, nil
+	case progress.SHA256 != interrupted.SHA256:
+		return progress, nil, failure.Advise(failure.Usagef("the NetHSM at %s has the backup %s already", progress.URL, interrupted.File),
 			"finish that restore with reprosign hsm restore and no file, or reset the device to its factory state")
 	}
-	return p, nil, nil
+	return progress, nil, nil
 }
 
 func inUseError(address, state string) error {

@@ -154,13 +154,13 @@ func (d *Device) ImportX509(ctx context.Context, id string, c signingkey.X509, p
 		return "", err
 	}
 	d.step("the HSM has imported key " + id + " and signed a test text, which it counts as a signature")
-	return id, d.keepX509(ctx, id, c)
+	return id, d.ensureX509Stored(ctx, id, c)
 }
 
-// keepX509 stores c in the device if key id has no certificate yet, so that the key cannot
-// get an OpenPGP certificate later. It returns an error if the key already has one for
-// OpenPGP.
-func (d *Device) keepX509(ctx context.Context, id string, c signingkey.X509) error {
+// ensureX509Stored stores c in the device if key id has no certificate yet, so that the key
+// cannot get an OpenPGP certificate later. It returns an error if the key already has one
+// for OpenPGP.
+func (d *Device) ensureX509Stored(ctx context.Context, id string, c signingkey.X509) error {
 	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
 		return err

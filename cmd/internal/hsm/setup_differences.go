@@ -64,9 +64,9 @@ type survey struct {
 	reader *nethsm.Admin
 	// sealsNow is true if one of the fixes creates the sealed file.
 	sealsNow bool
-	// isProvisioned is true once [survey.provision] has run. It fixes several differences
-	// at once, and must not run again for each.
-	isProvisioned bool
+	// provisionDone is true once [survey.provision] has run. That function fixes several
+	// differences at once, and must not run again for each.
+	provisionDone bool
 }
 
 func (s *survey) run(ctx context.Context) error {

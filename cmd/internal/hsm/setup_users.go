@@ -102,7 +102,7 @@ func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role)
 // provision provisions the device, and adds the namespace, its administrator and the
 // operator. It skips whatever exists already.
 func (s *survey) provision(ctx context.Context) error {
-	if s.isProvisioned {
+	if s.provisionDone {
 		return nil
 	}
 	// Generate the signer's passphrase only on the first setup. If the signer had a user
@@ -146,7 +146,7 @@ func (s *survey) provision(ctx context.Context) error {
 		return err
 	}
 	session.Close()
-	s.isProvisioned = true
+	s.provisionDone = true
 	return s.recordDeviceID(ctx) // creating a key later ends with a backup, which includes this ID
 }
 

@@ -57,9 +57,9 @@ func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 	}
 }
 
-// export copies files from the directory from to Options.Out, if that is set, and replaces
+// export copies files from srcDir to Options.Out, if that is set, and replaces
 // existing files that have the same names.
-func (m *machine) export(files attest.Artifacts, from string) error {
+func (m *machine) export(files attest.Artifacts, srcDir string) error {
 	if m.Out == "" {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (m *machine) export(files attest.Artifacts, from string) error {
 	for _, a := range files {
 		path := filepath.Join(m.Out, a.Name)
 		before, readErr := userfile.Digest(path)
-		if err := exportFile(a, from, m.Out); err != nil {
+		if err := exportFile(a, srcDir, m.Out); err != nil {
 			return fmt.Errorf("--out: %w", err)
 		}
 		if readErr == nil && before != a.SHA256 {

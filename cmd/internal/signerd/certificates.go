@@ -182,23 +182,23 @@ func (l *loader) loadCertificate(ctx context.Context, entry settings.Certificate
 
 // handToSigner opens the key id in the device, and passes it to the signer together with c.
 func (l *loader) handToSigner(ctx context.Context, c signingkey.Certificate, id string) error {
-	held := signer.Certificate{Certificate: c.Certificate(), Revoked: c.Revoked()}
+	forSigner := signer.Certificate{Certificate: c.Certificate(), Revoked: c.Revoked()}
 	// The signer must learn of a revocation at once, even if the device is unavailable.
-	if held.Revoked {
-		if err := l.replaceInSigner(held); err != nil {
+	if forSigner.Revoked {
+		if err := l.replaceInSigner(forSigner); err != nil {
 			return err
 		}
 	}
 	k, err := l.device.Open(ctx, id)
-	if held.Revoked && errors.Is(err, key.ErrMisconfigured) {
+	if forSigner.Revoked && errors.Is(err, key.ErrMisconfigured) {
 		// The operator may delete the key of a revoked certificate.
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	held.Key = k
-	if err := l.replaceInSigner(held); err != nil {
+	forSigner.Key = k
+	if err := l.replaceInSigner(forSigner); err != nil {
 		return err
 	}
 	l.counts.add(c.Fingerprint(), id)

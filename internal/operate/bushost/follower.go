@@ -60,10 +60,10 @@ func (f *follower) run(ctx context.Context, report func(fault error)) error {
 	}
 }
 
-// policyAfter returns the first known policy whose serial is above after, or nil. It serves
+// policyAfter returns the first known policy with a higher serial, or nil. It serves
 // the requests of other bus hosts.
-func (f *follower) policyAfter(after uint64) *attest.Envelope {
-	if newer := f.trust.Since(after); len(newer) > 0 {
+func (f *follower) policyAfter(serial uint64) *attest.Envelope {
+	if newer := f.trust.Since(serial); len(newer) > 0 {
 		return newer[0].Envelope
 	}
 	return nil

@@ -50,7 +50,7 @@ func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(
 				return
 			}
 			w.update(answers, time.Now())
-			if !w.reportedReady && !w.reportedStopped {
+			if !w.reportedReady && !w.reportedOutage {
 				pauses.Reset() // poll quickly, because the user is waiting for the first result
 			}
 			if pauses.Wait(ctx) != nil {
@@ -70,8 +70,8 @@ type watcher struct {
 	ready  func()
 	report func(health.Finding)
 
-	active                         map[findingKey]findingState
-	reportedReady, reportedStopped bool // whether readiness or an outage was reported last
+	active                        map[findingKey]findingState
+	reportedReady, reportedOutage bool // whether readiness or an outage was reported last
 }
 
 // findingKey identifies a finding across polls. It omits the text, which may change while
@@ -122,14 +122,14 @@ func (w *watcher) update(answers []answer, now time.Time) {
 			w.report(f)
 			if f.Level == health.Stopped || f.Topic == health.Process {
 				w.reportedReady = false
-				w.reportedStopped = true
+				w.reportedOutage = true
 			}
 		}
 		w.active[key] = s
 	}
 	if ready && !w.reportedReady {
 		w.reportedReady = true
-		w.reportedStopped = false
+		w.reportedOutage = false
 		w.ready()
 	}
 }

@@ -80,13 +80,13 @@ func unpublishedSuites(dir string, newest *policy.Version) []string {
 	return names
 }
 
-// isWeaker reports whether the policy served is weaker for suite than the policy newest.
-// served must be older and have the suite too. It is then weaker if it requires fewer votes
-// for the suite, or is outdated according to [policyedit.OutdatedTrust].
-func isWeaker(served, newest *policy.Version, suite *policy.Suite) bool {
-	earlier, err := served.Suite(suite.Name)
-	if err != nil || served.Serial >= newest.Serial {
+// isWeaker reports whether servedPolicy is weaker for suite than newestPolicy: it requires
+// fewer votes for the suite, or is outdated according to [policyedit.OutdatedTrust]. The
+// result is false if servedPolicy is not the older one, or lacks the suite.
+func isWeaker(servedPolicy, newestPolicy *policy.Version, suite *policy.Suite) bool {
+	earlier, err := servedPolicy.Suite(suite.Name)
+	if err != nil || servedPolicy.Serial >= newestPolicy.Serial {
 		return false
 	}
-	return earlier.Threshold < suite.Threshold || policyedit.OutdatedTrust(&served.Policy, &newest.Policy) != ""
+	return earlier.Threshold < suite.Threshold || policyedit.OutdatedTrust(&servedPolicy.Policy, &newestPolicy.Policy) != ""
 }

@@ -33,8 +33,8 @@ type seenCheckpoint struct {
 const twoHistories = "the log's key has signed two histories: publish both checkpoints"
 
 // readLastSeen finds the last checkpoint of p's log without relying on the log itself,
-// whose database may be lost. It reads a checkpoint from each source in from, which is a
-// file or the address of a witness. The log's key must have signed each of them. from must
+// whose database may be lost. It reads one checkpoint from each of sources, which are files
+// or addresses of witnesses. The log's key must have signed each checkpoint. sources must
 // not be empty.
 //
 // note is the largest checkpoint that enough witnesses cosigned, as a signed note with the
@@ -42,11 +42,11 @@ const twoHistories = "the log's key has signed two histories: publish both check
 // witnesses without ever being published. all contains every checkpoint that was read from
 // a source, largest first.
 //
-// The signed notes in more only contribute signature lines to checkpoints that were read
-// from a source.
-func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]byte) (note []byte, all []seenCheckpoint, err error) {
+// extraNotes only contribute signature lines to checkpoints that were read from a source.
+// Other notes among them, including invalid or empty ones, are ignored.
+func readLastSeen(ctx context.Context, p *policy.Version, sources []string, extraNotes ...[]byte) (note []byte, all []seenCheckpoint, err error) {
 	notes := map[translog.Checkpoint][]byte{}
-	for _, where := range from {
+	for _, where := range sources {
 		signed, err := readSeen(ctx, p.Log.Origin, where)
 		if err != nil {
 			return nil, nil, err
@@ -62,7 +62,7 @@ func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ..
 		all = append(all, seenCheckpoint{c, where})
 		notes[c] = mergeSignatures(notes[c], signed)
 	}
-	for _, signed := range more {
+	for _, signed := range extraNotes {
 		if c, err := translog.OpenCheckpoint(signed, p.Log.Key); err == nil && notes[c] != nil {
 			notes[c] = mergeSignatures(notes[c], signed)
 		}
@@ -75,7 +75,7 @@ func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ..
 	}
 	// No checkpoint has enough cosignatures. Report what the largest one lacks.
 	_, err = openUnder(p, notes[all[0].Checkpoint])
-	return nil, nil, failure.Advise(failure.Newf(failure.Unverified, "checkpoint of %d entries from %s: %w", all[0].Size, strings.Join(from, ", "), err),
+	return nil, nil, failure.Advise(failure.Newf(failure.Unverified, "checkpoint of %d entries from %s: %w", all[0].Size, strings.Join(sources, ", "), err),
 		"name more witnesses with --last, or a file with a published checkpoint from a mirror")
 }
 

@@ -82,7 +82,7 @@ func (a Approvals) Apply(p *policy.Policy) error {
 			return err
 		}
 		// The change may allow the policy to drop its insecure flag.
-		tighten(p, 0)
+		adjustAdminsAndInsecure(p, 0)
 	}
 	for s, rule := range approvalRules(p) {
 		if e := eligible(p, s, rule); len(e.Keys) < e.Threshold {

@@ -17,13 +17,13 @@ import (
 // on the message bus. A different order counts as a difference.
 func PartiesDiffer(a, b policy.Policy) bool { return !slices.Equal(parties(a), parties(b)) }
 
-// DismissedSigners returns the names of the signers in the policy before that the policy
-// after removes, or whose keys it declares stolen.
-func DismissedSigners(before, after policy.Policy) (names []string) {
-	for _, s := range before.Signers {
+// DismissedSigners returns the names of the signers in oldPolicy that newPolicy removes, or
+// whose keys it declares stolen.
+func DismissedSigners(oldPolicy, newPolicy policy.Policy) (names []string) {
+	for _, s := range oldPolicy.Signers {
 		// MaxInt64 matches a declaration that takes effect at any log entry.
-		_, stolen := after.StolenAt(s.Key, math.MaxInt64)
-		stays := slices.ContainsFunc(after.Signers, func(other policy.Party) bool { return other.Key.Name() == s.Key.Name() })
+		_, stolen := newPolicy.StolenAt(s.Key, math.MaxInt64)
+		stays := slices.ContainsFunc(newPolicy.Signers, func(other policy.Party) bool { return other.Key.Name() == s.Key.Name() })
 		if stolen || !stays {
 			names = append(names, s.Key.Name())
 		}

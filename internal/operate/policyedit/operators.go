@@ -28,8 +28,8 @@ type Operators struct {
 	// majority, or that is left with fewer operators than its threshold, gets a simple
 	// majority of its new operators. WitnessQuorum works the same way for the witnesses.
 	Threshold, WitnessQuorum int
-	// AdminThreshold is the number of admins who must sign a policy. If it is 0, [tighten]
-	// chooses it.
+	// AdminThreshold is the number of admins who must sign a policy. If it is 0,
+	// [adjustAdminsAndInsecure] chooses it.
 	AdminThreshold int
 	// LogOperator is the name of the log's operator. If it is empty and the first witness
 	// makes a name necessary, the name is derived from the log's origin.
@@ -125,22 +125,22 @@ func (o Operators) Apply(p *policy.Policy) error {
 		// threshold, and fewer than the threshold.
 		s.MaxDissent = max(0, min(s.MaxDissent, operators-s.Threshold, s.Threshold-1))
 	}
-	o.setQuorum(p, witnessMajority)
+	o.setQuorumAndLogOperator(p, witnessMajority)
 	if o.CheckpointInterval != nil {
 		p.CheckpointInterval = *o.CheckpointInterval
 	}
-	tighten(p, o.AdminThreshold)
+	adjustAdminsAndInsecure(p, o.AdminThreshold)
 	return nil
 }
 
 // majority returns the least number that is more than half of n.
 func majority(n int) int { return n/2 + 1 }
 
-// tighten adjusts the admins' threshold, and then clears the insecure flag if p is valid
-// without it. A nonzero adminThreshold is used as given. Otherwise the threshold becomes a
-// majority if it exceeds the number of admins, or if p is insecure and has at least three
-// admins.
-func tighten(p *policy.Policy, adminThreshold int) {
+// adjustAdminsAndInsecure adjusts the admins' threshold, and then clears the insecure flag
+// if p is valid without it. A nonzero adminThreshold is used as given. Otherwise the
+// threshold becomes a majority if it exceeds the number of admins, or if p is insecure and
+// has at least three admins.
+func adjustAdminsAndInsecure(p *policy.Policy, adminThreshold int) {
 	const enough = 3 // the fewest admins whose majority survives a lost key
 	if n := len(p.Admins.Keys); p.Admins.Threshold > n || p.Insecure && n >= enough {
 		p.Admins.Threshold = min(n, majority(n))

@@ -334,14 +334,14 @@ func readStored(file string) (Draft, bool) {
 	return d, err == nil && d.Envelope != nil
 }
 
-// copySignatures copies the valid signatures of admins from the envelope from to the
-// envelope to, unless to already has that admin's signature.
-func copySignatures(to, from *attest.Envelope, admins []attest.VerifierKey) {
-	signed := to.PAE()
+// copySignatures copies each valid signature by one of admins from src to dst, unless dst
+// already has that admin's signature.
+func copySignatures(dst, src *attest.Envelope, admins []attest.VerifierKey) {
+	signed := dst.PAE()
 	for _, admin := range admins {
-		i := slices.IndexFunc(from.Signatures, func(s attest.Signature) bool { return admin.Verify(signed, s.Sig) == nil })
-		if i >= 0 && !HasSigned(to, admin) {
-			to.Signatures = append(to.Signatures, from.Signatures[i])
+		i := slices.IndexFunc(src.Signatures, func(s attest.Signature) bool { return admin.Verify(signed, s.Sig) == nil })
+		if i >= 0 && !HasSigned(dst, admin) {
+			dst.Signatures = append(dst.Signatures, src.Signatures[i])
 		}
 	}
 }

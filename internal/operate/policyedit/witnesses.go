@@ -46,10 +46,10 @@ func addOutsideWitness(p *policy.Policy, flagValue string) error {
 	return nil
 }
 
-// setQuorum adjusts the witness quorum to the number of witnesses, and sets the log's
-// operator, which a policy with witnesses requires. wasMajority is true if the quorum was a
-// simple majority before the change.
-func (o Operators) setQuorum(p *policy.Policy, wasMajority bool) {
+// setQuorumAndLogOperator adjusts the witness quorum to the number of witnesses, and sets
+// the log's operator, which a policy with witnesses requires. wasMajority is true if the
+// quorum was a simple majority before the change, or if there were no witnesses.
+func (o Operators) setQuorumAndLogOperator(p *policy.Policy, wasMajority bool) {
 	w := &p.Witnesses
 	p.Log.Operator = cmp.Or(o.LogOperator, p.Log.Operator)
 	if len(w.Keys) == 0 {
