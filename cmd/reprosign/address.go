@@ -41,9 +41,11 @@ If it is interrupted, run it again, and it continues.`,
 			o.Dir = a.installationDir(o.Dir)
 			var m setup.Moved
 			switch {
+			// HOST, without --bus and --bus-ca.
 			case len(args) == 1 && o.Bus+o.BusCA == "":
 				o.Address = args[0]
 				m, err = a.installer(hsmFlags{}).ChangeAddress(ctx, o)
+			// --bus, without HOST and --websocket.
 			case len(args) == 0 && o.Bus != "" && o.WebSocket == "":
 				m, err = a.installer(hsmFlags{}).MoveBus(o)
 			default:
@@ -62,10 +64,10 @@ If it is interrupted, run it again, and it continues.`,
 	return cmd
 }
 
-// installationDir returns named, the directory that the user gave, if it is not empty. The
-// default is the directory of the configuration file, if reprosign init created an
-// installation there, outside /etc/reprosign. Otherwise it returns "", which selects the
-// default place.
+// installationDir returns the directory of the installation. If the user gave a directory,
+// the caller passes it, and it is returned unchanged. The default is the directory of the
+// configuration file, provided that reprosign init created an installation there, outside
+// /etc/reprosign. Otherwise the result is "", which selects the default place.
 func (a *app) installationDir(named string) string {
 	if file, err := a.configFile(); err == nil && named == "" {
 		return setup.DirOfSettings(file)
@@ -105,6 +107,7 @@ func (a *app) explainMoved(m setup.Moved) {
 	}
 	switch {
 	case m.Bus == "": // the bus has not moved
+	// The coordinator runs the bus itself, at an address that only this machine reaches.
 	case m.Local() && m.OwnBus():
 		a.Notef("other machines cannot reach this address, so their rebuilders cannot vote")
 	default:

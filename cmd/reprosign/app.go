@@ -128,7 +128,9 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 }
 
 // runE wraps action as the RunE function of a cobra command. The wrapper loads the settings
-// and validates the command line before it calls action.
+// into a.settings and validates the command line before it calls action. It also sets
+// a.argsParsed. A command that does not use runE must set that field itself, or
+// [app.explainMistake] reports its errors as usage errors.
 func (a *app) runE(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.newConfig = a.describeCommand(cmd).CreatesConfig(systemConfig)

@@ -100,7 +100,12 @@ func optionalArg(args []string, i int) string {
 	return ""
 }
 
-// checkApproveFlags checks the command line, and reports whether the user acts as the first approver.
+// checkApproveFlags checks the command line, and reports whether the user acts as the first
+// approver. The command has three forms:
+//
+//   - With --tag and no argument, the first approver of a tag creates an approval.
+//   - With --reason and one argument, the first approver of that file creates an approval.
+//   - Otherwise, a further approver signs the approval in the first argument.
 func checkApproveFlags(cmd *cobra.Command, args []string) (isFirstApprover bool, err error) {
 	given := cmd.Flags().Changed
 	who := "a further approver"
@@ -137,6 +142,8 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (isFirstApprover bool,
 // knownPolicy returns the newest policy and true if it can get that policy from a
 // coordinator within timeout. Otherwise it returns the policy of the trust file and false.
 // It returns an error only if the trust file is unusable.
+//
+// If a bus is configured, it sets the setting nats-patience to 0, and does not restore it.
 func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy.Version, newest bool, err error) {
 	trust, err := a.trust()
 	if err != nil {
@@ -218,6 +225,8 @@ func (a *app) reportApproved(r *approve.Result) approveDocument {
 		Kind: r.Kind, Suite: r.Suite, Name: r.Name, SHA256: r.SHA256, Until: r.Until,
 	}
 	file := shellPath(r.File)
+	// The suggested commands take the approval and the approved file. For a tag they take
+	// only the approval, and must run in a clone.
 	arguments, where := file+" "+shellPath(r.Name), ""
 	if r.Kind == attest.ApprovedTag {
 		arguments, where = file, ", in a clone of "+r.Source
@@ -226,6 +235,7 @@ func (a *app) reportApproved(r *approve.Result) approveDocument {
 		doc.Approvers, doc.Missing = r.Tally.Signed, &r.Tally.Missing
 	}
 	switch {
+	// It is not known who may approve.
 	case r.Tally == nil:
 		a.Printf("%s has %s now. Only a policy with the suite's rule says how many it needs.", file, words.Count(len(r.Envelope.Signatures), "signature"))
 		a.Printf("When it has enough%s: reprosign sign %s", where, arguments)

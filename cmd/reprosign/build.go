@@ -98,6 +98,7 @@ directory.`,
 				return a.initBuildFile(ctx, o, template)
 			}
 			result, err := localbuild.Run(ctx, o)
+			// Show the end of a failed build's log, unless --verbose has shown all of it.
 			if failed, ok := errors.AsType[*localbuild.BuildError](err); ok && !verbose {
 				for _, line := range failed.End {
 					a.showLogLine(line)
@@ -187,6 +188,8 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 		a.showProgress().Report(r.Findings)
 		return a.printShipped(r)
 	}
+
+	// The builds differ. Print the detailed reports first, and then a summary by file.
 	for _, d := range r.Different {
 		for line := range strings.Lines(d.Report) {
 			a.Printf("%s", plainLine(strings.TrimSuffix(line, "\n")))

@@ -19,9 +19,16 @@ import (
 )
 
 // countersigning holds the state of one run of reprosign countersign. The command adds an
-// admin's signature to a document that several people must sign. That is a policy, an
-// exemption (which lets an index list files without a decision), a rollback to a lower
-// version, the lift of a withdrawal, or the approval of a file or tag that nobody rebuilt.
+// admin's signature to a document that several people must sign. The document is one of
+// these:
+//
+//   - a policy
+//   - an exemption, which lets an index list files without a decision
+//   - a rollback to a lower version
+//   - a lift, which undoes the withdrawal of files
+//   - the approval of a file or tag that nobody rebuilt
+//
+// Package admin represents exemptions, rollbacks and lifts as an [admin.Approval].
 type countersigning struct {
 	*app
 
@@ -74,6 +81,8 @@ func (s *countersigning) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// An exemption or a rollback takes any number of copies, and the approval of a file or
+	// tag at most one. A policy or a lift takes none.
 	takesCopies := document == admin.ExemptionDocument || document == admin.RollbackDocument ||
 		document == admin.ApprovalDocument && len(s.copies) == 1
 	if len(s.copies) > 0 && !takesCopies {
@@ -103,6 +112,10 @@ func (s *countersigning) run(ctx context.Context) error {
 	}
 }
 
+// signNextPolicy shows and signs the policy in s.file. It compares that policy with the
+// coordinator's policy or, offline, with the policy of the trust file. A policy with enough
+// signatures is also submitted if the user is an online publisher and the policy keeps the
+// log's key.
 func (s *countersigning) signNextPolicy(ctx context.Context) error {
 	flags := proposalFlags{keys: s.keys, yes: s.yes, out: policyedit.SignedFile(s.file)}
 	if s.policy == nil {
@@ -217,6 +230,7 @@ func (s *countersigning) signLift(ctx context.Context) error {
 		return failure.Advise(failure.Newf(failure.Unavailable, "%s lifts withdrawals, and only the server can say which files that frees; nothing was signed", s.file),
 			"run this command on a machine that can reach the bus, and name its configuration with --config if it is not beside the key")
 	}
+	// The reason is empty, because the first admin has already put it into the file.
 	approval, err := s.confirmingAdminClient(s.yes).Lift(ctx, s.file, "", s.keys)
 	if err != nil {
 		return err
@@ -231,6 +245,9 @@ func (s *countersigning) saveOrReport(approval *admin.Approval, explain func()) 
 	return s.saveOrReportApproval(approvalFlags{out: s.file, force: true}, approval, explain)
 }
 
+// signApproval signs the approval of a file or tag. If the approval then has enough
+// signatures and a coordinator is reachable, it also has the file or tag signed, as
+// reprosign sign does.
 func (s *countersigning) signApproval(ctx context.Context) error {
 	approval, err := approve.Read(s.file)
 	if err != nil {
@@ -248,6 +265,7 @@ func (s *countersigning) signApproval(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Join always sets Tally if it has the newest policy.
 	if !s.isOnline || result.Tally.Missing > 0 {
 		s.reportApproved(result)
 		return nil

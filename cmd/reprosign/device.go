@@ -89,7 +89,9 @@ func (d *attachedDevice) certificatePath(name string) string {
 	return d.Place.Private("hsm", name+".asc")
 }
 
-// Certify implements [setup.HSM].
+// Certify implements [setup.HSM]. It creates the key, has the key sign its own certificate,
+// and stores that certificate. If an earlier call has stored a certificate, Certify returns
+// it instead, after checking that the device has its key.
 func (d *attachedDevice) Certify(ctx context.Context, wanted setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
 	name := wanted.ID
 	stored, err := signingkey.Read(d.certificatePath(name))
@@ -139,7 +141,9 @@ func (d *attachedDevice) FindX509(ctx context.Context, name string, c signingkey
 	return id, hsm.CheckX509(ctx, d.device, id, c)
 }
 
-// Import implements [setup.HSM].
+// Import implements [setup.HSM]. It stores the private key of old in the device, unless the
+// device has the key already or old is only a certificate. In all cases it then checks the
+// device's key with a test signature.
 func (d *attachedDevice) Import(ctx context.Context, name string, old *signingkey.Existing) error {
 	c := old.Certificate()
 	id := d.keyID(name, c.SigningKey())
@@ -168,7 +172,9 @@ func (d *attachedDevice) Import(ctx context.Context, name string, old *signingke
 	return nil
 }
 
-// checkPIN checks a PIN that is about to be stored, or warns that it cannot.
+// checkPIN checks a PIN that is about to be stored for the signer, or warns that it cannot.
+// There is nothing to check if the PIN is stored already or is empty, or if the device has
+// no confirmPIN function.
 func (d *attachedDevice) checkPIN(ctx context.Context, id string) error {
 	if d.Stored || d.confirmPIN == nil {
 		return nil

@@ -28,10 +28,12 @@ type gpgAgent struct {
 }
 
 // Locate implements [setup.Device]. If socket is empty, it uses the socket of the user's
-// own agent.
+// own agent. That agent need not be running, because Open starts it. Any other agent must
+// answer a ping.
 func (gpgAgent) Locate(ctx context.Context, socket string) (string, error) {
 	ownSocket, err := ownAgentSocket(ctx)
-	if socket == "" || socket == ownSocket { // Open starts the user's own agent
+	// err matters only for the user's own agent. Advise returns nil if err is nil.
+	if socket == "" || socket == ownSocket {
 		return ownSocket, failure.Advise(err, "install GnuPG, or name the socket: --hsm gpg-agent:SOCKET")
 	}
 	if socket, err = filepath.Abs(socket); err != nil {

@@ -38,6 +38,7 @@ func (p keyProgram) PIN(ctx context.Context, _ string) ([]byte, error) {
 	if p.secretFile == "" && !p.interactive() {
 		return nil, nil
 	}
+	// The token is not a new secret, so isNew is false, and the user types it only once.
 	return readPassphrase(ctx, p.secretFile, "--hsm-pin", "Token for the key service, which the signer stores; Enter for none", false)
 }
 

@@ -22,10 +22,10 @@ type hsmFlags struct {
 	// sealed file.
 	admin, unlock, backup, namespace, pin string
 
-	// A NetHSM's passphrases can be sealed: encrypted so that only several people, the
-	// holders, can open them together, each with a share of the key. shares names the
-	// shares that open the sealed file, and holders names the people for whom it is sealed
-	// next.
+	// A NetHSM's passphrases can be sealed, which means encrypted with a key that is split
+	// into shares. Each share belongs to one person, its holder, and several holders
+	// together can open the sealed file. The field shares names the shares that open the
+	// current file. The field holders names the holders of the next file.
 	shares              shareFlags
 	holders             holderFlags
 	group               *sealed.Group // set once readHolders has read the holders' keys

@@ -65,6 +65,7 @@ func (t pkcs11Token) PIN(ctx context.Context, location string) ([]byte, error) {
 			return nil, err
 		}
 	}
+	// The PIN is not a new secret, so isNew is false, and the user types it only once.
 	return readPassphrase(ctx, t.pinFile, "--hsm-pin", "The token's user PIN", false)
 }
 
@@ -85,6 +86,7 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 	if err != nil {
 		return nil, err
 	}
+	// A new signer is being set up as a systemd service.
 	if at.Place.System() && !at.Stored {
 		t.Notef("the signer loads the module as the user reprosign-signer, without access to USB devices and home directories; see docs/operate/other-devices.md if the module needs more")
 	}

@@ -55,8 +55,13 @@ Notes, such as the one about a software HSM, do not count.`,
 	return cmd
 }
 
-// doctorOptions chooses what to examine: the directory in args, or else the first
-// installation among the usual places, and the bus if one is configured.
+// doctorOptions chooses what to examine. If args names a directory, that is all. Otherwise
+// it chooses the first installation in these places:
+//
+//   - the directory of the configuration file
+//   - only if no bus is configured: /etc/reprosign, the working directory, and ./reprosign
+//
+// If a bus is configured, the options also let doctor connect to it.
 func (a *app) doctorOptions(args []string) doctor.Options {
 	if len(args) > 0 {
 		return doctor.Options{Dir: args[0]}
@@ -77,8 +82,9 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 			o.Dir = dir
 		}
 	}
-	// When the examination is about the machine as a whole, include the rebuilders that it
-	// runs for other installations.
+	// Include the rebuilders that this machine runs for other installations in two cases:
+	// the system-wide installation was chosen, or neither an installation nor a bus was
+	// found.
 	if o.Dir == setup.SystemSettings || o.Dir == "" && o.Connect == nil {
 		o.Further = setup.Instances()
 	}

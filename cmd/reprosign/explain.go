@@ -100,6 +100,9 @@ func (a *app) explain(ctx context.Context, target query.Target) (query.Explanati
 		return query.Explanation{}, err
 	}
 	x, err := a.inquiry(conn).Explain(ctx, target)
+
+	// Add details that need further requests. target.File is empty unless the user named a
+	// file.
 	switch {
 	case err != nil:
 	case x.Release != nil && x.Release.State == "building":
@@ -176,6 +179,10 @@ func (a *app) compareWithSigned(ctx context.Context, conn *bus.Conn, x query.Exp
 // exemptHint is for a package that the admins have permitted in indexes without a decision.
 const exemptHint = "it needs no release while the exemption applies; reprosign index check tells whether an index may list it"
 
+// printExplanation prints x as text. If x has neither a release nor a dashboard's result,
+// it prints advice that depends on whether the package is withdrawn, exempt or unknown. An
+// exemption is the admins' temporary permission for indexes to list the package without a
+// decision.
 func (a *app) printExplanation(x query.Explanation) {
 	for _, n := range x.Notes {
 		a.Printf("%s", n)
@@ -198,6 +205,7 @@ func (a *app) printExplanation(x query.Explanation) {
 		a.Hintf("remove it from the repository; the admins together can allow it again: reprosign withdraw lift")
 	case x.IsExempt():
 		a.Hintf(exemptHint)
+	// There are exemptions, but none of them applies now.
 	case len(x.Exemptions) > 0:
 		a.Hintf("have it rebuilt with reprosign submit, or ask the admins to renew the exemption: reprosign index exempt")
 	default:
@@ -205,6 +213,8 @@ func (a *app) printExplanation(x query.Explanation) {
 	}
 }
 
+// printExplainedRelease prints the state of x.Release, the rebuilders grouped by their
+// votes, the differences between the builds, and a hint for the next step.
 func (a *app) printExplainedRelease(x query.Explanation) {
 	release := x.Release
 	state := query.Verdict(release.State, release.Insecure)
@@ -222,11 +232,15 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	a.printDiagnosis(x.Diagnosis)
 	a.printGit(release.Git)
 	a.printLimits(release)
+	// Group the rebuilders by their votes. A held release still waits for votes: it is not
+	// signed because more operators dissent than the policy allows.
 	pendingLabel := "no answer from"
 	if release.State == "building" || release.State == "held" {
 		pendingLabel = "waiting for"
 	}
 	differingLabel := "built different files"
+	// No file is listed as differing between the builds, so the difference is taken to be
+	// from the publisher's own build.
 	if x.Differences != nil && len(x.Differences.Files) == 0 && release.ContradictsClaim() {
 		differingLabel = "built other files than the publisher"
 	}
@@ -250,6 +264,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if x.Differences != nil {
 		a.printDifferences(x.Differences)
 	}
+	// Print the deadline of an open release, unless the reason above has named it.
 	if !release.Final && release.State == "building" && !reason.NamesDeadline(release.Reason) {
 		a.Printf("  the deadline of this attempt is %v", release.Deadline)
 	}

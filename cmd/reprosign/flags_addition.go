@@ -43,6 +43,7 @@ func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.
 	addition := f.addition
 	// The signer counts as local if the user named its settings file.
 	addition.NewKey, addition.SignerIsHere = a.newKey(f.key), f.key.signer.settings != ""
+	// Without --publisher, the publisher is the party that the setting "name" names.
 	addition.PublishersAreNamed = addition.Publishers != nil
 	if addition.Publishers == nil && a.settings.Name != "" {
 		addition.Publishers = []string{a.settings.Name}

@@ -70,6 +70,8 @@ If the database is refused, clients keep the old one. If the command is interrup
 	}
 	cmd.Flags().SetInterspersed(false)
 	return a.withHook(cmd, func(ctx context.Context, h *repohook.Hook, args []string) error {
+		// Everything after the tool's name goes to the tool, so refuse a flag of the hook
+		// there.
 		for _, word := range args[1:] {
 			flag, _, _ := strings.Cut(word, "=")
 			// The tools have an option --key of their own.

@@ -87,6 +87,8 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 	}
 	o.Archives.Cache = cmp.Or(o.Archives.Cache, a.defaultCache())
 	o.Archives.Trust = a.settings.Trust
+	// The sources are package URLs on standard input, package URLs in the arguments, or
+	// whole archives. Empty args select all archives of the suite.
 	switch {
 	case slices.Equal(args, []string{"-"}):
 		o.URLs = a.stdin
@@ -146,6 +148,8 @@ func (a *app) printImport(r *importer.Result, output string) error {
 	return nil
 }
 
+// requestedInWords describes what an import has requested, such as "3 sources and 1 further
+// try". A further try builds a package again with other settings after a conflict.
 func requestedInWords(r *importer.Result) string {
 	var parts []string
 	if r.Requested > 0 || len(r.Releases) == 0 {

@@ -205,6 +205,8 @@ func (p *indexPrinter) flush() {
 	p.written = nil
 }
 
+// printVerdict prints the counts, the refused and uncovered packages, and the changes of r.
+// [indexDocument] explains the counts. It leaves the written files to [indexPrinter].
 func (a *app) printVerdict(r *publisher.IndexResult) {
 	d := indexDocumentOf(r)
 	// The signer did not judge the packages, so there are no counts.
@@ -212,6 +214,7 @@ func (a *app) printVerdict(r *publisher.IndexResult) {
 		a.printChanges(d.Changes)
 		return
 	}
+	// Relations are the fields of a package such as Depends.
 	uncompared := ""
 	if d.Uncompared > 0 {
 		uncompared = fmt.Sprintf(" (relations of %d not compared)", d.Uncompared)
@@ -222,6 +225,7 @@ func (a *app) printVerdict(r *publisher.IndexResult) {
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
 	a.printChanges(d.Changes)
 	const filesPerLine = 10 // enough for all packages of a usual release
+	// Print the files that have left the index without being replaced by another file.
 	for files := range slices.Chunk(r.LeftWithoutSuccessor(), filesPerLine) {
 		a.printUnlisted(files...)
 	}
@@ -335,6 +339,8 @@ reprosign countersign, or with this command. With the last required signature, i
 			}
 			var approval *admin.Approval
 			var listable []string
+			// The exemption is either for files, which the arguments identify, or for all
+			// versions of the packages in names.
 			if names.IsZero() {
 				approval, listable, err = a.adminClient().Exempt(ctx, args, until, f.reason, f.keys)
 			} else {

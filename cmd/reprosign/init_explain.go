@@ -22,6 +22,7 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		command += " --config " + shellPath(in.PublisherSettings())
 	}
 	switch {
+	// The installation releases from Git tags.
 	case in.HasSigner() && in.Git:
 		a.explainBusServers(in)
 		a.explainFirstTag(in, command)
@@ -36,7 +37,9 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		}
 		a.Printf("")
 		a.warnOfOneMachine(in, command)
-	case !in.HasRebuilder(): // init ran with --hsm none; if there is a rebuilder, the signer has moved to another machine instead
+	// init ran with --hsm none, so signer and rebuilder have yet to join. A machine with a
+	// rebuilder but no signer gets no advice: its signer has moved to another machine.
+	case !in.HasRebuilder():
 		a.explainJoining(in, command)
 	}
 	if adminFile != "" && adminFile != "/dev/stdin" {
@@ -55,6 +58,8 @@ func (a *app) explainFirstRelease(in setup.Installation, command string) {
 		a.Printf("  reprosign run %s", shellPath(in.Dir))
 		a.Printf("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
 	}
+	// With confirmed builds, only files that the publisher has built too are signed. So the
+	// user builds the sample first, and claims the result.
 	claim := ""
 	if in.ConfirmedBuilds {
 		tools := "--suite " + in.Suite

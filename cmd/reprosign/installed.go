@@ -129,6 +129,7 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 		switch {
 		case r.Insecure[status] > 0:
 			totals = append(totals, fmt.Sprintf("%d %s (%d insecure)", n, word, r.Insecure[status]))
+		// Counts has entries for some statuses even if their count is 0.
 		case ok:
 			totals = append(totals, fmt.Sprintf("%d %s", n, word))
 		}
@@ -155,11 +156,15 @@ func installedLine(p installed.Package) string {
 	if p.Insecure {
 		line += "  (insecure)"
 	}
+	// p.Ground describes an approval of a file of this version, such as "approved by 2 of
+	// 3, not rebuilt". It may be set whatever the status is.
 	if p.Status == installed.Approved {
 		line += "  (" + p.Ground + ")"
 	} else if p.Ground != "" {
 		line += "  (a file of this version was " + p.Ground + ")"
 	}
+	// p.Other is the package's newest version. It is set only if that version has a result,
+	// and the installed version was not rebuilt.
 	if p.OtherInsecure {
 		line += fmt.Sprintf("  (version %s: %s, insecure)", p.Other, p.OtherStatus)
 	} else if p.Other != "" {

@@ -47,6 +47,8 @@ admin key.`,
 			return failure.Usagef("--move hands over a signer's secrets: run reprosign invite signer --move --to FILE")
 		}
 		var data []byte
+		// Without --to, the invitation has no secrets. With --to, it has the secrets for a
+		// further machine of the role, encrypted to that key.
 		if o.To == "" {
 			data, err = a.currentInvitation(ctx, o.Role)
 		} else {

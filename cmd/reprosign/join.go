@@ -137,6 +137,8 @@ func (a *app) prepareJoin(ctx context.Context, cmd *cobra.Command, f *joinFlags)
 
 // explainJoined prints the result of reprosign join, and the operator's next steps.
 func (a *app) explainJoined(j setup.Joined) {
+	// A newer invitation or policy has updated an existing role. If the run has created no
+	// files either, there is nothing more to explain.
 	if len(j.Changed) > 0 {
 		a.explainUpdated(j)
 		if len(j.Outcome.Missing) == 0 {
@@ -148,6 +150,8 @@ func (a *app) explainJoined(j setup.Joined) {
 	if j.Role == "rebuilder" {
 		a.explainVote(j)
 	}
+	// The admins need no request for a role that the policy does not name, or for a further
+	// machine that shares an existing rebuilder's keys.
 	if j.RequestFile != "" && !j.SharesKeys {
 		a.Printf("")
 		a.Printf("Send %s to an admin. It is this line:", shellPath(j.RequestFile))
@@ -203,6 +207,8 @@ func (a *app) explainStart(j setup.Joined) {
 	case j.ReplacesRebuilder():
 		a.Printf("If the rebuilder %s is still installed, move the new keys there: see docs/operate/stolen-key.md#the-only-rebuilder.", j.Request.Key.Name())
 		a.Printf("Otherwise, start the new rebuilder. It works as soon as the admins have replaced the keys:")
+	// The role can work only after the admins have added it to the policy. A monitor checks
+	// the log before that.
 	case j.RequestFile != "" && j.Role != "monitor" && !j.SharesKeys:
 		a.Printf("Start the %s. It works as soon as the admins have added you:", j.Role)
 	default:

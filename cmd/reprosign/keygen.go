@@ -44,6 +44,8 @@ and pass its .pub file to --public, and wherever else a key or an nkey seed is n
 			return failure.Usagef("--public requires --role and --name, or --nats: the public key and its checksum include the name, which is not in the file")
 		},
 		RunE: a.runE(func(context.Context, []string) error {
+			// Create a key in the file of --out, or read the existing key of --public. With
+			// --nats, k.Role is empty, which makes both work on an nkey, a key for the bus.
 			file, publicKey := out, k.Create
 			if existingKeyFile != "" {
 				file, publicKey = existingKeyFile, k.Public

@@ -210,6 +210,7 @@ type itemsDocument struct {
 // listDependents implements reprosign list --rests-on. It prints the items that depend on
 // the keys in reliance.
 func (a *app) listDependents(ctx context.Context, reliance admin.Reliance, since, output string) error {
+	// A plain number is the index of a log entry. Anything else is a time or a duration.
 	if entry, err := strconv.ParseInt(since, 10, 64); err == nil && entry >= 0 {
 		reliance.SinceEntry = entry
 	} else if reliance.Since, err = parseSince(since, time.Now()); err != nil {
@@ -265,10 +266,13 @@ func (a *app) printItems(items []bus.Item, output string) error {
 			a.Printf("%v", id)
 		case item.Kind == bus.ItemWithdrawal:
 			a.Warnf("left out: the %s, %v, which the key has signed", query.Title(item), id)
+		// An exemption by name lets indexes list all versions of some packages without a
+		// decision. The exemption of a file is withdrawable, and was handled above.
 		case item.Kind == bus.ItemExemption:
 			a.Warnf("left out: the exemption by name %s, which cannot be withdrawn; it ends when the policy declares its keys stolen, and the list has its files", id.Short())
 		case item.Kind == bus.ItemRollback:
 			a.Warnf("left out: the rollback %s, which cannot be withdrawn; it is void when the policy declares its keys stolen", id.Short())
+		// The remaining items that cannot be withdrawn are indexes.
 		default:
 			omittedIndexes++
 		}

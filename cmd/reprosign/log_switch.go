@@ -214,6 +214,12 @@ func (a *app) nextLogPolicyCommand(makePolicy nextLogPolicy, cmd cobra.Command) 
 // contains the policy in force. out is the file to which next was written, or empty for
 // standard output.
 func (a *app) hintLogSteps(url, currentFile, out string, next policy.Policy) {
+	// Choose the file names for the suggested commands. For policy 2, they are:
+	//
+	//	out          unsigned       signed
+	//	""           policy-2.yaml  policy-2.json
+	//	"next.yaml"  next.yaml      next.json
+	//	"next.json"  next.json      policy-2.json
 	unsigned, signed := out, fmt.Sprintf("policy-%d.json", next.Serial)
 	if unsigned == "" {
 		unsigned = fmt.Sprintf("policy-%d.yaml", next.Serial)

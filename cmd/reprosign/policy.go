@@ -229,6 +229,8 @@ func (a *app) printCheck(checked policyedit.Checked) error {
 		return nil
 	}
 	a.Printf("Signed by %s.", cmp.Or(strings.Join(checked.Tally.Signed, ", "), "none of its admins"))
+	// Stop if the signatures are not enough, or, with a nil error, if there is no previous
+	// policy to report on.
 	if checked.Unverified != nil || checked.Before == nil {
 		return checked.Unverified
 	}
@@ -280,6 +282,9 @@ type policySigning struct {
 	confirm       func(ctx context.Context, serial uint64) (bool, error) // nil to sign without a prompt
 }
 
+// signPolicy explains the policy in file, signs it with options.keys, and writes the result
+// to options.out, or to standard output if that is empty. It does not submit the policy. A
+// dry run ends after the keys are loaded.
 func (a *app) signPolicy(ctx context.Context, file string, options policySigning) error {
 	checked, err := policyedit.Check(file, options.previous, backends.Names(), attest.At(time.Now()))
 	if err != nil {
@@ -291,11 +296,13 @@ func (a *app) signPolicy(ctx context.Context, file string, options policySigning
 	// Explain the policy on standard error, because the signed policy may go to standard
 	// output.
 	if checked.Before != nil {
+		// A dry run lists every field, including the serial and the dates.
 		a.explainChanges(a.Stderr, checked.Before.Policy, checked.Policy, options.dryRun)
 	} else {
 		explainPolicy(a.Stderr, checked.Policy)
 		a.hintPrevious(checked.Policy, options.previousFlag)
 	}
+	// checked.Keys reports the retired keys that the policy brings back.
 	for _, warning := range checked.Keys.Warnings {
 		a.Warnf("%s", warning)
 	}

@@ -22,14 +22,14 @@ import (
 // them, and no file, the command opens the policy in an editor.
 type editFlags struct {
 	renew     bool
-	operators policyedit.Operators
+	operators policyedit.Operators // parties of all roles, their thresholds, and timing rules
 	theft     policyedit.Theft
-	since     string // unparsed value of --since
-	rotation  setup.Rotation
+	since     string         // unparsed value of --since
+	rotation  setup.Rotation // --add-certificate, --beside and --remove-certificate
 	git       gitFlags
 	approvals policyedit.Approvals
 	services  setup.DebianServices
-	derived   policyedit.Derived
+	derived   policyedit.Derived // --relations, --keep-exempted, --exempt-names and --rpm-headers
 	confirmed policyedit.Confirmation
 }
 
@@ -45,6 +45,7 @@ func (e editFlags) isZero() bool {
 func (e *editFlags) applySuiteFlag() error {
 	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
 	e.confirmed.Suite = e.git.Suite
+	// --suite was given, but none of the changes that use it.
 	if e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() && e.derived.IsZero() && e.confirmed.Required == nil {
 		return failure.Usagef("--suite is only for the flags that change tag keys, images, the Debian release, rules for approvals, indexes, rpm headers and confirmed builds")
 	}
@@ -156,6 +157,10 @@ same indexes as --relations. It requires policy format 5, so upgrade all parties
 const sinceAdvice = "find the last release before the earliest possible time of the theft, and add 1 to its log entry: " +
 	"reprosign list shows the dates, reprosign status RELEASE the entry; with --since 0 the key never counted"
 
+// policyEditCommand returns reprosign policy edit, which has three modes. With a file, it
+// continues with the next policy that is already in that file. With flags that name
+// changes, it derives the next policy from the policy in force. With neither, it lets the
+// user write the next policy in an editor.
 func (a *app) policyEditCommand() *cobra.Command {
 	var flags proposalFlags
 	var edits editFlags
@@ -273,6 +278,8 @@ func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Pro
 	// reviewRPM changes nothing. It runs last, and warns of new keys that rpm or dnf cannot
 	// handle.
 	reviewRPM := setup.WarnOfRPMKeys(&proposal.Current.Policy, e.rotation.Signer, a.Warnf)
+	// The changes run in this order. The first applies e.operators, and then declares the
+	// stolen keys. err is the error of proposal.Known.
 	return policyedit.All(e.theft.Change(e.operators, chain), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM), err
 }
 

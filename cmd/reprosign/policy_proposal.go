@@ -92,7 +92,8 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 }
 
 // loadProposal returns a complete proposal for the flags f. It reads the policy in force
-// from --policy, or fetches it from the coordinator.
+// from --policy, or fetches it from the coordinator. Before fetching, it may replace
+// a.settings; see [app.adoptSettings]. The proposal must not be used if there is an error.
 func (a *app) loadProposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
 	p = a.newProposal(f)
 	if f.current != "" {
@@ -125,8 +126,8 @@ func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
 	}
 }
 
-// warnOwnRemoval warns if the policy after removes the publisher as which this admin
-// connects to the bus.
+// warnOwnRemoval warns if the change from before to after removes the publisher whose
+// identity this admin uses to connect to the bus.
 func (a *app) warnOwnRemoval(before, after policy.Policy) {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return
@@ -221,6 +222,7 @@ func (a *app) reportProposed(f proposalFlags, proposal policyedit.Proposal, resu
 	switch {
 	case result.Present != "":
 		a.Printf("Nothing to do: policy %d has %s.", result.Serial, result.Present)
+	// A dry run.
 	case result.State == policyedit.Shown:
 		if len(proposal.Keys) == 0 {
 			a.Hintf("no key would sign; name one with --key %s", a.adminKeyArg(f))
@@ -243,8 +245,11 @@ func (a *app) reportProposed(f proposalFlags, proposal policyedit.Proposal, resu
 			a.Printf("When you have the file back with their signatures, submit it:")
 			a.Printf("  %s", a.continueCommand(f, result.File))
 		}
+	// The policy has enough signatures, but was not submitted.
 	case result.State == policyedit.Signed:
 		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to a publisher, who runs `reprosign policy edit %s`", file, shellPath(filepath.Base(result.File)))
+	// In the last two cases the coordinator has accepted the policy: before this run if
+	// result.Unchanged is set, and otherwise just now.
 	case result.Unchanged:
 		a.Printf("Policy %d is in force.", result.Serial)
 	default:
@@ -264,8 +269,8 @@ func (a *app) warnDismissedSigners(before, after policy.Policy) {
 	}
 }
 
-// hintConsequences prints the follow-up steps that are necessary now that the policy r has
-// replaced before.
+// hintConsequences prints the follow-up steps that are necessary now that the policy in r
+// is in force. before is the policy that it has replaced.
 func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyedit.Result) {
 	if policyedit.PartiesDiffer(before, r.Policy) {
 		a.noteSeparateBus()

@@ -77,6 +77,8 @@ func missingSignatures(draft policyedit.Draft, before *policyedit.Draft) (lines 
 	if before != nil {
 		replaced = replacedAdmins(before.Admins, draft.Admins)
 	}
+	// add appends the line for one group of admins. An admin whose key is replaced has
+	// another key in each group, so oldOrNew says which of them must sign.
 	add := func(admins policy.Admins, whose, oldOrNew string) {
 		tally := policyedit.Count(admins, draft.Envelope)
 		if tally.Missing == 0 {

@@ -105,6 +105,8 @@ reprosign trust export --url writes a .repo file.`,
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
+			// The arguments are the files to add. Without --remote, the directory of the
+			// repository comes first.
 			publication.Add = args
 			if publication.Remote == "" {
 				publication.Dir = args[0]

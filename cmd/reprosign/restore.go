@@ -149,8 +149,9 @@ func (a *app) resume(ctx context.Context, o backup.RestoreOptions) (any, error) 
 	return map[string]any{"schema": "reprosign/resume/v1", "releases": append([]backup.Resumed{}, releases...)}, nil
 }
 
-// restore restores the backup file args[0], or restores in place if args is empty. It
-// returns the JSON output.
+// restore restores the backup file args[0], or restores in place if args is empty. Unless
+// this is a dry run, it then starts the services, or prints how to start the installation.
+// It returns the JSON output.
 func (a *app) restore(ctx context.Context, args []string, o backup.RestoreOptions) (_ any, err error) {
 	var r backup.Restored
 	if len(args) == 0 {
@@ -220,16 +221,20 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	case r.Moved:
 		a.PrintStep("ok", what+"; it has moved here, the log continues, and nothing is lost")
 		return nil
+	// This machine's signer is to follow a next log that has already begun.
 	case r.Follows != "":
 		a.PrintStep("ok", "the signer follows the next log "+r.Follows)
 		a.listRevocations(r)
 		return nil
+	// Only files were restored, so the same log continues.
 	case r.Next.File == "":
 		a.PrintStep("ok", what+"; this machine is restored, and the log goes on")
 		a.listRevocations(r)
 		a.Hintf("never start another copy of it")
 		return nil
 	}
+
+	// In the remaining case, this restore begins a next log. r.Next is its policy.
 	a.PrintStep("ok", what)
 	a.explainLoss(r)
 	if next := r.Next; next.Missing != "" {
@@ -250,6 +255,7 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 		a.Warnf("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json (with its --dir, if any) and restarts, or replaces the old key in logs by %s",
 			needed, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
 	}
+	// Some signer runs on another machine.
 	if len(r.Next.Signers) > 1 || !r.RunsSigner() {
 		a.Warnf("signers on other machines may halt: send them %s; each stops, and runs reprosign restore --in-place --trust policy.json", shellPath(r.PolicyFile()))
 	}
@@ -263,10 +269,15 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 // explainLoss prints what the restored log is known to lack, and which actions the admins
 // must repeat.
 func (a *app) explainLoss(r backup.Restored) {
+	// lost.Size is the size of the largest checkpoint of the old log that a witness or an
+	// evidence file has, or 0 if none was found. r.Entries is the size of the restored log.
 	lost := r.Lost
 	switch {
 	case lost.Size > r.Entries:
 		a.Warnf("at least %d entries of the log are lost: %s has a checkpoint of %d entries", lost.Size-r.Entries, lost.SeenBy, lost.Size)
+	// No checkpoint is larger than the restored log, but the database lacks something that
+	// was found elsewhere. A name is the record that binds the name of a signed file or tag
+	// to its content.
 	case lost.CarriedOver > 0 || len(lost.Evidence) > 0:
 		a.Warnf("the database lacks names, withdrawals or decisions that others have; how many entries are lost is not known")
 	case lost.Size > 0:
@@ -314,6 +325,8 @@ func (a *app) startRestored(ctx context.Context, restored backup.Restored) error
 	if restored.FromInit() && !restored.HasAddress(ctx) {
 		a.Warnf("%s is not an address of this machine; give it that address, or run reprosign address HOST%s", restored.Address, dirFlag(restored.Place))
 	}
+	// An error only suppresses the hint. Device is empty without a signer, and for the
+	// software HSM.
 	if newest, err := restored.DefaultData().HSMBackups.Newest(); err == nil && restored.Device() != "" {
 		a.Hintf("if the HSM is lost too, reprosign hsm restore restores its backup of %s to a new device", newest.Time.Format(time.RFC3339))
 	}

@@ -78,7 +78,10 @@ func (a *app) loadSettings() error {
 	}
 	a.settings, err = config.Load(config.Source{File: file, Environ: a.environ, Flags: a.settingFlags}, defaultSettings())
 	a.Color = a.settings.Color
+	// Correct the paths in the settings if the publisher's directory has been moved.
 	setup.FollowMovedPublisher(file, &a.settings)
+	// A file is missing, and $REPROSIGN_CONFIG, not --config, has named the configuration
+	// file.
 	if a.config == "" && a.getenv(config.FileVariable) != "" && errors.Is(err, fs.ErrNotExist) {
 		return failure.Advise(err, "the variable %s names this file; correct it, or run: unset %[1]s", config.FileVariable)
 	}
@@ -148,10 +151,16 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Once: true, Patience: time.Duration(s.NATS.Patience),
 		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.reportWaiting,
 	}
+
+	// The first attempt fails at once if the bus is unreachable, so that the user gets
+	// advice before any retry.
 	conn, err := bus.Connect(ctx, busConfig)
 	if refusal, ok := errors.AsType[*proxy.Error](err); ok && refusal.Status == http.StatusForbidden && bus.OverHTTPS(busConfig.URL) != "" {
 		a.Hintf("if the proxy allows only port 443, try --nats-url %s", bus.OverHTTPS(busConfig.URL))
 	}
+
+	// Retry an unavailable bus. If the command has no deadline, time.Until is negative, and
+	// the setting alone limits the retries.
 	if patience := max(busConfig.Patience, time.Until(a.deadline)); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
 		if a.deadline.IsZero() {
 			a.Warnf("%v; retrying for %v", err, patience)
@@ -165,9 +174,14 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		busConfig.Once = false
 		conn, err = bus.Connect(retryCtx, busConfig)
 	}
+
+	// ErrNotAdded means that the bus does not know the party's key. A publisher retries
+	// briefly, in case the admins have just added it.
 	if errors.Is(err, bus.ErrNotAdded) && busConfig.Identity.Role == bus.RolePublisher {
 		conn, err = a.awaitAdmission(ctx, busConfig, err)
 	}
+
+	// No more retries follow. Add advice to an error that remains.
 	if errors.Is(err, bus.ErrNotAdded) {
 		for _, advice := range slices.Backward(a.keyOwner().UnknownKeysAdvice()) { // The outermost is printed first.
 			err = failure.Advise(err, "%s", advice)
@@ -181,6 +195,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		return nil, err
 	}
 	a.advanceTrust(a.policiesForTrust(ctx, conn))
+	// Retry requests that fail temporarily until the command's deadline.
 	conn.RepeatUntil(a.deadline)
 	return conn, nil
 }
@@ -206,6 +221,7 @@ func (a *app) awaitAdmission(ctx context.Context, busConfig bus.Config, refusal 
 	retryCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	busConfig.Once = false
+	// Setting Connecting makes Connect retry while the bus does not know the key.
 	busConfig.Connecting = func(error) {
 		a.reportWaiting(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", busConfig.Identity))
 	}

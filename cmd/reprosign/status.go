@@ -50,8 +50,8 @@ This command prints what the coordinator answers. To verify the evidence, use re
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			target, parseErr := query.ParseRelease(args[0])
 			// The argument may look like the name of a missing file and yet be the name of
-			// a source, which only the coordinator can tell. So that error waits until the
-			// coordinator has been asked.
+			// a source, which only the coordinator can tell. So fail at once only for other
+			// errors, or if the argument contains a slash.
 			if parseErr != nil && (!errors.Is(parseErr, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
 				return parseErr
 			}

@@ -88,6 +88,8 @@ queue and the quota, and rebuilders build the release next. This also works for 
   reprosign submit --policy policy-2.json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
+			// The command submits either a policy (--policy), or a source, which is named
+			// by the argument or by --recipe. Only a source gets past this switch.
 			switch {
 			case cmd.Flags().Changed("commit") && source.Commit == "": // an unset shell variable must not disable the check
 				return failure.Usagef("--commit is empty")
@@ -170,6 +172,8 @@ func (a *app) submit(ctx context.Context, source publisher.Source, flags submitF
 			return err
 		}
 	}
+	// Fetch the newest policy only if this source needs it, because a failure to fetch it
+	// here ends the command.
 	if err := a.connectClient(ctx, c, prepared.NeedsPolicy(a.settings.Trust != "")); err != nil {
 		return err
 	}
@@ -186,11 +190,14 @@ func (a *app) submit(ctx context.Context, source publisher.Source, flags submitF
 	// the rebuilt files if they differ.
 	flags.Local = prepared.Claimed
 	flags.noEnvironment = source.NoEnvironment
+	// Record how to build a .dsc locally, for the advice after a conflict. A suite without
+	// package archives gives it no build environment.
 	if recipe.IsDSC(source.Name) {
 		flags.dsc = source.Name
 		flags.noEnvironment = source.NoEnvironment || !c.HasArchives(source.Statement.Suite)
 	}
 	batch, err := c.SubmitSource(ctx, prepared)
+	// The commit is already signed, with files that differ from the claimed files.
 	if signed, ok := errors.AsType[*publisher.SignedOtherwiseError](err); ok {
 		a.printClaimDifferences(ctx, c, signed.Release, flags)
 	}
@@ -260,7 +267,8 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) 
 		conn, err := a.connect(ctx)
 		if err == nil {
 			earlier = a.policiesForTrust(ctx, conn)
-			// Poll only once, by calling the returned stop function immediately.
+			// WatchHealth polls before it returns. Call its stop function immediately, so
+			// that it does not go on polling in the background.
 			query.WatchHealth(ctx, conn, func(f health.Finding) {
 				switch {
 				case f.FromPolicy(): // These findings are about the policy that is being replaced.

@@ -94,10 +94,14 @@ func (a *app) publisherFor(flags *submitFlags) (*publisher.Client, error) {
 func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, batch publisher.Batch, flags submitFlags) error {
 	if flags.wait {
 		c.SetTimeout(flags.timeout) // downloads and uploads do not count
+		// Wait does more than wait: it may request further builds of a published package
+		// after a conflict, and may withdraw the release of a Git tag on which operators
+		// disagree.
 		results, err := importer.Wait(ctx, c, batch, flags.WaitOptions)
 		if err != nil {
 			return err
 		}
+		// Print the warnings of reprosign build for the downloaded packages.
 		c.ReviewFetched(batch, results, flags.Local)
 		results = a.explainResults(ctx, c, results)
 		a.linkResults(ctx, c, flags.waitFlags, results)
@@ -114,6 +118,7 @@ func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, batch pu
 	var failures []error
 	for _, s := range batch.Releases {
 		status, err := s.Target().Find(ctx, c.Conn)
+		// A failed lookup does not fail the command, because the submission has succeeded.
 		if err := a.printSubmitted(s, status, err, flags.output); err != nil {
 			failures = append(failures, explainError(ctx, a.inquiry(c.Conn), err))
 		}

@@ -23,6 +23,8 @@ func (a *app) submitListed(ctx context.Context, s publisher.Source, flags submit
 	defer c.Conn.Close()
 	defer a.watchHealth(ctx, c.Conn)()
 	batch, failures := c.SubmitListed(ctx, s)
+	// Follow what was requested, even if other versions have failed. Skip this only if
+	// there is nothing but failures.
 	if len(batch.Releases) > 0 || len(failures) == 0 {
 		if err := a.followSubmitted(ctx, c, batch, flags); err != nil {
 			failures = append(failures, err)

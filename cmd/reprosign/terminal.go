@@ -104,6 +104,8 @@ func (a *app) printFinding(word string, f health.Finding) {
 func (a *app) supervise(ctx context.Context, dir string, programs []process.Kept) error {
 	ready := func() { a.PrintStep("ok", "all processes are ready") }
 	report := func(f health.Finding) {
+		// It is an error if signing has stopped, or if a process has a problem. All other
+		// findings are warnings.
 		if f.Level == health.Stopped || f.Topic == health.Process && f.Level == health.Problem {
 			a.printFinding("error", f)
 		} else {
@@ -134,7 +136,10 @@ const (
 	nextProgress  = time.Minute
 )
 
-// showProgress returns the callback that shows the events of a client on standard error.
+// showProgress returns the callback that shows the events of a client on standard error. At
+// a terminal, a.display shows activities, transfers and awaited releases in place. If
+// a.display is nil, activities are not shown, a long transfer gets an occasional line, and
+// only unusual reasons for waiting are printed.
 func (a *app) showProgress() publisher.Progress {
 	return func(e publisher.Event) {
 		switch e.Kind {

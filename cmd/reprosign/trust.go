@@ -138,6 +138,8 @@ another server than the repository (--web-url).`,
 		options.Dir = to.dir
 		options.Force = to.force
 		options.RequireServer = cmd.Flags().Changed("dashboard")
+		// Without --remote, only export. With it, export and then upload the installation
+		// page.
 		if !cmd.Flags().Changed("remote") {
 			return a.exportAndPrint(ctx, options, to, true)
 		}
@@ -145,6 +147,8 @@ another server than the repository (--web-url).`,
 		if err != nil {
 			return err
 		}
+		// Skip the export if there is no trust file and no flag asks for a new export. The
+		// user has then copied an earlier export here in order to upload it.
 		if a.settings.Trust == "" && !slices.ContainsFunc(flagsOfANewExport, cmd.Flags().Changed) {
 			a.Notef("this machine has no trust file, so nothing is exported; uploading the earlier export in %s", to.dir)
 		} else if err := a.exportAndPrint(ctx, options, to, false); err != nil {
@@ -229,6 +233,8 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 			a.hintKeyringRPM(k)
 		}
 	}
+	// An offer is a repository on the installation page. Unless Git tags build its keyring
+	// package, the admin must build that package.
 	for _, offer := range web.Offers {
 		if !offer.FromGit && offer.Keyring != "" {
 			a.Hintf("%s has version %s; if that is new, build and publish it (docs/operate/trust-files.md#keyring-packages)", offer.Keyring, r.Version)
@@ -248,6 +254,8 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 // builds the package keyring.Package from that directory. The package delivers new keys to
 // users as an ordinary upgrade.
 func (a *app) hintCommit(dir string, keyring export.TagKeyring) {
+	// Several products can share the package. Only the tags of keyring.Owner then build it,
+	// and keyring.Others are the other products.
 	if len(keyring.Others) == 0 {
 		a.Hintf("copy %s into %s and commit it, so that the next tag builds %s", dir, cmp.Or(keyring.Owner, "your project"), keyring.Package)
 		return

@@ -71,6 +71,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 				a.Notef("skipped files are not verified; --all waits for every file")
 			}
 			w.Directories = targets.Directories
+			// The last argument is false because waiting does not need the newest policy.
 			if err := a.connectClient(ctx, c, false); err != nil {
 				return err
 			}
@@ -104,9 +105,10 @@ func (w *waitFlags) defineTimeoutAndOutputFlags(cmd *cobra.Command) {
 	console.OutputFlag(cmd, &w.output, "text", "json", "github")
 }
 
-// prepareWait validates the flags w and sets the command's deadline. It returns the content
-// of the trust file, the policy against which evidence is verified. That file is required
-// only with --for=signed; otherwise the result is zero if none is configured.
+// prepareWait validates the flags w, sets the command's deadline, and lets the console
+// shorten ids. It returns the content of the trust file, the policy against which evidence
+// is verified. That file is required only with --for=signed; otherwise the result is zero
+// if none is configured.
 func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 	if err := console.OneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
 		return evidence.Trust{}, err

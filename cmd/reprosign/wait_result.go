@@ -282,7 +282,8 @@ func (a *app) printOutcome(release *query.Release) {
 		a.Printf("  diagnosis %s", release.Diagnosis.Text)
 	}
 	switch {
-	// Without a known cause, release.Cause only says which files differ.
+	// release.Cause only says which files differ, not why. An empty Cause does not take
+	// this branch.
 	case !reason.NamesCause(release.Cause):
 		a.Printf("  cause     unknown. %s", release.Cause)
 	case release.Cause != "":

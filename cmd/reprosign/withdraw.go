@@ -104,6 +104,8 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	for _, what := range w.Stopped {
 		a.Notef("stopped: %s", what)
 	}
+	// The withdrawal is for one of four things: an approved file or tag, a single file, a
+	// request that was still queued, or a release.
 	if w.Approved != "" {
 		a.Donef("the %s is withdrawn by %s %s; it cannot be signed under any approval, and reprosign sign refuses it", w.Approved, w.Role, w.By)
 		a.Hintf("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it, which list --source NAME shows")
@@ -155,6 +157,8 @@ func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removalAdvice str
 		a.invocation().Here(command...))
 }
 
+// liftCommand returns reprosign withdraw lift. A lift undoes withdrawals, so that their
+// files may be signed again. Several admins may have to sign it.
 func (a *app) liftCommand() *cobra.Command {
 	var f approvalFlags
 	var yes bool
