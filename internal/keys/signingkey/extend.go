@@ -12,15 +12,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Extend makes the certificate in file valid until expiry, with a signature from the
+// Extend makes the certificate in file valid until newExpiry, with a signature from the
 // device. The certificate may already have expired. Extend writes the result to the new
 // file out, or replaces file if out is empty.
-func (y Ceremony) Extend(ctx context.Context, file string, expiry time.Time, out string) error {
-	if !expiry.After(y.Now) {
-		return fmt.Errorf("--until %s is in the past; choose a date after today", date(expiry))
+func (y Ceremony) Extend(ctx context.Context, file string, newExpiry time.Time, out string) error {
+	if !newExpiry.After(y.Now) {
+		return fmt.Errorf("--until %s is in the past; choose a date after today", date(newExpiry))
 	}
-	if expiry.Unix() > math.MaxUint32 {
-		return fmt.Errorf("--until %s is too late: OpenPGP has only dates between 1970 and 2106", date(expiry))
+	if newExpiry.Unix() > math.MaxUint32 {
+		return fmt.Errorf("--until %s is too late: OpenPGP has only dates between 1970 and 2106", date(newExpiry))
 	}
 	c, err := y.readMerged(file)
 	if err != nil {
@@ -29,9 +29,9 @@ func (y Ceremony) Extend(ctx context.Context, file string, expiry time.Time, out
 	if err := c.CheckNotRevoked(); err != nil {
 		return err
 	}
-	switch err := c.Certificate().CheckExtend(expiry); {
+	switch err := c.Certificate().CheckExtend(newExpiry); {
 	case errors.Is(err, openpgp.ErrSubkey):
-		return y.errExtendOffline(c, expiry)
+		return y.errExtendOffline(c, newExpiry)
 	case err != nil:
 		return fmt.Errorf("certificate %s: %w", file, err)
 	}
@@ -44,7 +44,7 @@ func (y Ceremony) Extend(ctx context.Context, file string, expiry time.Time, out
 		return err
 	}
 	extended := Certificate{File: out}
-	extended.Published, err = c.Extend(y.recordingKey(k, "extension"), y.Now, expiry)
+	extended.Published, err = c.Extend(y.recordingKey(k, "extension"), y.Now, newExpiry)
 	if err != nil {
 		return err
 	}
@@ -58,20 +58,20 @@ func (y Ceremony) Extend(ctx context.Context, file string, expiry time.Time, out
 
 // errExtendOffline returns an error that explains how to extend c with gpg, for a
 // certificate whose primary key is not in the device. The commands omit keys that are
-// already valid until expiry or longer, because gpg would shorten their validity.
-func (y Ceremony) errExtendOffline(c Certificate, until time.Time) error {
+// already valid until newExpiry or longer, because gpg would shorten their validity.
+func (y Ceremony) errExtendOffline(c Certificate, newExpiry time.Time) error {
 	gpg := "gpg"
 	// Backdate the extension, or the verifier sqv would reject signatures dated between the
-	// expiry and now.
+	// old expiry and now.
 	if end, expired := c.expired(y.Now); expired {
 		gpg += fmt.Sprintf(" --faked-system-time '%d!'", end.Unix()-1)
 	}
 	var commands []string
 	for _, k := range openpgp.ListKeys(c.Certificate().Binary()) {
-		if k.Expires.IsZero() || !k.Expires.Before(until) {
+		if k.Expires.IsZero() || !k.Expires.Before(newExpiry) {
 			continue
 		}
-		command := fmt.Sprintf("%s --quick-set-expire %s %s", gpg, c.primaryFingerprint(), date(until))
+		command := fmt.Sprintf("%s --quick-set-expire %s %s", gpg, c.primaryFingerprint(), date(newExpiry))
 		if k.Fingerprint != c.primaryFingerprint() {
 			command += " " + k.Fingerprint
 		}

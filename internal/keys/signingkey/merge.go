@@ -94,11 +94,11 @@ func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
 // checkMerged returns an error if merged would invalidate signatures that are valid under
 // original, or under a version that the signer has. It also rejects an expired or revoked
 // result, unless the merge has changed the revocation in effect.
-func (y Ceremony) checkMerged(merged, before Certificate) error {
-	if err := merged.Published.CheckReplaces(before.Published); err != nil {
-		return fmt.Errorf("merging into %s: %w; extend the certificate to a later date, or revoke it to end its use", before.File, err)
+func (y Ceremony) checkMerged(merged, original Certificate) error {
+	if err := merged.Published.CheckReplaces(original.Published); err != nil {
+		return fmt.Errorf("merging into %s: %w; extend the certificate to a later date, or revoke it to end its use", original.File, err)
 	}
-	versions, err := y.versions(before)
+	versions, err := y.versions(original)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 			return err
 		}
 	}
-	oldRevocation, _ := before.Revocation()
+	oldRevocation, _ := original.Revocation()
 	if revocation, revoked := merged.Revocation(); revoked && revocation != oldRevocation {
 		return nil
 	}
@@ -120,8 +120,8 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 
 // warnOfLapse warns if gpg extended a certificate only after it had expired: that is, if
 // original had expired by the time of merged's newest self-signature.
-func (y Ceremony) warnOfLapse(merged, before Certificate) {
-	end, expired := before.expired(merged.Certificate().Renewed())
+func (y Ceremony) warnOfLapse(merged, original Certificate) {
+	end, expired := original.expired(merged.Certificate().Renewed())
 	if expired && !merged.Revoked() {
 		y.notef("warning: it was not valid from %s until its extension, so sqv will refuse signatures on files that were decided in that time", date(end))
 	}
