@@ -39,8 +39,11 @@ func (d *Device) Backup(ctx context.Context, o BackupOptions) (hsmbackup.Stored,
 	// so it backs up without locking. A backup made during a change can still be restored,
 	// because the old and the new passphrases are both stored.
 	if _, err := os.Stat(d.place.HSMBackupDue()); err != nil {
+		// No marker is visible, so this is a routine backup.
 		return d.storeBackup(ctx, o, false)
 	}
+
+	// This backup completes a change, so the default retention replaces o.Keep.
 	if err := d.Lock(ctx); err != nil {
 		return hsmbackup.Stored{}, err
 	}

@@ -68,6 +68,10 @@ func (c *checker) addError(level health.Level, topic health.Topic, err error) {
 
 func (c *checker) addUnchecked(what string) { c.report.Unchecked = append(c.report.Unchecked, what) }
 
+// examineDevice adds the findings about the device itself. It first verifies the TLS key,
+// so that no passphrase goes to an impostor. It then identifies the device, and runs the
+// comparisons that the device's state allows. What it has to skip goes into
+// c.report.Unchecked.
 func (c *checker) examineDevice(ctx context.Context) error {
 	if trusted, err := c.examineTLSKey(ctx); !trusted {
 		c.addUnchecked("everything in the HSM, because it did not prove its identity")
@@ -83,6 +87,7 @@ func (c *checker) examineDevice(ctx context.Context) error {
 	case errors.Is(err, key.ErrLocked):
 		c.addError(health.Stopped, health.Device, err)
 		c.addUnchecked("users, keys and firmware, because the HSM is not operational")
+		// Reading the clock needs no login.
 		return c.runSteps(ctx, c.compareClock)
 	case err != nil:
 		return err

@@ -180,6 +180,7 @@ func (c *checker) examineOtherUsers(ctx context.Context, signerKeys []deviceKey)
 	for _, user := range users {
 		namespace := ceremony.Namespace(user)
 		ours := slices.Contains([]string{administrator, c.Wanted.NamespaceAdmin, c.Wanted.Operator}, user)
+		// Skip the users that the signer needs, and the users of other namespaces.
 		if ours || namespace != "" && namespace != c.Wanted.Namespace {
 			continue
 		}

@@ -60,11 +60,12 @@ func (d *Device) markBackupDue() error {
 // warns if backups are not set up.
 func (d *Device) Finish(ctx context.Context) error {
 	renewsAfterChange := exists(d.place.Private("hsm", "renew-signer-passphrase")) // the signer's image creates this file
+	// The marker file of a due backup shows that the device was changed.
 	if d.access.NewSignerPassphrase || renewsAfterChange && exists(d.place.HSMBackupDue()) {
 		if err := d.renewOperator(ctx); err != nil {
 			return err
 		}
-		d.access.NewSignerPassphrase = false
+		d.access.NewSignerPassphrase = false // the user's request is fulfilled
 	}
 	if !exists(d.place.HSMBackupDue()) {
 		return nil

@@ -70,6 +70,7 @@ func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held,
 		return nil, failure.Advise(fmt.Errorf("the HSM cannot have a key %s: %w", id, nethsm.ErrOldFirmware),
 			"this key was not created; run reprosign hsm backup before the update, and this command again after it")
 	}
+	// The login by NamespaceAdmin above has cached the working passphrase in d.accepted.
 	held, err := ceremony.Enter(ceremony.Users{
 		Operator:        d.config(d.Wanted.Operator, operator),
 		AdminPassphrase: fixedPassphrase(d.accepted[d.Wanted.NamespaceAdmin]),

@@ -88,6 +88,7 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 			return fmt.Errorf("replacing the passphrases that another address may have seen: %w", err)
 		}
 	}
+	// From now on, the configured device counts as having seen the passphrases.
 	d.exposure.URL = configured.URL
 	d.exposure.Trust = configured.Trust
 	if err := d.saveExposure(); err != nil || !exposed {
@@ -111,6 +112,9 @@ func (d *Device) renewExposed(ctx context.Context) error {
 		}
 		d.access.Hint("%s has new passphrases; the shares stay valid, but replace all copies of the file", d.place.HSMSecrets())
 	}
+
+	// Save the passphrases of the plain files before overwriting these files, because the
+	// device may still have them.
 	d.exposure.Renewed = true
 	if err := d.keepFormer(NamespaceAdmin, d.place.HSMNamespaceAdmin()); err != nil {
 		return err
@@ -194,8 +198,8 @@ func (s *survey) planUnfinishedNamespace(context.Context) error {
 }
 
 // planFormerPassphrases plans to replace the exposed passphrases that a partly prepared
-// device may still have. [survey.compareSealedPassphrases] does that for sealed
-// passphrases.
+// device may still have, and warns about unknown users on that device. It covers only the
+// passphrases in plain files; [survey.compareSealedPassphrases] covers the sealed ones.
 func (s *survey) planFormerPassphrases(ctx context.Context) error {
 	if !s.exposure.Renewed || s.isNew {
 		return nil
@@ -207,6 +211,7 @@ func (s *survey) planFormerPassphrases(ctx context.Context) error {
 		return nil
 	}
 	user := s.Wanted.NamespaceAdmin
+	// s.accepted[user] is the passphrase with which the survey has logged in.
 	if slices.Contains(s.exposure.Former[NamespaceAdmin], s.accepted[user]) {
 		s.addChangeAs(s.NamespaceAdmin, "user "+user+" has a former passphrase", "give user "+user+" a new passphrase", s.renewNamespaceAdmin)
 	}
@@ -225,6 +230,9 @@ func (d *Device) renewNamespaceAdmin(ctx context.Context, admin *nethsm.Admin) e
 	return admin.SetUserPassphrase(ctx, d.Wanted.NamespaceAdmin, candidates[0])
 }
 
+// renewBackupPassphrase gives the device the new backup passphrase. If the device has a
+// backup passphrase that is unknown here, that passphrase stays, and the generated file is
+// deleted.
 func (d *Device) renewBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {
 	candidates, err := d.readPassphrase(ctx, Backup, false)
 	if err != nil {

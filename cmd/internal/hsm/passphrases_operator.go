@@ -53,6 +53,8 @@ func (d *Device) operatorPassphrases(ctx context.Context, isNew bool) (current, 
 	return d.typed, "", nil
 }
 
+// tryOperator tests passphrase by logging in as the signer's user. If the device rejects
+// it, the error matches [key.ErrUnauthorized].
 func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
 	c, err := d.client(d.Wanted.Operator, passphrase)
 	if err == nil {
@@ -132,6 +134,7 @@ func (d *Device) prepareRenewal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The login must fail: if the device accepts the passphrase, it is not new.
 	switch err := retryThrottled(ctx, func() error { return d.tryOperator(ctx, string(text)) }); {
 	case err == nil:
 		return failure.Usagef("user %s has this passphrase already; choose a new one", d.Wanted.Operator)

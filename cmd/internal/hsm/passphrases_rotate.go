@@ -28,6 +28,8 @@ func (d *Device) Rotate(ctx context.Context) error {
 	if err := d.Lock(ctx); err != nil {
 		return err
 	}
+	// Use a survey only to read the device's namespaces and users. It logs in as the
+	// administrator, which also opens the sealed file and sets d.vault.
 	s := &survey{Device: d, asAdmin: true}
 	if err := s.identify(ctx); err != nil {
 		return err
@@ -92,6 +94,7 @@ func (d *Device) nextHolders() (sealed.Group, error) {
 	return d.access.Holders(holders)
 }
 
+// rotate makes the changes of [Device.Rotate]. d.vault must be open.
 func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 	// Log in before adding the new generation (set of passphrases). Afterwards the login
 	// would try the new passphrase first, and the device blocks logins for a second after a
@@ -99,6 +102,9 @@ func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 	if _, err := d.NamespaceAdmin(ctx); err != nil {
 		return err
 	}
+
+	// Store the new passphrases and holders under the old shares before the device changes,
+	// so that an interruption loses no passphrase.
 	v, path := d.vault, d.place.HSMSecrets()
 	v.Generations, v.Next = slices.Insert(v.Generations, 0, newGeneration()), &holders
 	if err := v.save(path); err != nil {
@@ -107,6 +113,8 @@ func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 	if err := errors.Join(writePrivate(d.place.HSMRotating(), "A rotation is unfinished. Run reprosign hsm rotate.\n"), d.markBackupDue()); err != nil {
 		return err
 	}
+
+	// Change the device: the administrative passphrases first, and then the backup user's.
 	if err := d.applyNewestPassphrases(ctx); err != nil {
 		return err
 	}
@@ -118,10 +126,13 @@ func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 	if err := d.renewBackupUser(ctx, admin); err != nil {
 		return err
 	}
+	// With this flag, Finish renews the signer's passphrase before it makes the backup.
 	d.access.NewSignerPassphrase = true
 	if err := d.Finish(ctx); err != nil {
 		return err
 	}
+
+	// Resealing issues the new shares. The old shares do not open the new file.
 	v.Next = nil
 	return v.write(path, func(content []byte) error { return v.Reseal(content, holders) })
 }

@@ -122,13 +122,19 @@ func (d *Device) readPassphrases(ctx context.Context) error {
 }
 
 // planRestore switches d to the target device and chooses the backup. It returns the
-// restore's progress record and the backup's content. backup is nil if an interrupted
-// restore has already uploaded it.
+// restore's progress record and the backup's content. The result depends on the device:
+//
+//   - It is unprovisioned: backup is the content to upload.
+//   - It is provisioned, and a restore was interrupted: that restore is taken to have
+//     uploaded its backup, so backup is nil. Naming a different backup is an error.
+//   - It is provisioned, and no restore was interrupted: it is in use, which is an error.
 func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (progress restoreProgress, backup []byte, err error) {
 	interrupted, err := d.readRestoreProgress()
 	if err != nil {
 		return progress, nil, err
 	}
+	// interrupted is zero unless a restore was interrupted. The user's options override its
+	// values, which in turn override the settings.
 	configured := d.Settings.NetHSM
 	progress = interrupted
 	progress.URL = cmp.Or(o.URL, interrupted.URL, configured.URL)
@@ -143,7 +149,7 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (progress re
 		return progress, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
 	case state != unprovisioned && interrupted.File == "":
 		return progress, nil, inUseError(progress.URL, state)
-	case state != unprovisioned && o.File == "":
+	case state != unprovisioned && o.File == "": // continue after the upload
 		return progress, nil, nil
 	}
 	b, err := d.chooseBackup(&progress, cmp.Or(o.File, interrupted.File))
@@ -156,6 +162,7 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (progress re
 		return progress, nil, failure.Advise(failure.Usagef("the NetHSM at %s has the backup %s already", progress.URL, interrupted.File),
 			"finish that restore with reprosign hsm restore and no file, or reset the device to its factory state")
 	}
+	// The user has named the backup that the interrupted restore already uploaded.
 	return progress, nil, nil
 }
 
@@ -246,7 +253,7 @@ func (d *Device) upload(ctx context.Context, p restoreProgress, backup []byte) e
 	switch err := d.sendBackup(ctx, p, backup); {
 	case err == nil:
 		return nil
-	case failure.StatusOf(err) == failure.Usage:
+	case failure.StatusOf(err) == failure.Usage: // the device has rejected the backup
 		return errors.Join(err, ignoreNoState(state.AbandonRestore(time.Now())), removeDurably(d.restoringFile()))
 	default:
 		return failure.Advise(err, unfinishedAdvice)
@@ -274,6 +281,7 @@ func (d *Device) sendBackup(ctx context.Context, p restoreProgress, backup []byt
 		}
 		return err
 	})
+	// If one attempt found the backup damaged, report that instead of the last rejection.
 	if errors.Is(err, nethsm.ErrWrongPassphrase) || errors.Is(err, nethsm.ErrProvisioned) {
 		if damaged != nil {
 			err = damaged
@@ -291,7 +299,7 @@ func (d *Device) sendBackup(ctx context.Context, p restoreProgress, backup []byt
 			cmp.Or(words.Plain(p.Backup.Firmware), "as new as the lost device's"))
 	case errors.Is(err, nethsm.ErrBadBackup):
 		err = failure.Advise(err, "reset the device to its factory state before you try another backup")
-	case !errors.Is(err, nethsm.ErrProvisioned):
+	case !errors.Is(err, nethsm.ErrProvisioned): // not a rejection, so the outcome is unknown
 		return err
 	}
 	return failure.New(failure.Usage, err)
@@ -324,6 +332,8 @@ func (d *Device) adoptRestored(ctx context.Context) (keys []string, found []Diff
 	if err := ignoreNoState(d.Settings.KeyState().FinishRestore(counts, countedAt)); err != nil {
 		return nil, nil, err
 	}
+	// The device is as it was at the time of the backup. Run setup to bring its users, tags
+	// and passphrases up to date, and have Finish back up the result.
 	if found, err = d.apply(ctx, SetupOptions{Restored: true}); err != nil {
 		return nil, nil, err
 	}

@@ -18,7 +18,7 @@ import (
 // CertifyX509 implements [setup.HSM]. It creates an RSA key for Secure Boot, called id, and
 // its self-signed X.509 certificate, unless they exist. It stores a copy of the certificate
 // in the NetHSM, so that an interrupted command continues with the same certificate, and so
-// that reprosign does not give the key an OpenPGP certificate later.
+// that reprosign does not give the key an OpenPGP certificate later. The first result is id.
 func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
 	namespace, err := d.enterNamespace(ctx, id)
 	if err != nil {
@@ -30,6 +30,7 @@ func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.Self
 	if err := d.markBackupDue(); err != nil {
 		return "", c, err
 	}
+	// stored is the certificate that the device has for the key, or nil if it has none.
 	stored, err := namespace.EnsureKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.RSA, Bits: setup.RSA2048.RSABits()})
 	switch {
 	case err != nil:
@@ -38,6 +39,7 @@ func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.Self
 	case !signingkey.LooksLikeX509(stored):
 		err = errOpenPGPKey(id)
 	default:
+		// Reuse the stored certificate, after checking that it belongs to the key.
 		c, err = signingkey.ParseX509("its certificate in the HSM", stored)
 		if err == nil {
 			_, err = d.FindX509(ctx, id, c)

@@ -85,6 +85,7 @@ func (d *Device) apply(ctx context.Context, o SetupOptions) (found []Difference,
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
 	}
+	// A retry makes a new plan, because some fixes of the previous plan may have been applied.
 	err = retryThrottled(ctx, func() (err error) {
 		if found, err = d.Plan(ctx, o); err != nil {
 			return err

@@ -37,7 +37,8 @@ type Difference struct {
 }
 
 // survey compares a NetHSM with the settings, and collects the differences in found. It
-// changes nothing itself. The fixes of the differences must be run in order.
+// changes nothing itself: a difference carries its fix as a function, which [Device.apply]
+// calls after the whole survey has run. The fixes must be run in order.
 //
 // Without asAdmin it logs in as the operator, the signer's user, and reads the keys, the
 // tags and the clock. With asAdmin it also reads the device's ID, the users and the boot
@@ -69,6 +70,7 @@ type survey struct {
 	provisionDone bool
 }
 
+// run identifies the device and makes all comparisons. It stops at the first error.
 func (s *survey) run(ctx context.Context) error {
 	if err := s.checkSettings(); err != nil {
 		return failure.Usagef("the signer's configuration: %w", err)
@@ -81,6 +83,7 @@ func (s *survey) run(ctx context.Context) error {
 			return err
 		}
 	}
+	// The device matches the settings, but an earlier change still lacks its backup.
 	if len(s.found) == 0 && exists(s.place.HSMBackupDue()) && s.asAdmin {
 		s.found = append(s.found, Difference{
 			Problem: "the HSM was changed after its last backup", Change: "make a backup",
@@ -224,8 +227,11 @@ func (s *survey) identify(ctx context.Context) error {
 			return err
 		}
 	} else if !s.isNew {
+		// Only an administrator can list namespaces and users, so assume that these exist.
 		s.hasNamespace, s.users = true, []string{s.Wanted.Operator}
 	}
+
+	// The remaining checks detect a device that was replaced or reset.
 	if s.NewDevice || s.Restored {
 		return nil
 	}

@@ -18,9 +18,10 @@ import (
 // every NetHSM user with the role Operator in the namespace can use a key without tags.
 const retiredTag = "retired"
 
-// compareTagsAndKeys compares the tags of the operator, the signer's user on the NetHSM,
-// and the keys with the settings. It records differences and their fixes in s.found. An
-// operator can use a key if they share a tag, or if the key has no tag.
+// compareTagsAndKeys compares the device's keys and the operator's tags with the settings.
+// The operator is the signer's user on the NetHSM. It can use a key if they share a tag, or
+// if the key has no tag. compareTagsAndKeys records differences and their fixes in s.found,
+// and stores the IDs of the device's keys in s.keyIDs for the later steps.
 //
 // The fixes add the wanted tag before they remove other tags, so that the signer does not
 // lose access to its keys, and no key loses its last tag. New keys are created last,
@@ -50,7 +51,9 @@ func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if !s.UsersOnly { // otherwise a key that was not compared may still need the other tags
+	// With UsersOnly the keys were not compared, so the operator may still need its other
+	// tags to use them.
+	if !s.UsersOnly {
 		for _, other := range without(operatorTags, tag) {
 			s.addChangeAs(s.NamespaceAdmin, "operator "+operator+" has the tag "+other+", which the configuration does not name", "remove the tag "+other+" from operator "+operator,
 				func(ctx context.Context, c *nethsm.Admin) error { return c.RemoveUserTag(ctx, operator, other) })
@@ -145,6 +148,7 @@ func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncert
 		if !exists(k.File) {
 			uncertified = append(uncertified, k)
 		}
+		// There are no tags to correct if the key has yet to be created, or was handled above.
 		if info == nil || tagged[k.Key] {
 			continue
 		}
@@ -217,6 +221,8 @@ func (s *survey) planKeyCreation(k settings.Certificate, hasKey bool) {
 		problem, change = "certificate "+k.File+" is missing", "write "+k.File+" for key "+k.Key
 	}
 	switch {
+	// The key seems to be lost: a restored device lacks it, or its revocation certificate
+	// shows that it once existed.
 	case !hasKey && (s.Restored || exists(s.place.Revocation(k.Key))):
 		s.addProblem("the HSM does not have key "+k.Key+", and "+k.File+" is missing", "choose another id for a new key; otherwise "+lostAdvice)
 	case k.UserID == "":

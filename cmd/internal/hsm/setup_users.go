@@ -23,7 +23,8 @@ func (s *survey) assumeMissing(user string) {
 	s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
 }
 
-// planUserRemovals plans the deletion of the users in RemoveUsers.
+// planUserRemovals plans the deletion of the users in RemoveUsers. The later steps of the
+// survey see them as missing, and so plan to create those again that the signer needs.
 func (s *survey) planUserRemovals(context.Context) error {
 	for _, user := range s.RemoveUsers {
 		logIn := s.Admin
@@ -48,6 +49,7 @@ func (s *survey) planUserRemovals(context.Context) error {
 // namespace (a separate group of users and keys) and the operator (the signer's user). If a
 // login works, it sets s.reader, the client that lists keys and tags.
 func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
+	// All these differences share one fix, provision, which does its work only once.
 	addMissing := func(problem, change string) {
 		s.found = append(s.found, Difference{Problem: problem, Change: change, Stops: true, fix: s.provision})
 	}
@@ -79,8 +81,9 @@ func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
 	return s.compareOperatorLogin(ctx)
 }
 
-// checkRole returns an error if user does not have the role wanted, because the device
-// cannot change a role. The rest of the survey then treats the user as missing.
+// checkRole returns an error if user has a role other than wanted. Setup has no fix for
+// that, because the device cannot change a role. The rest of the survey then treats the
+// user as missing.
 func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role) error {
 	logIn := s.Admin
 	if !s.asAdmin {
@@ -107,7 +110,8 @@ func (s *survey) provision(ctx context.Context) error {
 	}
 	// Generate the signer's passphrase only on the first setup. If the signer had a user
 	// before but has no passphrase file, it uses an encrypted credential, and the
-	// passphrase must be typed.
+	// passphrase must be typed. An existing user or a recorded device ID shows an earlier
+	// setup. With UsersOnly, the passphrase is never generated.
 	if file := s.Settings.OperatorPassphrase(); !exists(file) && !s.UsersOnly && !s.hasUser(s.Wanted.Operator) && !exists(s.place.HSMDeviceID()) {
 		if err := writePrivate(file, rand.Text()+"\n"); err != nil {
 			return fmt.Errorf("storing the signer's passphrase: %w", err)
@@ -127,6 +131,8 @@ func (s *survey) provision(ctx context.Context) error {
 	if s.isNew {
 		needed = append(needed, Unlock)
 	}
+	// Reuse the passphrases with which the survey has logged in, and read the others. On a
+	// new device with a namespace, the order is Unlock, Admin, NamespaceAdmin.
 	passphrases := map[Kind]string{Admin: s.accepted[administrator], namespaceAdminKind: s.accepted[s.Wanted.NamespaceAdmin]}
 	for _, kind := range slices.Backward(needed) {
 		if passphrases[kind] == "" {
@@ -137,7 +143,8 @@ func (s *survey) provision(ctx context.Context) error {
 			passphrases[kind] = list[0]
 		}
 	}
-	// The setup ceremony does the work on the device.
+	// ceremony.Hold makes the changes on the device. The logins that it returns are not
+	// needed here.
 	session, err := ceremony.Hold(ctx, ceremony.Device{
 		URL: s.Settings.NetHSM.URL, Trust: s.trust, Namespace: s.Wanted.Namespace, User: s.Wanted.Operator, Tag: s.Wanted.Tag, Step: s.step,
 		Unlock: fixedPassphrase(passphrases[Unlock]), Administrator: fixedPassphrase(passphrases[Admin]), NamespaceAdmin: fixedPassphrase(passphrases[namespaceAdminKind]), Operator: fixedPassphrase(operator),
@@ -151,7 +158,8 @@ func (s *survey) provision(ctx context.Context) error {
 }
 
 // compareOperatorLogin checks that the device accepts the signer's passphrase, and detects
-// an interrupted change of that passphrase.
+// an interrupted change of that passphrase. If the login works and s.reader is still nil,
+// it sets s.reader to the operator's client.
 func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	if s.access.NewSignerPassphrase && s.asAdmin && !exists(s.Settings.OperatorPassphrase()) {
 		return nil // it will be replaced, so do not prompt for the old passphrase
@@ -160,6 +168,7 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// next is set if the passphrase file holds both the old and the new passphrase.
 	if next != "" {
 		s.addChange("a change of the signer's passphrase was interrupted", "complete the change of the signer's passphrase", func(ctx context.Context) error {
 			return s.finishOperatorRenewal(ctx, next)
@@ -169,11 +178,13 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	}
 	const refused = "the HSM refuses the signer's passphrase"
 	switch {
+	// No administrator has logged in, so the later steps read keys and tags as the operator.
 	case err == nil && s.reader == nil:
 		if s.reader, err = s.Operator(ctx); err != nil {
 			return err
 		}
 		return s.checkRole(ctx, s.Wanted.Operator, nethsm.Operator)
+	// Either err is nil, or the failure is not a rejection of the passphrase.
 	case !errors.Is(err, key.ErrUnauthorized):
 		return err
 	// In these cases the device is expected to have an older passphrase: it was restored
@@ -199,6 +210,8 @@ func (s *survey) compareBackupUser(ctx context.Context) error {
 	switch {
 	case s.noBackups:
 		return nil
+	// The user is missing. Without asAdmin, users cannot be listed, so the passphrase file
+	// stands in for the user.
 	case s.asAdmin && !s.hasUser(user), !s.asAdmin && !exists(file):
 		s.addChangeAs(s.Admin, "backups are not set up", "set up backups, with the user "+user, s.addBackupUser)
 		return nil
@@ -245,6 +258,8 @@ func (d *Device) renewBackupUser(ctx context.Context, admin *nethsm.Admin) error
 	return admin.SetUserPassphrase(ctx, d.Wanted.BackupUser, passphrase)
 }
 
+// newBackupUserPassphrase generates a passphrase for the backup user, and overwrites that
+// user's passphrase file with it. The caller must then set it on the device.
 func (d *Device) newBackupUserPassphrase() (string, error) {
 	passphrase := rand.Text()
 	if err := writePrivate(d.place.HSMBackupUser(), passphrase+"\n"); err != nil {
@@ -256,6 +271,10 @@ func (d *Device) newBackupUserPassphrase() (string, error) {
 // setBackupPassphrase ensures that the device has a passphrase that encrypts its backups.
 // It takes the passphrase from the sealed file, the encrypted store of the administrative
 // passphrases, or else from a plain file, and otherwise generates one.
+//
+// Without a sealed file, a backup passphrase that the device already has is never replaced.
+// If it differs from the passphrase in an existing file, that is an error. If it differs
+// from the generated passphrase, that is only a warning, and the generated file is deleted.
 func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {
 	if d.isSealed() {
 		return d.replacePassphrase(ctx, Backup, admin.SetBackupPassphrase)

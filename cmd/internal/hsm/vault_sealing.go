@@ -92,15 +92,20 @@ func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 	if !s.sealsNow && !s.isSealed() {
 		return nil
 	}
+	// outdated is true if the device lacks the newest passphrases. A new device is not
+	// outdated, because it gets them when it is provisioned.
 	outdated := s.sealsNow && !s.isNew
 	if s.asAdmin && !s.sealsNow && !s.isNew {
 		v, err := s.openVault(ctx)
 		if err != nil {
 			return err
 		}
+		// The logins show whether the administrators have the newest passphrases. The unlock
+		// and backup passphrases need no test, because applyNewestPassphrases sets them first.
 		namespacePassphrase, loggedIn := s.accepted[s.Wanted.NamespaceAdmin]
 		outdated = s.accepted[administrator] != v.Generations[0][Admin] || s.Wanted.Namespace != "" && loggedIn && namespacePassphrase != v.Generations[0][NamespaceAdmin]
 	}
+	// An unfinished rotation leaves a marker file, and its new holders in the sealed file.
 	if exists(s.place.HSMRotating()) || s.vault != nil && s.vault.Next != nil {
 		s.addProblem("a rotation was interrupted, so the old shares still open the passphrases", "run reprosign hsm rotate again")
 	}
@@ -162,6 +167,8 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 	if !errors.Is(err, nethsm.ErrWrongPassphrase) {
 		return err
 	}
+
+	// None of them worked, so get the current passphrase from the user.
 	var current string
 	given, err := d.readPassphrase(ctx, kind, false)
 	if err == nil {

@@ -128,6 +128,7 @@ func (p *program) run(ctx context.Context, r request) ([]byte, error) {
 	case p.lifetime.Err() != nil:
 		return nil, key.ErrClosed
 	case err != nil:
+		// Redact r.input too, because for import it is a private key.
 		return nil, runError(r, err, withoutSecrets(stderr, secret, r.input))
 	}
 	return stdout, nil

@@ -29,6 +29,9 @@ const settingsPollInterval = time.Second
 //
 // A certificate that fails to load does not affect the others. It may be a retired
 // certificate whose file or key was deleted.
+//
+// Call [loader.loadAll] once, pass its result to [loader.report], and then call
+// [loader.watch]. A loader is not safe for concurrent use.
 type loader struct {
 	from   config.Source
 	state  signingkey.State
@@ -136,6 +139,7 @@ func (l *loader) applyRevocations(ctx context.Context) error {
 	l.revocations = signingkey.Revocations(l.listedKeys, l.state)
 	var errs []error
 	for fingerprint, before := range l.held {
+		// With returns an equal value unless it adds a revocation.
 		c := before.With(l.revocations)
 		if c == before {
 			continue
@@ -181,6 +185,7 @@ func (l *loader) loadCertificate(ctx context.Context, entry settings.Certificate
 }
 
 // handToSigner opens the key id in the device, and passes it to the signer together with c.
+// It then adds the key to l.counts. A revoked certificate is first passed without its key.
 func (l *loader) handToSigner(ctx context.Context, c signingkey.Certificate, id string) error {
 	forSigner := signer.Certificate{Certificate: c.Certificate(), Revoked: c.Revoked()}
 	// The signer must learn of a revocation at once, even if the device is unavailable.

@@ -42,8 +42,10 @@ var (
 
 // deviceCounts is a Prometheus collector that exports how often each certificate's key was
 // used, by the device's own count. To detect secret signatures, `reprosign log monitor`
-// compares the counts with the signatures in the log plus the recorded signatures. The
-// latter are made by commands outside the log, and noted in the signer's state
+// compares the counts with the signatures in the log plus the recorded signatures.
+//
+// A recorded signature is one that a command makes without a log entry, for example to
+// extend a certificate. The command records it in the signer's state instead
 // (docs/design/invariants.md, 11). Restoring the device from a backup changes its counts,
 // so restores are exported too.
 type deviceCounts struct {
@@ -117,6 +119,8 @@ func (d *deviceCounts) Describe(descs chan<- *prometheus.Desc) {
 func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(d.ctx, countTimeout)
 	defer cancel()
+	// State.Restore only reads the record of the device's restores. Read it before and after
+	// the counts, to detect a restore that finishes in between.
 	restoreBefore, errBefore := d.state.Restore()
 	all := d.collectCounts(ctx)
 	// Read the records after the counts, because a signature or a restore is recorded

@@ -43,8 +43,9 @@ func (s netHSMDevice) config(log *slog.Logger) (nethsm.Config, error) {
 // fault of the device.
 var errPassphraseFile = errors.New("passphrase of the device's operator")
 
-// readPassphrase reads the operator's passphrase from its file. It is called each time the
-// passphrase is needed, so that the file can be replaced while the signer runs.
+// readPassphrase reads the passphrase of the signer's NetHSM user from its file. It is
+// called each time the passphrase is needed, so that the file can be replaced while the
+// signer runs.
 func (s netHSMDevice) readPassphrase() (string, error) {
 	data, err := config.ReadPassphraseFile(s.Passphrase)
 	if err != nil {

@@ -71,6 +71,8 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	if hasRPMHeaders {
 		findings = append(findings, health.OfRPMSignatures(attest.Time(e.settings.ShortRPMSignaturesFrom), time.Now()))
 	}
+	// Certificates can be added while the signer runs, so prefer the current settings file to
+	// the settings from startup.
 	configured := e.settings
 	current, err := e.file.read()
 	if err == nil {
@@ -80,8 +82,10 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	deviceErr := probeDevice(ctx, e.device, configured.Certificates)
 	ofDevice := deviceFindings(deviceErr, e.settings.NetHSM.URL != "")
 	deviceWorks := health.Worst(ofDevice) != health.Stopped
+	// If the device fails, and the settings file is readable but now configures the device
+	// differently, waiting does not help. Give the advice to restart instead.
 	if !deviceWorks && err == nil && len(settingsFindings) > 0 {
-		ofDevice[0].Advice = settingsFindings[0].Advice // the settings are readable but have changed, so waiting does not help
+		ofDevice[0].Advice = settingsFindings[0].Advice
 	}
 	certificates, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, deviceWorks)
 	// findings[0] is logFinding. A signer that has halted, or is still reading the log, may
@@ -142,10 +146,16 @@ func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHead
 	return f, hasRPMHeaders
 }
 
-// examineCertificates returns in held the loaded certificates, and those configured
-// certificates that are revoked, have a faulty key (see KeyFault), or are expected to load
-// soon. unusable has the findings about configured files that the signer cannot use. If
-// deviceWorks is false, the keys cannot be checked, and are assumed to be sound.
+// examineCertificates compares the certificates that the signer has loaded with those that
+// are configured. held lists the certificates to check against the policy:
+//
+//   - each loaded certificate
+//   - each other configured certificate that is revoked, has a faulty key, or is expected
+//     to load soon
+//
+// A faulty key is recorded in the certificate's KeyFault. If deviceWorks is false, the keys
+// cannot be checked, and are assumed to be sound. unusable has the findings about
+// configured files that the signer cannot use.
 func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Certificate, configured []settings.Certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
 	for _, c := range loaded {
 		held = append(held, keyhealth.Held{Certificate: c})
@@ -169,6 +179,8 @@ func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Ce
 			}
 			continue
 		}
+		// This second read also checks that the file may replace the version that the signer
+		// has used before.
 		_, errFile := readCertificate(c.File, e.settings)
 		if errFile != nil {
 			unusable = append(unusable, keyhealth.Unusable(c.File, errFile)) // an earlier version may still sign

@@ -48,6 +48,8 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 		return err
 	}
 	defer existing.Forget()
+
+	// Check the key and the output file before the device is changed.
 	if err := keyUses(s).CheckOpenPGP(i.Key, existing.Certificate().SigningKey()); err != nil {
 		return err
 	}
@@ -64,8 +66,8 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 		return err
 	}
 	defer session.Close()
-	// If the certificate file exists, an earlier run has made the test signature, so Import
-	// skips it.
+	// If the certificate file exists (written), an earlier run has made the test signature.
+	// Import then skips it, provided that the device still has the key.
 	if err := session.Import(ctx, i.Key, existing, written); err != nil {
 		return err
 	}

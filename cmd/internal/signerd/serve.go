@@ -60,6 +60,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 	logReady := p.Expect("log")
 	deviceReady := p.Expect("hsm")
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
+		// Open the device, the bus and the signer's state, and create the signer from them.
 		device, err := openDevice(s, p.Log)
 		if err != nil {
 			return err
@@ -100,6 +101,9 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			return err
 		}
 		logCopy.Observe(service)
+
+		// Create the components around the signer: the metrics of the device's signature
+		// counts, the loader of certificates, and the health checks.
 		state := signingkey.State(s.State)
 		counts := newDeviceCounts(ctx, device, state, file.deviceReplaced, p.Log)
 		if !deviceKind.Counts {
@@ -109,9 +113,12 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		waiting := &waitingSigner{Signer: service}
 		certificates := loader{from: from, state: state, device: device, replaceInSigner: service.Replace, holdSecureBoot: service.HoldSecureBoot, counts: counts, waiting: waiting, log: p.Log}
 		examiner := newExaminer(s, file, statementKey.VerifierKey, device, logCopy, service)
-		// The carrier submits the revocations in the signer's files to the log.
+		// The carrier submits the revocations in the signer's files to the log. Prepare
+		// copies the ledger's revocations into these files, and must precede logCopy.Run.
 		carrier := revocations.Carrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
 		carrier.Prepare(ctx)
+
+		// Start the background tasks. The first one that fails stops the others.
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error { return carrier.Run(ctx) })
 		// The signer starts serving requests when it has loaded its certificates, or
@@ -120,7 +127,10 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		startAnswering := sync.OnceFunc(func() {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return logCopy.Run(ctx) })
+			// While checkReady fails, this signer declines requests, so that they go to
+			// another signer if there is one.
 			group.Go(func() error { return conn.WatchAbility(ctx, examiner.checkReady) })
+			// Tell the coordinator about names and withdrawals that a restore of the log lost.
 			group.Go(func() error { return logCopy.KeepReportingLost(ctx, conn.ReportLost) })
 			group.Go(func() error { return promises.Watch(ctx) })
 			group.Go(func() error { return conn.KeepReporting(ctx, health.ThisInstance(s.Listen), examiner.report) })
@@ -135,6 +145,8 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			if err != nil {
 				return err
 			}
+			// A certificate that fails to load does not stop the signer. report logs the error,
+			// and decides whether waitingSigner refuses requests from now on.
 			certificates.report(ctx, certificates.loadAll(ctx, s))
 			startAnswering()
 			p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loadedDigests)))
