@@ -129,6 +129,7 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	if ctx.Err() != nil {
 		return nil, failure.Newf(failure.Interrupted, "interrupted")
 	}
+	// No package declared a version either, so the files have the placeholder version.
 	if err == nil && src.guessedVersion && src.target.Tag == "v"+noVersion {
 		o.Progress.Warnf("HEAD has no tag, so the files have the version %s; tag it, or pass --version", noVersion)
 	}
@@ -137,6 +138,9 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 
 // buildAndInspect builds src and compares the builds. If they agree, it inspects the files
 // and compares them with shipped, and if those agree too, it exports the files to Out.
+//
+// The files and logs of the builds stay in the cache if a comparison finds a difference or
+// a step fails. They are removed otherwise, and also if ctx has ended.
 func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Shipped) (r *Result, err error) {
 	prepared, err := m.prepareJob(ctx, src)
 	if err != nil {
@@ -170,7 +174,7 @@ func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Sh
 	if r.Findings, err = prepared.inspectLog(firstDir + logSuffix); err != nil {
 		return nil, err
 	}
-	// Only a Git source has a plan.
+	// The remaining inspections are for Git sources. A Debian source has no plan.
 	if prepared.plan != nil {
 		r.Findings = append(r.Findings, prepared.inspect(src, r.Same, firstDir, first.Finished)...)
 		r.Systems = prepared.findSystems(r.Same, firstDir)

@@ -37,6 +37,8 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	if _, err := os.Lstat(path); err == nil {
 		return nil, "", failure.Advise(failure.Usagef("%s exists already, and is not replaced", path), "move it away, and run the command again to get a new build file")
 	}
+
+	// Read HEAD, from which the build file is generated.
 	packsDir, err := os.MkdirTemp("", "reprosign-init-")
 	if err != nil {
 		return nil, "", err
@@ -49,6 +51,9 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 		return nil, "", err
 	}
 	defer head.Close()
+
+	// The keyring is the directory keyring/, with the project's public keys. If the checkout
+	// has one, the generated build file packages it too.
 	keyring, err := findKeyring(o.Target.ProjectDir())
 	if err != nil {
 		return nil, "", err
@@ -63,6 +68,9 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	if file, err = scaffold.Generate(ctx, scaffold.SourceOf(head), choices); err != nil {
 		return nil, "", err
 	}
+
+	// A keyring that is in the checkout but not in HEAD gets a note of its own, in place of
+	// the general warning about uncommitted files.
 	if _, err := fs.Stat(head.Project(), scaffold.KeyringScript); hasKeyring && err != nil {
 		file.Notes = append(file.Notes, "commit keyring/ before you build, because the command runs keyring/build; other uncommitted files are ignored")
 	} else if head.Dirty {
@@ -78,6 +86,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	if len(names) > 0 {
 		file.Notes = append(file.Notes, "commit "+words.And(names)+" with the build file; its command cannot run otherwise")
 	}
+	// Warn if Git ignores one of the files that the user has to commit.
 	names = append(names, project.FileName)
 	if hasKeyring {
 		names = append(names, releaseWorkflow)
@@ -87,7 +96,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 			file.Warnings = append(file.Warnings, "git ignores "+name+"; add it with: git add --force "+name)
 		}
 	}
-	return file, path, userfile.Write(path, file.Text, false)
+	return file, path, userfile.Write(path, file.Text, false) // false: do not replace a file
 }
 
 // releaseWorkflow is the path at which the quick start guide installs the GitHub Actions

@@ -50,7 +50,7 @@ type job struct {
 	*machine
 
 	work     backend.Job
-	plan     *project.Plan      // nil for a Debian source package
+	plan     *project.Plan      // derived from the build file; nil for a Debian source package
 	findings []scaffold.Finding // problems found in the source tree
 	// committed is the time of the commit.
 	committed time.Time
@@ -152,9 +152,9 @@ func (e *BuildError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *BuildError) Unwrap() error { return e.Err }
 
-// run builds once in slot, which must be unused. It creates dir for the built files, and
-// writes the build log to dir + ".log". If the build fails, the error wraps a
-// [*BuildError].
+// run builds once in slot, a place in the sandbox that no build has used yet. It creates
+// dir for the built files, and writes the build log to dir + ".log". If the build fails,
+// the error wraps a [*BuildError].
 func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backend.Report, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return backend.Report{}, err
@@ -207,10 +207,12 @@ func (j *job) advise(err error, report backend.Report) error {
 		return failure.Advise(err, "fix or unset the variable %s", mirrorVariables)
 	case report.Outcome == attest.FetchFailed:
 		return failure.New(failure.Unavailable, err)
+	// j.roots is nil if the build has no environment, and uses the tools of this machine.
 	case cause == attest.CauseDependencies && j.roots == nil:
 		return failure.Advise(err, "install what the end of the log names, or pass --debian trixie in place of --no-environment")
 	case cause == attest.CauseDisk:
 		return failure.Advise(err, "free space in %s, or choose another directory with --cache", j.dir)
+	// Fall back to the remedy, unless it is empty or the error already contains it.
 	case report.Outcome == attest.BuildFailed && !strings.Contains(err.Error(), remedy):
 		return failure.Advise(err, "%s", remedy)
 	}

@@ -39,6 +39,7 @@ type source struct {
 // HEAD is built. If HEAD is untagged, or the build file or its lock files have uncommitted
 // changes, openSource creates a tagged copy in scratch.
 func openSource(ctx context.Context, o Options, scratch string) (*source, error) {
+	// A source that is not a local checkout, or that names a tag, is built as it is.
 	if o.Target.Dir == "" || o.Target.Tag != "" {
 		return &source{target: o.Target}, nil
 	}
@@ -51,6 +52,8 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	if err != nil {
 		return nil, err
 	}
+	// The selector tells Fetch which submodules, history and inputs the build needs. It uses
+	// the build file in the working tree if there is one, and otherwise the committed file.
 	selector := project.Selector(o.Rules, subdirectory)
 	if buildFile != nil {
 		selector = project.SelectorOf(buildFile, o.Rules, subdirectory)
@@ -66,12 +69,14 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 		return nil, err
 	case len(changed) > 0:
 		o.Progress.Warnf("%s", changed.warning())
-	case head.Tag != "":
+	case head.Tag != "": // HEAD is tagged and the build file is committed, so no copy is needed
 		return &source{target: o.Target}, nil
 	case head.Dirty:
 		o.Progress.Warnf(dirtyCheckoutWarning)
 	}
 	o.warnOfHistory(head)
+
+	// Check out HEAD in a copy, commit the changed files there, and tag the result.
 	r := &repository{
 		dir: filepath.Join(scratch, "copy", head.Name), date: fmt.Sprintf("@%d +0000", head.Time.Unix()),
 		// Version 1 of the build rules uses a separate commit and a lightweight tag.

@@ -37,6 +37,10 @@ const (
 // runFirst runs the first build, in the default sandbox, and returns its report and a slot
 // for the second build. As far as possible, that slot differs in uid, file system, number
 // of processors and kernel version, as another rebuilder might.
+//
+// A slot is the place of one build in a sandbox. The caller must pass the returned slot to
+// [job.runSecond], which closes it. If no varied sandbox can be opened, runFirst only
+// warns, and returns a slot of the default sandbox.
 func (j *job) runFirst(ctx context.Context, dir string) (backend.Report, *sandbox.Slot, error) {
 	slot, err := j.box.Acquire(ctx)
 	if err != nil {
@@ -107,6 +111,7 @@ func (m *machine) openVariedSandbox(ctx context.Context, size int64, took time.D
 	} else {
 		m.Progress.Warnf("the second build cannot use fewer processors, so this check does not detect files that depend on the number of processors")
 	}
+	// process.Find returns "" for a program that is not installed.
 	if slices.Contains(cfg.Launcher, "") {
 		return nil, errors.New("setarch or taskset is missing; install the package util-linux")
 	}

@@ -59,6 +59,8 @@ func (f *flags) check(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return verify.ErrNoEvidence
 	case len(args) == 1:
+		// As the root command of reprosign-verify, cmd also receives a mistyped subcommand
+		// as its argument.
 		if cmd.HasSubCommands() && !osfile.NameExists(args[0]) {
 			return failure.Usagef("%q is neither a file nor a command; see --help", args[0])
 		}
