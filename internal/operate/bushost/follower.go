@@ -47,7 +47,9 @@ func (f *follower) run(ctx context.Context, report func(fault error)) error {
 	}
 	var fetchErr, lastFault error
 	for {
+		// Each round applies what the previous round has fetched; see pollInterval.
 		fault := errors.Join(fetchErr, f.apply(ctx))
+		// Log a fault only when it first appears or changes, and not during shutdown.
 		if fault != nil && fmt.Sprint(lastFault) != fault.Error() && ctx.Err() == nil {
 			f.log.ErrorContext(ctx, "the bus does not follow the policy, retrying", slog.Any("reason", fault))
 		}

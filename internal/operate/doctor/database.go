@@ -15,6 +15,8 @@ import (
 // unchanged.
 func (in installation) explainDatabase(findings []health.Finding) []health.Finding {
 	p, here := in.find(coordinator)
+	// There is no private database without a local coordinator that has a state directory,
+	// or if a DSN names another server.
 	if !here || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
 		return findings
 	}
@@ -27,6 +29,7 @@ func (in installation) explainDatabase(findings []health.Finding) []health.Findi
 	f.Text = "the coordinator's private database does not start"
 	f.Advice = backup.DamagedDatabaseAdvice(in.Place, p.coordinator.State) +
 		"; if PostgreSQL names another cause, such as too little memory, fix that, and a running installation recovers by itself"
+	// Prefer the advice for a specific cause. A full disk takes precedence.
 	if advice := box.OwnerAdvice(dir); advice != "" {
 		f.Advice = advice
 	}

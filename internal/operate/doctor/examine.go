@@ -91,6 +91,8 @@ func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 // needed, and of the files, and merges them.
 func (in installation) examineAll(ctx context.Context, o Options) []health.Finding {
 	findings, answers := in.examineProcesses(ctx, o.Run)
+	// remote holds the findings of a query over the bus, which is made only if no local
+	// coordinator can report.
 	var remote []health.Finding
 	switch p, isLocal := in.find(coordinator); {
 	case !isLocal:
@@ -103,6 +105,7 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 		remote = in.queryRemote(ctx, o.Connect)
 	}
 	findings = in.explainDatabase(append(findings, remote...))
+	// Do not examine the leftover files of a signer that now runs on another machine.
 	if in.signerHasMoved(answers, findings) {
 		in, findings = in.withoutSigner(findings)
 	}
@@ -123,6 +126,9 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 func (in installation) examinePostgres(ctx context.Context, answers []answer) []health.Finding {
 	p, isLocal := in.find(coordinator)
 	started := slices.ContainsFunc(answers, func(a answer) bool { return a.name == p.name && a.state.Started })
+	// Skip the check if there is no local coordinator, or if it has started. Also skip it if
+	// the coordinator has no private database: it lacks a state directory, or a DSN names
+	// another server.
 	if !isLocal || started || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
 		return nil
 	}
@@ -173,6 +179,7 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 			Level: health.Problem, Topic: health.Policy, Name: o.Trust, Text: "the trust file is missing", Detail: o.Trust, Advice: setup.NewTrustFileAdvice(o.Trust),
 		})
 	}
+	// If no coordinator has reported on the policy, check the policy in the trust file.
 	if o.Trust != "" && !hasTopic(findings, health.Policy) {
 		if trust, err := config.LoadPolicy(o.Trust); err == nil { // it may be a file that only verify reads
 			findings = append(findings, markPossiblyOutdated(o.Trust, health.OfPolicy(&trust.Newest().Policy, time.Now()))...)
@@ -181,9 +188,9 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 	return health.Merge(health.CompareRPMSignatures(findings)), nil
 }
 
-// examineProcesses returns findings about each process, and the raw answers of those whose
-// health checks it has queried. run is the command that the advice names if no process
-// runs.
+// examineProcesses returns findings about each process, and the raw answers of those that
+// have health checks. If none of these listens, a single finding says so for all of them.
+// run is the shell command that the advice gives for starting processes.
 func (in installation) examineProcesses(ctx context.Context, run string) (findings []health.Finding, answers []answer) {
 	var services []service
 	for _, p := range in.parts {
@@ -214,7 +221,7 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 		return append(findings, in.notRunning(run)), answers
 	}
 	// Iterate backward, so that the signer's own findings precede the coordinator's copies
-	// of them, which lack the details.
+	// of them, which lack the details. Of two equal findings, health.Merge keeps the first.
 	for _, a := range slices.Backward(answers) {
 		findings = append(findings, a.findings()...)
 	}

@@ -37,6 +37,9 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	if !hasTopic(known, health.BusCertificate) {
 		findings = append(findings, in.examineBusCertificate(now)...)
 	}
+
+	// The remaining checks need a policy. The results in policyFindings are softened below
+	// if newest is only a pinned policy, which may be outdated.
 	newest, pinnedFile, problems := in.newestPolicy()
 	if newest == nil {
 		return append(findings, problems...)
@@ -198,6 +201,7 @@ func (in installation) examineWeaknesses(p *policy.Policy, current bool) []healt
 		if s.signer.Softkey.Directory != "" || isSoftware(s.signer.NetHSM.URL) {
 			weak = append(weak, "the signing key is in a file, not in an HSM")
 		}
+		// A file that only selects a key in ssh-agent does not count.
 		if keys, _ := filepath.Glob(in.Private("admin", "*.pem")); slices.ContainsFunc(keys, func(file string) bool { return config.AgentKey(file) == nil }) {
 			weak = append(weak, "an admin key is on the signer's machine")
 		}

@@ -69,6 +69,7 @@ func (p *part) readSettings() error {
 	}
 	err = toml.Unmarshal(data, byKind[p.kind])
 	config.ResolvePaths(p.file, byKind[p.kind])
+	// Only the settings of p.kind were filled, so each cmp.Or picks the value of that kind.
 	p.address = cmp.Or(p.coordinator.Listen, p.signer.Listen, p.rebuilder.Listen, busSettings.Listen, dashboardSettings.Metrics, witnessSettings.Metrics, p.monitor.Metrics)
 	p.policy = cmp.Or(p.coordinator.Policy, p.signer.Policy, p.rebuilder.Policy)
 	p.party = cmp.Or(p.coordinator.Name, p.signer.Name, p.rebuilder.Name, witnessSettings.Name, p.monitor.Name)
@@ -114,6 +115,7 @@ func readInstallation(dir string) (installation, error) {
 	if err != nil {
 		return in, fmt.Errorf("reading the installation: %w", err)
 	}
+	// listed stays nil if dir has no list of processes.
 	var listed []setup.Process
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == setup.ProcessesFile }) {
 		if listed, err = setup.ReadProcesses(dir); err != nil {
@@ -127,11 +129,13 @@ func readInstallation(dir string) (installation, error) {
 			return slices.ContainsFunc(p.Args, func(arg string) bool { return filepath.Base(arg) == e.Name() })
 		}
 		switch i := slices.IndexFunc(listed, usesFile); {
+		// Skip a file that is not the settings file of a known kind of process.
 		case !isSettings, !slices.Contains([]string{coordinator, signer, dashboard, rebuilder, witness, monitor, busHost}, kind):
 		// Without a list of processes, only rebuilders can have several instances, such as
 		// rebuilder-2.toml.
 		case listed == nil && (instance == "" || kind == rebuilder):
 			in.parts = append(in.parts, in.readPart(name, kind, instance))
+		// With a list, the file counts only if a listed process names it in its arguments.
 		case i >= 0:
 			p := in.readPart(name, kind, instance)
 			p.process = listed[i].Name

@@ -85,6 +85,7 @@ func queryCoordinator(ctx context.Context, connect connector) []health.Finding {
 	if conn.Identity().Role == bus.RoleMonitor { // a monitor may not send requests
 		return []health.Finding{{Level: health.OK, Topic: health.Bus, Text: "the bus answers"}}
 	}
+	// A coordinator that does not know this request rejects it as invalid.
 	h, err := conn.Health(ctx, bus.HealthRequest{})
 	f := health.Finding{Level: health.OK, Topic: health.Coordinator, Text: "the coordinator answers"}
 	switch {

@@ -101,10 +101,13 @@ func (w *watcher) update(answers []answer, now time.Time) {
 		}
 		findings = append(findings, a.findings()...)
 	}
+	// Rebuild w.active from this poll. A finding that has gone is forgotten, and so is
+	// reported again if it returns.
 	before := w.active
 	w.active = map[findingKey]findingState{}
 	for _, f := range health.Merge(w.in.explainDatabase(findings)) {
-		// Skip a finding unless it concerns all users, or is a fault of a process.
+		// Keep only the findings that [Watch] reports: those that concern all users, and
+		// faults of a process.
 		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
 			continue
 		}
@@ -120,6 +123,7 @@ func (w *watcher) update(answers []answer, now time.Time) {
 		if !s.reported && (ready || now.Sub(s.since) >= grace) {
 			s.reported = true
 			w.report(f)
+			// This is an outage, so w.ready is called again when the processes are ready.
 			if f.Level == health.Stopped || f.Topic == health.Process {
 				w.reportedReady = false
 				w.reportedOutage = true

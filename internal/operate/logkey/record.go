@@ -65,6 +65,10 @@ func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	if !r.Continues {
 		return r, nil
 	}
+
+	// s.seen has the checkpoints from files and witnesses, and the log may not continue all of
+	// them. If such a checkpoint is no larger than Last, the old key has signed two histories.
+	// A larger one lacked a quorum of witnesses, and is only reported and recorded.
 	dropped, err := droppedCheckpoints(ctx, tree, r.First.Size, s.seen)
 	if err != nil {
 		return nil, err

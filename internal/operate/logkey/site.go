@@ -24,8 +24,8 @@ const (
 
 // States of releases that are decided, or are about to be, and not signed yet.
 const (
-	agreed = "agreed"
-	logged = "logged"
+	agreed = "agreed" // no checkpoint with enough cosignatures covers the decision yet
+	logged = "logged" // such a checkpoint covers the decision
 )
 
 // site is a log together with the dashboard that serves it. Checkpoints and policies are

@@ -31,6 +31,7 @@ func (s *change) submit(ctx, deadline context.Context) error {
 		return err
 	}
 	done := fmt.Sprintf("policy %d is submitted", s.next.Serial)
+	// An earlier call, or somebody else, has submitted the policy. Only s.last is still needed.
 	if submitted {
 		s.progress = done
 		s.report(Done, "policy %d is in force already", s.next.Serial)
@@ -43,7 +44,8 @@ func (s *change) submit(ctx, deadline context.Context) error {
 	if err := s.awaitSigned(ctx, deadline); err != nil || s.DryRun {
 		return err
 	}
-	// The log may have grown during the wait for signatures.
+	// The log may have grown during the wait for signatures, so update s.last, unless it
+	// comes from the files or witnesses in s.LastSeen.
 	if len(s.LastSeen) == 0 {
 		newest, err := s.lastCheckpoint(ctx)
 		if err != nil {

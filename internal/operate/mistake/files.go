@@ -85,6 +85,7 @@ func (c Command) CheckFirstArgument() error {
 // does not recognize the mistake.
 func (c Command) explainTextArgument(err error) error {
 	want := textArguments[c.Path]
+	// Skip commands that read neither a policy nor evidence, and errors that have advice.
 	if want != policyArgument && want != evidenceArgument || len(c.Args) == 0 || len(failure.Advice(err)) > 0 {
 		return nil
 	}
@@ -161,6 +162,7 @@ func joinAdvice(invitation, role string) string {
 // subject, and then demand the flags that only the first admin passes.
 func (c Command) explainDamagedDocument(err error) error {
 	takesEither := slices.Contains([]string{"reprosign approve", "reprosign index exempt", "reprosign withdraw lift"}, c.Path)
+	// With --reason, the user does mean to make a new proposal.
 	if !takesEither || c.Flags["reason"] != "" || len(c.Args) == 0 {
 		return nil
 	}
@@ -174,6 +176,7 @@ func (c Command) explainDamagedDocument(err error) error {
 func (c Command) explainDocument(err error) error {
 	readsApproval := c.Path == "reprosign sign"
 	readsPolicy := c.Path == "reprosign policy edit" || textArguments[c.Path] == policyArgument
+	// Skip other commands, an argument that is no regular file, and errors that have advice.
 	if !readsApproval && !readsPolicy || len(c.Args) == 0 || !isRegular(c.Args[0]) || len(failure.Advice(err)) > 0 {
 		return nil
 	}

@@ -85,6 +85,8 @@ func (c Command) explainConfig(err error) error {
 	}
 	dir := c.Config
 	if !isDir(dir) {
+		// The settings of a process show as a file with an unknown setting, in a directory
+		// that init has created.
 		if !errors.Is(err, config.ErrNoSuchSetting) || setup.DirOfSettings(c.Config) == "" {
 			return nil
 		}

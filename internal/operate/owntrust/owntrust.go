@@ -99,6 +99,8 @@ func (f *File) Advance(policies []*attest.Envelope) (*policy.Version, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(reviewPath(f.Path)))
 	}
+	// If no accepted policy has reached the reviewed serial, the reviewed policy may still be
+	// submitted, so keep the record.
 	last := slices.IndexFunc(policies, func(e *attest.Envelope) bool { return serialOf(e) >= reviewed.Serial })
 	if last < 0 {
 		return nil, nil
@@ -106,6 +108,8 @@ func (f *File) Advance(policies []*attest.Envelope) (*policy.Version, error) {
 	if err := os.RemoveAll(reviewPath(f.Path)); err != nil { // another command may have removed it
 		return nil, err
 	}
+	// Either another policy was accepted instead of the reviewed one, or the file is already
+	// at least as new.
 	if policies[last].Digest() != reviewed.Digest || reviewed.Serial <= f.Pinned.Serial {
 		return nil, nil
 	}

@@ -48,7 +48,7 @@ func (l login) session(ctx context.Context, work func(context.Context, *pgx.Conn
 func (l login) checkAllServers(ctx context.Context) error {
 	for _, s := range l.servers() {
 		l.Address = s
-		err := l.connect(ctx, "", ping)
+		err := l.connect(ctx, "", ping) // without requireWritable, so that a standby is accepted
 		if _, down := errors.AsType[net.Error](err); err != nil && !down && codeOf(err) != codeStarting {
 			return err
 		}

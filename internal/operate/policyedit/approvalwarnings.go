@@ -45,6 +45,7 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 // anyway.
 func bypasses(p *policy.Policy, from *policy.Suite, fromRule *policy.ApprovalRule, to *policy.Suite, toRule *policy.ApprovalRule) bool {
 	sameKey := slices.ContainsFunc(from.ApprovedCertificates(), func(c policy.Certificate) bool { return to.MaySignApproved(c.Fingerprint) == nil })
+	// A bypass needs a shared key, and either rules of the same kind or a fromRule for files.
 	if !sameKey || fromRule.Kind != toRule.Kind && fromRule.Kind != attest.ApprovedFile {
 		return false
 	}

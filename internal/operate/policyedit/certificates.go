@@ -52,6 +52,7 @@ func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint st
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		for _, c := range s.Certificates {
+			// A certificate for approvals needs no successor if the suite has no approval rules.
 			if !isOld(c) || c.Use == policy.UseApproved && s.Approvals == nil {
 				continue
 			}

@@ -90,7 +90,9 @@ func (o Operators) Apply(p *policy.Policy) error {
 	if o.IsZero() {
 		return nil
 	}
-	wasMajority := make([]bool, len(p.Suites)) // suites that required a simple majority
+	// Before the parties change, record which thresholds are a simple majority, so that they
+	// remain one afterwards.
+	wasMajority := make([]bool, len(p.Suites))
 	for i := range p.Suites {
 		wasMajority[i] = p.Suites[i].Threshold == majority(p.Operators(&p.Suites[i]))
 	}
@@ -106,6 +108,8 @@ func (o Operators) Apply(p *policy.Policy) error {
 		return failure.Advise(failure.Usagef("--remove-publisher: without a publisher nobody could submit the next policy"),
 			"let another publisher join with reprosign join --role publisher, and pass its request with --add")
 	}
+
+	// Adjust the thresholds to the new numbers of operators, witnesses and admins.
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		operators := p.Operators(s)

@@ -67,6 +67,10 @@ type Result struct {
 // Proposal creates the policy that follows the one in force, signs it, and submits it.
 // Several admins may have to sign, so the next policy is kept in a file to which later
 // calls add their signatures.
+//
+// [Proposal.Edit] and [Proposal.Apply] create the next policy from a [Change], and
+// [Proposal.Continue] reads it from a file. Each of them then calls the callbacks that
+// apply, in this order: Review, Warn, Note, Confirm, SignedAlready, Reviewed, Submit.
 type Proposal struct {
 	Current *policy.Version
 	Earlier []*attest.Envelope // policies before Current; [Proposal.Known] verifies them
@@ -112,6 +116,7 @@ func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
 // policy, and keeps its signatures.
 func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
 	p.Out = p.outFile(p.Current.Serial + 1)
+	// An earlier call has written a signed policy with this change.
 	if pending, ok := p.readPending(p.Out, change); ok {
 		return p.complete(ctx, pending)
 	}
@@ -139,6 +144,7 @@ func (p Proposal) Continue(ctx context.Context, file string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	// The policy in file is already in force.
 	if next.Envelope != nil && next.Envelope.Digest() == p.Current.Digest {
 		return Result{Draft: next, State: Submitted, File: file, Unchanged: true}, nil
 	}
@@ -285,6 +291,7 @@ func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 		return Result{}, err
 	}
 	r := Result{Draft: next, State: Unsigned, File: p.Out, Out: p.Out}
+	// Nobody has signed, so write YAML, without replacing an existing file.
 	if next.Envelope == nil {
 		r.File = yamlFile(p.Out)
 		return r, next.write(r.File, false)

@@ -26,6 +26,9 @@ func ReviewKeys(known []*policy.Version, next *policy.Policy) (review KeyReview)
 				"nothing was changed; its owner needs a new key (docs/operate/lost-key.md)")
 		}
 	}
+
+	// Warn of gaps, in which a key may have been retired unseen. If the oldest known policy
+	// has a predecessor, the start of the history is missing.
 	oldest := known[0]
 	last := known[len(known)-1]
 	if !oldest.Previous.IsZero() && policydiff.AddsKeys(&last.Policy, next) {

@@ -23,9 +23,9 @@ type Theft struct {
 	Since int64 // the index of the first log entry at which the keys no longer count
 }
 
-// Review calls warn if t.Since is more than one entry past the last decision among
-// releases, so that all of them would stay valid. The command cannot read the log's size
-// with a publisher's login, so that decision stands in for it.
+// Review calls warn if t.Since is so late that all of releases would stay valid: more than
+// one entry past their last decision. That decision stands in for the end of the log,
+// because the command cannot read the log's size with a publisher's login.
 func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) {
 	last := int64(-1)
 	for _, r := range releases {
@@ -86,6 +86,8 @@ func (t Theft) Change(o Operators, known []*policy.Version) Change {
 		if err := o.Apply(p); err != nil {
 			return err
 		}
+		// removal collects the parties that still use a stolen key. It is applied as a second
+		// change, which adjusts the thresholds again.
 		removal := Operators{Threshold: o.Threshold, WitnessQuorum: o.WitnessQuorum}
 		for _, name := range t.Keys {
 			h, err := findHolder(name, known, p)
@@ -141,10 +143,10 @@ func (o *Operators) remove(h keyHolder) error {
 		"replace the key with %s; then run this command again with --stolen %v", command, h.key)
 }
 
-// findHolder returns the key that has or had name in the policies known. next is the policy
-// that is being drafted. If several keys match, findHolder chooses the key that the policy
-// in force has and next lacks, because the same command is replacing that key. It returns
-// an error if no single key results.
+// findHolder returns the key that has or had name. known lists the policies so far, oldest
+// first, and next is the policy that is being drafted. If several keys match, findHolder
+// chooses the key that the policy in force has and next lacks, because the same command is
+// replacing that key. It returns an error if no single key results.
 func findHolder(name string, known []*policy.Version, next *policy.Policy) (keyHolder, error) {
 	found := holdersNamed(name, known)
 	current := known[len(known)-1]

@@ -25,6 +25,8 @@ type Signing struct {
 // and tags may sign nothing else.
 func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.Certificate, error) {
 	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: Uses(p, s.Fingerprint) > 0}
+	// c.Shared is true if the certificate already has a use. Its old and new uses must then
+	// both be for approvals, or neither.
 	if approved := p.ApprovedUses(s.Fingerprint) > 0; c.Shared && approved != (use == policy.UseApproved) {
 		return c, failure.Advise(failure.Usagef("certificate %s: one key cannot sign both what is approved and anything else, even with --shared", s.Fingerprint),
 			"use another key; users then choose by their keyring whether they accept what was not rebuilt")
