@@ -41,6 +41,8 @@ func findingsOf(stateDir string, l settings.WatchedLog, now time.Time) ([]health
 	if err != nil {
 		return nil, err
 	}
+	// standing are the alarms whose condition held at the last pass, and happened are those
+	// about events. Both are oldest first.
 	standing, happened, err := monitor.StoredAlarms(stateDir, source)
 	happened = slices.DeleteFunc(happened, func(a monitor.Alarm) bool { return now.Sub(a.At.Time()) > shownFor[levelOf(a.Kind)] })
 	var findings []health.Finding

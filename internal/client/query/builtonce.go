@@ -25,6 +25,7 @@ func (d *Release) findBuiltOnce(ctx context.Context, conn *bus.Conn, request att
 			operators[v.Operator] = true
 		}
 	}
+	// Only a decided release has artifacts, and two agreeing operators are two builds.
 	if len(d.Artifacts) == 0 || len(operators) != 1 {
 		return
 	}

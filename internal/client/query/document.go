@@ -23,7 +23,7 @@ import (
 type document struct {
 	kind string        // for people, such as "a signature"
 	id   attest.Digest // the id that the file refers to; zero if there is none
-	item *bus.Item     // the release or approval, if the file alone identifies it
+	item *bus.Item     // the release or approval, if the file alone identifies it; otherwise nil
 }
 
 const (

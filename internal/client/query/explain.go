@@ -166,6 +166,7 @@ func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Targe
 	if err != nil {
 		return nil, err
 	}
+	// A note that ends in a colon introduces the release that is returned.
 	if contradicting != nil && namesake == nil {
 		x.notef("This file was claimed, and no rebuilder built it:")
 		return contradicting, nil

@@ -36,6 +36,7 @@ func (x *Explanation) findFileExemption(ctx context.Context, conn *bus.Conn, t T
 		return nil
 	}
 	period, err := conn.Exemption(ctx, t.Digest)
+	// The file has no exemption, or the request has failed.
 	if period == nil {
 		return ignoreUnknown(err)
 	}

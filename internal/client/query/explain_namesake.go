@@ -46,9 +46,9 @@ func (d *Release) Namesake(path string) *Artifact {
 // clue is a guess at the source and version of the release that contains a file.
 type clue struct {
 	source string
-	// version is the source's version in the file's metadata, if any. fileName is the name
-	// that the clue comes from; a release also fits if its version occurs in that name. If
-	// fileName is empty, any version fits.
+	// A release fits the clue if its version equals the field version, or occurs in
+	// fileName. The field version comes from the file's metadata, and may be empty.
+	// fileName is the name that the clue comes from. If it is empty, any version fits.
 	version, fileName string
 }
 
@@ -141,6 +141,7 @@ func findNamesakeOf(ctx context.Context, conn *bus.Conn, c clue, name string) (*
 			return nil, err
 		}
 		for _, s := range listed {
+			// The next page continues after the last release of this page.
 			page.Opened = s.Opened
 			page.Release = s.Release
 			if s.State != "signed" || !c.fits(s.Version) {

@@ -86,7 +86,7 @@ type MissingAgents struct {
 	mu        sync.Mutex
 	queriedAt time.Time
 	findings  []health.Finding
-	reported  []string
+	reported  []string // names of the agents that have been warned of
 }
 
 // Warn calls warn for the missing agents whose votes r is waiting for, if r is in the state

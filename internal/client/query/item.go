@@ -64,6 +64,8 @@ func (t Target) identify(ctx context.Context, s Searcher) (Target, error) {
 	if t.document != nil {
 		return t.identifyDocument(ctx, s)
 	}
+	// There is nothing to look up if the digest is known to be a release id, or is known
+	// not to be one, as when it was computed from a file.
 	if t.isRelease || !t.MayBeRelease() {
 		return t, nil
 	}

@@ -27,12 +27,14 @@ type OutdatedLift struct {
 // approvals are those that a repository publishes for its users. The lifts' signatures are
 // verified, so the coordinator cannot make a withdrawal appear lifted.
 func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envelope, chain *policy.Chain) ([]OutdatedLift, error) {
+	// First collect the withdrawals whose lift is valid under the newest policy.
 	var renewed []attest.Digest
 	for _, e := range approvals {
 		if a, signers := openLift(e, chain.Newest()); len(signers) > 0 {
 			renewed = append(renewed, a.Digests...)
 		}
 	}
+	// Then find the lifts of other withdrawals that are valid under any policy in chain.
 	var outdated []OutdatedLift
 	for _, e := range approvals {
 		a, signers := openLift(e, chain.Since(0)...)

@@ -149,6 +149,7 @@ func (d *Release) Advice() string {
 	switch {
 	case d.State == "signed":
 		return fmt.Sprintf("reprosign wait %v --timeout=0 verifies the evidence here", d.Release)
+	// The release depends on a key that has been declared stolen.
 	case d.State == "stolen":
 		return reason.AfterTheft
 	case d.Newest != d.Release:
@@ -160,6 +161,7 @@ func (d *Release) Advice() string {
 	// The request has expired in the queue, before a release was opened.
 	case d.Release == d.Request && d.State == "expired":
 		return "submit it again when the policy allows it"
+	// More operators disagree than the policy allows.
 	case d.State == "held":
 		return fmt.Sprintf("operators disagree more than the policy allows; their results stay secret until the release has ended, so that no rebuilder can copy a result; "+
 			"to end it now, run `reprosign withdraw %v --only-release --reason dissent --as publisher`; then `reprosign explain %[1]v` shows which operators differ", d.Release)
@@ -213,6 +215,8 @@ func (d *Release) NotSigned(hints ...string) error {
 // hints returns the lines that explain why the release was not signed, where to find
 // details, and what to do next.
 func (d *Release) hints() []string {
+	// A stolen key or a withdrawal explains the outcome by itself. The exception is an
+	// undecided release that was withdrawn with differing builds: it gets the details below.
 	if d.State == "stolen" || d.State == "withdrawn" && !d.isWithdrawnWithDifferences() {
 		return []string{d.Advice()}
 	}

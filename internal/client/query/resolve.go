@@ -191,6 +191,8 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothBui
 		if !strings.HasPrefix(m.Digest.String(), t.query.Prefix) {
 			return nil, fmt.Errorf("%s: the server answered with another digest, %v", t.Given, m.Digest)
 		}
+		// Show the match if the command is about to change it, or if it is a file that the
+		// rebuilders did not agree on.
 		if purpose == ToChange || m.By == bus.MatchedOther {
 			note("%s is %s", t.Given, describeMatch(m))
 		}
@@ -228,6 +230,8 @@ func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, 
 // and purpose is [ToShow]. Otherwise it resolves to its own digest.
 func (t Target) withMatch(m bus.Match, purpose Purpose) Target {
 	switch {
+	// The match is a withdrawn file without a release. Or it is a file, agreed on or not,
+	// and the command does more than show it.
 	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
 		t.Digest = m.Digest
 	case m.By == bus.MatchedRelease:
@@ -271,6 +275,8 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, note func(format strin
 // are ambiguous, or if the match is not certain enough for purpose. bothBuilds is as in
 // [Target.resolve].
 func (t Target) choose(found bus.Found, purpose Purpose, bothBuilds bool) ([]bus.Match, error) {
+	// Count the requests for the same build as one match, except for a command that changes
+	// something: there, each request is a match of its own.
 	same := search.SameBuild
 	if purpose == ToChange {
 		same = func(a, b bus.Match) bool { return a.Request == b.Request }
@@ -278,6 +284,7 @@ func (t Target) choose(found bus.Found, purpose Purpose, bothBuilds bool) ([]bus
 	matches := search.Distinct(found.Matches, same)
 	q := t.query
 	switch {
+	// Nothing matches a Debian package URL that names one processor architecture.
 	case len(matches) == 0 && q.URL.Type == purl.Deb && !slices.Contains([]string{"", purl.ArchSource, packaging.Independent}, q.URL.Arch):
 		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
 			"arch=%s leaves out packages for all architectures; try it without arch, or see reprosign list", q.URL.Arch)
@@ -294,6 +301,7 @@ func (t Target) choose(found bus.Found, purpose Purpose, bothBuilds bool) ([]bus
 		return nil, ambiguousError(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
 	case q.Prefix == "" && q.Version == "":
 		return nil, ambiguousError(matches, "%s has no version, which this command requires", t.Given)
+	// The server may have left out matches, or could not check a part of the package URL.
 	case found.More || matches[0].Doubtful:
 		return nil, ambiguousError(matches, "it is not certain that %s means this release", t.Given)
 	}

@@ -104,6 +104,7 @@ func parseEach(args []string, parse func(string) (Target, error)) ([]Target, err
 // from a file, or belongs to an Item that is not a release.
 func (t Target) MayBeRelease() bool {
 	_, err := userfile.ParseDigest(t.Given)
+	// Without an Item, it may be a release id if the user typed a digest or search terms.
 	return t.isRelease || t.Item == nil && (err == nil || t.query != search.Query{})
 }
 
@@ -126,6 +127,8 @@ type Coordinator interface {
 // Find returns the current status of the release. It does not wait. If there is no release, the
 // error wraps [ErrUnknown] or [ErrWithdrawn].
 func (t Target) Find(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, error) {
+	// Try the digest as a release id, as an artifact's SHA-256 and as the digest of a
+	// request, in this order. Skip the meanings that are ruled out.
 	var queries []bus.StatusRequest
 	if t.File == "" {
 		queries = append(queries, bus.StatusRequest{Release: t.Digest})
@@ -139,7 +142,7 @@ func (t Target) Find(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, er
 	for _, q := range queries {
 		reply, err := c.Status(ctx, q)
 		switch {
-		case bus.KindOf(err) == bus.KindNotFound:
+		case bus.KindOf(err) == bus.KindNotFound: // try the next meaning
 		// The coordinator reports a withdrawn file as a conflict.
 		case bus.KindOf(err) == bus.KindConflict:
 			return nil, failure.Advise(failure.Newf(failure.Refused, "%s %w: %w", t.Given, ErrWithdrawn, err),

@@ -81,6 +81,8 @@ func (u *Updater) Update(ctx context.Context, path string) (bool, error) {
 	if err != nil {
 		return false, failure.Newf(failure.Unverified, "%s: %w", path, err)
 	}
+	// Evidence that verifies needs no update. If it fails for another reason than its
+	// proof, updateProof reports that.
 	if u.verify(f) == nil {
 		return false, nil
 	}
@@ -109,6 +111,7 @@ func (u *Updater) updateProof(ctx context.Context, f *evidencefile.File) ([]byte
 	if err != nil {
 		return nil, err
 	}
+	// Either f is valid without a proof, and err is nil, or no proof can help.
 	if err := u.verify(f); !errors.Is(err, evidence.ErrNeedsProof) {
 		return data, verify.Explain(err)
 	}

@@ -66,7 +66,12 @@ func explainUnsigned(r query.Listed) error {
 }
 
 // explainUndecided returns the refusal for a file that is in no decision of the suite. To
-// give a useful reason, it guesses the file's release from the file name.
+// give a useful reason, it describes the first of these releases that it finds:
+//
+//  1. a release of the suite that has been decided with this file in the meantime;
+//  2. a release that matches the package name and version in the file name;
+//  3. an open release that matches only that version;
+//  4. a release of another suite that was decided with this file.
 func (e *exchange) explainUndecided(ctx context.Context) error {
 	r, foundByName, err := e.releaseByName(ctx)
 	if err != nil {
@@ -211,6 +216,7 @@ func (e *exchange) releaseByName(ctx context.Context) (_ query.Listed, found boo
 		}
 		return m.Part != "all" && strings.Contains(e.FileName, m.Architecture)
 	})
+	// best is -1 if no match is for the file's architecture.
 	r, names, err := e.dashboard.ReleaseFiles(ctx, matches[max(best, 0)].Release)
 	return r, err == nil && (!isPublic(r) || slices.Contains(names, e.FileName)), err
 }

@@ -74,6 +74,8 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 		return err
 	}
 	defer f.Close()
+	// Use the decision's name for the file, which may differ from the published name. For a
+	// pipe, name may be empty, and then matches any artifact.
 	file, err := matchFile(report, cmp.Or(DecidedName(report, name), name), f)
 	if err != nil {
 		if decidedName := renamedFrom(report, name, f); decidedName != "" {
@@ -110,6 +112,7 @@ func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) e
 		return err
 	}
 	d, err := Describe(f, info.Size(), outputname.Short(a.Name), q)
+	// A file that is not a package has no metadata, and matches none of the cases below.
 	var c *packaging.Contradiction
 	switch {
 	case errors.As(err, &c):

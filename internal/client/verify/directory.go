@@ -63,10 +63,14 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 		}
 	}
 	for _, f := range d.gate.Files {
+		// A file that a release names is an artifact, even if it was just read as evidence.
+		// So far, KindOther marks only the files that are unreadable or not regular.
 		if f.Kind != KindOther && len(d.releasesNaming(f)) > 0 {
 			f.Kind = KindArtifact
 		}
 	}
+	// Classify all approved files before checking any. Checking a file also classifies the
+	// unclassified NAME.asc and NAME.sig beside it as its signatures.
 	for _, a := range d.gate.Approvals {
 		a.file.Kind = KindApproved
 	}
@@ -79,6 +83,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 		}
 	}
 	for _, f := range d.gate.Files {
+		// No evidence accounts for a file that is still unclassified, so it fails.
 		if f.Kind == "" {
 			f.err = d.explainUnknown(f)
 			f.Kind = KindOther
@@ -209,7 +214,8 @@ func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 func (d *directory) checkArtifact(f *GateFile) error {
 	name := path.Base(f.name)
 	releases := d.releasesNaming(f)
-	// Several releases may have this name, with different bytes or signatures.
+	// Several releases may have this name, with different bytes or signatures. Take the
+	// release whose evidence contains NAME.asc, or else one that the file verifies against.
 	r, armored := d.checkSignature(f, ArmoredEnding, releases)
 	if r == nil {
 		r = d.matchingRelease(f, releases)
@@ -228,6 +234,8 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	f.Signatures = result.Signatures
 	f.Caveats = result.Caveats
 	f.Attached = result.Attached
+	// A file with embedded signatures must have no detached signature. Any other file must
+	// have NAME.asc.
 	if f.Attached != "" {
 		for _, detached := range []*GateFile{armored, binary} {
 			if detached != nil && detached.Kind == KindSignature {

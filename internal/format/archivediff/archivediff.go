@@ -122,6 +122,7 @@ type pair struct{ name, referenceName string }
 // members whose content differs. It may rename the top directory of want to match got.
 func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 	d = &Difference{addedMembers: map[string]member{}}
+	// Match members below the top directories only if both archives have one.
 	top := got.topDirectory()
 	referenceTop := want.topDirectory()
 	if top == "" || referenceTop == "" {

@@ -81,6 +81,7 @@ func (c *Commit) hash(ctx context.Context, tree fs.FS, name string, mode fs.File
 func (d *Difference) LookUpAdded(c *Commit) {
 	for i := range d.Added {
 		m := &d.Added[i]
+		// sourceTop is the reference's top directory, or "". The commit's paths lack it.
 		path, belowTop := strings.CutPrefix(m.Name, d.sourceTop)
 		committed, found := c.files.members[path]
 		if !belowTop || !found {

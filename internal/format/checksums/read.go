@@ -85,6 +85,7 @@ func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 			}
 			e, ok := p.parse(string(line))
 			e.Line = number
+			// Stop if the caller does, or after the last line: err can only be io.EOF here.
 			if ok && !yield(e, nil) || err != nil {
 				return
 			}
@@ -135,6 +136,7 @@ func (p parser) parse(line string) (Entry, bool) {
 	file := line[len(m[0]):]
 	e, ok := entryOf(file, m[1])
 	switch isHex := len(m[1]) == hex.EncodedLen(len(e.Digest)); {
+	// The line is a bare digest.
 	case file == "":
 		return e, ok && p.allowBareDigest
 	case p.hasListName:

@@ -56,6 +56,8 @@ func CauseOf(text []byte, o Options) Cause {
 	r.read(string(text))
 	var found []Kind
 	var others []string
+	// only stays true if the text is complete, and no code or data have changed. The
+	// sentence may then begin with "Only", unless there are other differences.
 	only := !r.incomplete
 	// Besides the recognized kinds in f.examples, a file can have changed code or data
 	// (f.unclear), changed section addresses (f.moved), or a difference of no known kind

@@ -81,6 +81,8 @@ func maskLine(text string) masked {
 // explain all changed lines. It returns false once r.budget, the bytes of changed lines
 // that may still be examined, is used up.
 func (r *report) examine(s section, f *file) bool {
+	// First mask the changed lines. A line begins with its sign: '-', '+', or a space if it
+	// is unchanged.
 	var oldSide, newSide []string // the lines of each side, with changed lines masked
 	var added []masked
 	// The key is the masked text.
@@ -112,6 +114,8 @@ func (r *report) examine(s section, f *file) bool {
 		f.examples[orderKind] = example{}
 		return true
 	}
+	// Then pair each added line with a removed line that has the same masked text. If the
+	// sides differ in length, some line cannot have a partner.
 	allPaired := len(added) > 0 && len(oldSide) == len(newSide)
 	for _, b := range added {
 		alike := removed[b.rest]
@@ -133,6 +137,7 @@ func (r *report) examine(s section, f *file) bool {
 // unless f already has that kind. The lines must be equal apart from those parts.
 func (r *report) compare(a, b masked, f *file) {
 	for i, mask := range masks {
+		// Skip a kind that f already has, a mask without a kind, and parts that are equal.
 		if _, known := f.examples[mask.kind]; known || mask.kind == "" || slices.Equal(a.parts[i], b.parts[i]) {
 			continue
 		}

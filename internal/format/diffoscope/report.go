@@ -65,7 +65,12 @@ var (
 )
 
 // read parses text into sections and passes each to addSection. Each level of diffoscope's
-// tree is indented by "│ ".
+// tree is indented by "│ ". After the indentation, a line is one of these:
+//
+//	+++ PATH     the compared file, which is the first section
+//	├── TITLE    the heading of a further section
+//	│┄ TEXT      a comment on the current section
+//	-TEXT        a line of the section's diff; it may also begin with + or a space
 func (r *report) read(text string) {
 	const maxDepth = 64
 	if !strings.HasPrefix(text, "--- ") || strings.HasSuffix(text, CutNote) { // a note says why diffoscope stopped
@@ -122,9 +127,11 @@ func (r *report) addSection(s section) {
 		r.incomplete = r.incomplete || strings.HasPrefix(c, "Timeout exceeded") || strings.HasPrefix(c, "Reached max container depth")
 	}
 	r.incomplete = r.incomplete || slices.ContainsFunc(s.lines, cutLine.MatchString)
+	// A section without a diff of its own only groups its subsections.
 	if len(s.lines) == 0 && !s.leaf {
 		return
 	}
+	// fileOf also lists the file as differing, even if the switch records nothing for it.
 	f := r.fileOf(s)
 	title := s.titles[len(s.titles)-1]
 	switch {

@@ -133,6 +133,8 @@ func isLzma(head []byte) bool {
 // unpackLzip decompresses an lzip file: a series of LZMA streams, each with its own header
 // and trailer.
 func unpackLzip(r *bufio.Reader) (io.Reader, error) {
+	// trailer is the size of the previous stream's trailer, which is skipped before the next
+	// header. So the magic number is checked here, and concatMembers gets an empty one.
 	trailer := 0
 	return concatMembers(r, "", func() (io.Reader, error) {
 		var h [6]byte

@@ -81,6 +81,8 @@ func unsupportedFormat(head []byte) string {
 		{"cab", "MSCF\x00\x00\x00\x00", 0, isWindowsProgram, func(h []byte) bool { return hasAt(h, 12, "\x00\x00\x00\x00") && hasAt(h, 24, "\x03\x01") }},
 		{"lha", "-l", 2, isWindowsProgram, isLhaHeader},
 	} {
+		// Move i to the start of each candidate header. Stop if there is no further magic
+		// number, if a header may not begin inside this file, or if the header is cut off.
 		for i := 0; i+longestHeader <= len(head); i++ {
 			next := bytes.Index(head[i+f.offset:], []byte(f.magic))
 			i += next

@@ -32,6 +32,7 @@ func checkGit(r *bufio.Reader) error {
 				return refuse(`a line of its first paragraph is like "tagger NAME <ADDRESS>"`)
 			}
 			continues = errors.Is(err, bufio.ErrBufferFull)
+			// The search ends at a zero byte, or at the end of the file.
 			if bytes.IndexByte(part, 0) >= 0 || !continues && !bytes.HasSuffix(part, []byte("\n")) {
 				return nil
 			}

@@ -39,6 +39,8 @@ func checkPacman(s *search, r io.ReaderAt, size int64) error {
 	if err == nil && endsLikeZip(r, size) {
 		err = s.checkZip(file)
 	}
+	// An *Error is a finding. Any other error means that the file could not be checked,
+	// which rejects it too.
 	if _, refused := errors.AsType[*Error](err); err == nil || refused {
 		return err
 	}
@@ -49,7 +51,8 @@ func checkPacman(s *search, r io.ReaderAt, size int64) error {
 }
 
 // A layer is the content of a file, or the result of decompressing it one or more times.
-// Each call passes use a new reader that starts at the layer's beginning.
+// Calling a layer opens a new reader at its beginning, passes the reader to the callback,
+// and returns the callback's error or an error from opening.
 type layer func(use func(*bufio.Reader) error) error
 
 // search holds the state for checking the layers of one file.

@@ -66,6 +66,8 @@ func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
 		if err != nil {
 			return m, err
 		}
+		// A block of zeros ends the archive, unless an extended header has already named a
+		// member that should follow.
 		if len(bytes.Trim(h, "\x00")) == 0 && len(m.names) == 0 {
 			return m, io.EOF
 		}

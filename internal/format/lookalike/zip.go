@@ -49,7 +49,8 @@ func (s *search) checkZip(l layer) error {
 			names := zipNames(h)
 			method := binary.LittleEndian.Uint16(h[8:])
 			length := len(h)
-			// Method 0 means that the member is not compressed.
+			// Only a member that is named like a database entry matters. If it is compressed,
+			// check it now. With method 0 it is not compressed, and is checked below.
 			if i := slices.IndexFunc(names, isDatabaseEntry); i >= 0 && method == 0 {
 				uncompressedEntry = names[i]
 			} else if i >= 0 {

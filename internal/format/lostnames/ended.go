@@ -121,6 +121,7 @@ func (l *endedLog) learnFact(f *translog.Fact, isLost bool) error {
 			return err
 		}
 		l.found.Names = append(l.found.Names, OfApproval(d.Approved())...)
+	// The log has carried these items over from an earlier restore.
 	case f.Loss != nil:
 		l.found.Names = append(l.found.Names, f.Loss.Names...)
 		l.found.Withdrawals = append(l.found.Withdrawals, f.Loss.Withdrawals...)
@@ -128,6 +129,7 @@ func (l *endedLog) learnFact(f *translog.Fact, isLost bool) error {
 		// The fact is neither a withdrawal nor a lift.
 	case f.Kind == translog.KindWithdrawal:
 		l.withdrawals = append(l.withdrawals, f.Record)
+	// The record may be a lift, by which the admins cancel withdrawals or lost names.
 	default:
 		for _, d := range f.Record.Lifts {
 			l.lifted[d] = true
@@ -171,6 +173,7 @@ func (l *endedLog) withoutLifted() attest.Lost {
 			w.Files = nil
 			w.Signed = nil
 		}
+		// Keep the withdrawal only if it still stops a request or a file.
 		if !w.Request.IsZero() || len(w.Files) > 0 {
 			result.Withdrawals = append(result.Withdrawals, w)
 		}

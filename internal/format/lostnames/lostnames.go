@@ -149,6 +149,7 @@ func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha25
 		"have the admins lift the ID in the signer's log: reprosign withdraw lift"
 	for _, n := range s.findLost(log, Name{Suite: suite, Name: name}) {
 		switch {
+		// n.Source is empty if the name is known only from an index.
 		case n.Source != "" && n.Source != source:
 			return fmt.Errorf("file name %s %w, %s %s %v", name, translog.ErrNameSource, n.Source, advice, n.ID())
 		case n.SHA256 != sha256:

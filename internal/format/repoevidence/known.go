@@ -155,6 +155,8 @@ func (k *Known) Withdrawal(file attest.Digest, publisher string) (first Withdraw
 		case k.Lifted[w.Statement]:
 		case w.Role == attest.RoleAdmin:
 			return w, true
+		// Remember the first publisher's withdrawal that counts, but keep looking for an
+		// admin's.
 		case !found && (publisher == "" || publisher == w.By):
 			first = w
 			found = true

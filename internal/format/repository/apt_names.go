@@ -148,6 +148,7 @@ func (r *Repository) linkSecondName() error {
 		return nil
 	}
 	path := r.distribution(name)
+	// draftDir serves here only as a scratch name, and is deleted at the end.
 	if r.isCopiedLink(path) {
 		// Move the directory away before deleting it. If a crash left it half deleted,
 		// isCopiedLink would not recognize it again.

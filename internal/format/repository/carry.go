@@ -52,6 +52,7 @@ func (r *Repository) CarryOver(file string, isRenewal bool) (bool, error) {
 	if slices.ContainsFunc(old, mustStay) || r.countNewer(p) >= r.VersionsKept() {
 		return false, nil
 	}
+	// Record the displaced files, so that Remove still accepts their names.
 	for _, l := range old {
 		r.replaced = append(r.replaced, l.file)
 	}

@@ -18,9 +18,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// These are the entries of the directories draft and pending. Changes to a repository
-// collect in draft. [Repository.Keep] renames draft to pending, which survives the end of
-// the process, and [Repository.Publish] applies it.
+// These are the entries of the directories draft and pending. A change to a repository goes
+// through three states:
+//
+//  1. Added files collect in draft, and [Repository.Write] writes the next index into a new
+//     numbered directory. The next process deletes a draft.
+//  2. [Repository.Keep] renames draft to pending, and sets r.kept. A pending change survives
+//     the end of the process, because its index may have been sent to the signer.
+//  3. [Repository.Publish] applies the pending change, or [Repository.Discard] drops it.
 const (
 	changeFile = "change.json"
 	addedFiles = "added" // directory
@@ -122,6 +127,8 @@ func (r *Repository) readPending() error {
 // published index.
 func (r *Repository) Discard() error {
 	var err error
+	// Turn a pending change back into a draft with one rename, so that a crash cannot leave
+	// a half-deleted change pending.
 	if r.kept {
 		err = r.rename(pendingDir, draftDir)
 	}
@@ -138,6 +145,7 @@ func (r *Repository) Discard() error {
 	return nil
 }
 
+// removeDraft deletes the draft, and the written index unless it has been published.
 func (r *Repository) removeDraft() error {
 	var err error
 	if r.change.Number > r.publishedNumber() {
@@ -180,7 +188,8 @@ func (r *Repository) Publish() error {
 }
 
 // steps returns the steps of publishing. Each step can be repeated, so that the next
-// process can finish an interrupted publication.
+// process can finish an interrupted publication. The added packages are in place before
+// clients get the index that lists them, and old files are deleted last.
 func (r *Repository) steps() []func() error {
 	return []func() error{r.moveAdded, r.replaceIndex, r.replacePredecessor, r.createLinks, r.removeOld}
 }
@@ -246,6 +255,7 @@ func (r *Repository) replaceIndex() error {
 	if next <= r.publishedNumber() {
 		return nil
 	}
+	// r.prepared is zero if Prepare was not called or has failed.
 	if time.Since(r.prepared) > maxPreparedAge {
 		if err := r.writer.prepare(r.indexDir(next)); err != nil {
 			return err

@@ -39,6 +39,7 @@ func (r *Repository) restoreLinks() error {
 	if err != nil {
 		return err
 	}
+	// Parts of an index are at the clients' paths, but the index file is not.
 	if len(copied) > 0 && !osfile.Exists(filepath.Join(r.servedDir(), r.writer.indexName())) {
 		if err := r.setAsideIncomplete(copied); err != nil {
 			return err
@@ -46,11 +47,14 @@ func (r *Repository) restoreLinks() error {
 		copied = nil
 	}
 	switch {
+	// The clients' paths hold real files instead of symlinks.
 	case len(copied) > 0:
 		err = r.adoptServed(copied)
+	// The symlink to the current index is missing, or is a copied directory.
 	case !isLink(r.inIndexes(currentLink)):
 		err = r.adoptStored()
 	}
+	// A new repository has no index to link to yet.
 	if err != nil || !osfile.Exists(r.Current()) {
 		return err
 	}
@@ -279,6 +283,7 @@ func (r *Repository) numberFor(dir string) (int, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
+	// c.Number is 0 if no index is pending.
 	if c.Number > 0 && !c.Date.Before(date) {
 		return c.Number - 1, nil
 	}

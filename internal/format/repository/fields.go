@@ -56,6 +56,8 @@ func (r *Repository) Field(name string) string { return r.fields.Get(name) }
 func (r *Repository) SetField(f deb822.Field) {
 	before := r.fields
 	r.fields = withField(before, f)
+	// Require a new index only if the effective values change, with their defaults applied.
+	// apt's header includes the field of ParseKeep, so the comparison also serves for rpm.
 	a := apt{r.name()}
 	if !slices.Equal(a.header(before), a.header(r.fields)) || !slices.Equal(componentsFor(before), componentsFor(r.fields)) {
 		r.changed = true

@@ -27,6 +27,8 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	for _, file := range r.change.Added {
 		added[path.Base(file)] = true
 	}
+	// In the directory of indexes, select the files of apt's and rpm's indexes, pacman's
+	// databases (the targets in links), the added packages, and the record of replaced lists.
 	stored := webfile.Find(r.dir, indexes, func(base string) bool {
 		isForRPM := rpmList.MatchString(base) || strings.HasPrefix(base, rpm{}.indexName())
 		return aptFile.MatchString(base) || isForRPM || links[base] != "" || added[base] || base == replacedLists

@@ -98,6 +98,7 @@ func (r *Repository) nameInPool(file PackageFile) (string, error) {
 	name := filepath.Base(file.Path)
 	stem := r.writer.stem(file.Description)
 	_, isTagName := tagpackage.Package(file.Description).FitsName(name) // the signer's decision names the file, so it must keep this name
+	// The standard form is the stem, such as hello_1.2-1_amd64, followed by an extension.
 	if !isTagName && !strings.HasPrefix(name, stem+".") || !r.isPlainName(name) {
 		name = stem + file.Ending
 	}
@@ -110,6 +111,9 @@ func (r *Repository) nameInPool(file PackageFile) (string, error) {
 // add copies the package at the path from into the draft, and lists its entry p in place of
 // the entries in old. If old already has the same entry, add only restores the file and
 // updates its signature.
+//
+// add records p's file in r.given and, if it was not listed before, in r.entered. It
+// records the displaced files in r.replaced, so that [Repository.Remove] still accepts them.
 func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	isListed := slices.ContainsFunc(old, p.hasSameText)
 	if !isListed {
@@ -120,9 +124,11 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	if rival, found := r.findGiven(p, old); found {
 		return r.bothAddedError(p, rival)
 	}
-	// Compare with the index entries too, because stagePackage compares only with the file
-	// in the pool, which may be missing during a restore. Also, a version that stays listed
-	// may have the same file name, because that name has no epoch.
+	// Refuse a new entry whose path another listed entry already has. stagePackage compares
+	// only with the file in the pool, so it cannot be relied on in two cases. During a
+	// restore, that file may be missing. And a version that stays listed may have the same
+	// path, because a file name has no epoch. If neither case applies, mayReplaceFile leaves
+	// the comparison to stagePackage.
 	hasSameFile := func(entry indexEntry) bool { return entry.file == p.file }
 	mayReplaceFile := !r.toRestore && slices.ContainsFunc(old, hasSameFile)
 	if !isListed && !mayReplaceFile && slices.ContainsFunc(r.entriesNamed(p.name), hasSameFile) {
@@ -275,6 +281,7 @@ func (r *Repository) Remove(file string) error {
 	if slices.ContainsFunc(names, r.remove) {
 		return nil
 	}
+	// The package is not listed. Check whether the pool still has it, for a better error.
 	for _, own := range names {
 		for _, unlisted := range r.storedAs(own) {
 			stored := r.Path(unlisted)

@@ -293,7 +293,8 @@ func eachMember(archive io.Reader, each func(*tar.Header, io.Reader) error) erro
 }
 
 // write writes the database as an uncompressed archive, and the much larger files database
-// compressed with gzip.
+// compressed with gzip. It fills in the missing contents of the elements of packages, by
+// reading the package files at the paths that find returns.
 func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, date, _ time.Time, find func(string) string) error {
 	for i, pkg := range packages {
 		if pkg.contents != "" {

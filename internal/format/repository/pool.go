@@ -135,7 +135,7 @@ func (r *Repository) resetRelisted() error {
 // for at least age, measured from the first call that found them unlisted. A package is
 // unlisted if it is neither in listed, which must come from [Repository.ListedByAll], nor
 // in the next index. Prune returns the deleted files, and the number of unlisted packages
-// that are not due yet.
+// that are not due yet. It rewrites the record of unlisted packages.
 func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Duration) (deleted []string, waiting int, err error) {
 	due, stay, err := r.findUnlisted(listed, now, age)
 	if err != nil {

@@ -52,7 +52,15 @@ const (
 	replacedDir = "replaced" // the remaining files of another tool's index, the [Predecessor]
 )
 
-// Repository is one index of a repository with its packages.
+// Repository is one index of a repository with its packages. It starts from the published
+// ("current") index, and collects the changes for the next one. A caller proceeds in this
+// order:
+//
+//  1. Publish or discard the index that [Repository.Pending] returns, if there is one.
+//  2. Make changes, for example with [Repository.Add] and [Repository.Remove].
+//  3. Write the next index with [Repository.Write].
+//  4. Call [Repository.Keep], have the index signed, and store the signatures beside it.
+//  5. Call [Repository.Publish] or [Repository.Discard], and then [Repository.Close].
 type Repository struct {
 	dir     string // root of the repository, to which the files in the index refer
 	indexes string // parent of the numbered directories, each of which holds one written index
@@ -210,6 +218,9 @@ func lock(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	return r, nil
 }
 
+// load reads a locked repository. It also writes to the directory: it restores the symlinks
+// of a downloaded copy, deletes any draft, and finishes an interrupted publication whose
+// index is already current.
 func (r *Repository) load() error {
 	if err := webfile.Share(r.lock.File); err != nil {
 		return err
@@ -263,6 +274,7 @@ func (r *Repository) read() error {
 	}
 	err := r.readIndex(dir)
 	switch {
+	// An index that this user may not read does not count as damaged.
 	case err == nil || errors.Is(err, fs.ErrPermission):
 		return err
 	case r.toRestore:
@@ -324,6 +336,8 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 	// Without a validity, an index that expires must be replaced by one that does not.
 	stale := !r.until.IsZero()
 	if validity > 0 {
+		// The published index is stale if it has another validity, or if more than half of
+		// it has passed.
 		until = date.Add(validity)
 		stale = !r.until.Equal(r.date.Add(validity)) || date.After(r.date.Add(validity/2))
 	}

@@ -55,6 +55,7 @@ func (p *Preview) reviewRPM(path string) {
 	for _, warning := range warnings {
 		p.warnf("%s", warning)
 	}
+	// The remaining warnings are about a binary rpm that does not name its source rpm.
 	if _, _, namesSource := rpmname.SplitSource(header.SourceRPM); namesSource || header.Architecture == rpmname.SourceArchitecture {
 		return
 	}

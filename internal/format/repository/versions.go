@@ -77,6 +77,7 @@ func (r *Repository) replaces(p, listed indexEntry) bool {
 	switch {
 	case !r.format.ServesAllOf(p.architecture, listed.architecture): // Some machines would lose the package.
 		return false
+	// The index keeps several versions, so only the same version is replaced.
 	case r.VersionsKept() > 1:
 		return r.isSameVersion(p, listed)
 	case p.architecture == listed.architecture: // The signer decides whether the version may go down.
@@ -101,6 +102,7 @@ func (r *Repository) Overlaps() []Overlap {
 	var overlaps []Overlap
 	for _, forAll := range r.packages {
 		for _, forOne := range r.entriesNamed(forAll.name) {
+			// Skip the pair unless forAll is for all architectures and forOne is not.
 			if forOne.architecture == forAll.architecture || !r.format.ServesAllOf(forAll.architecture, forOne.architecture) {
 				continue
 			}

@@ -91,7 +91,8 @@ func readHeader(file *io.SectionReader, start int64, regionTag, maxEntries, maxD
 		return header{}, err
 	}
 	// For an installed package, rpm verifies the signature over the region only, so the
-	// region must span the whole header.
+	// region must span the whole header. Check that the first entry and the last bytes of the
+	// data mark such a region.
 	if first, trailer := region(regionTag, count, dataSize); dataSize < entrySize || entries[0] != first || string(last) != string(trailer.appendTo(nil)) {
 		return header{}, errors.New("it is not one region: the package is damaged, or of the obsolete format 3")
 	}

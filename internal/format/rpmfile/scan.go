@@ -142,6 +142,8 @@ func readHeadBytes(r io.Reader) ([]byte, error) {
 		}
 		return take(size)
 	}
+	// A truncated lead is not reported here: a short file of another kind gets errNotRPM,
+	// and a short rpm fails at its signature header.
 	err := take(leadSize)
 	if err != nil && !errors.Is(err, errTruncated) {
 		return nil, err

@@ -188,6 +188,8 @@ func prune(existing []Stored, afterChange bool, keep int) error {
 		if s.isBackup && s.afterChange == afterChange {
 			sameKind++
 		}
+		// Keep each backup of the other kind, and the newest keep-1 of this kind, or all of
+		// them if keep is 0. existing is ordered newest first.
 		if s.isBackup && (s.afterChange != afterChange || keep == 0 || sameKind < keep) {
 			keptFiles = append(keptFiles, s.Files()...)
 		}

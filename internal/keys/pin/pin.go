@@ -88,6 +88,8 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, triesLeft int) (*Try, err
 	err = g.check(pin)
 	switch {
 	case err != nil:
+	// The last try of this PIN got no answer, and the device's counter has dropped since, so
+	// the PIN counts as refused.
 	case g.lastUnanswered != nil && triesLeft < g.lastUnanswered.triesLeft && samePIN(g.lastUnanswered.pin, pin):
 		err = g.refuse(pin)
 	default:

@@ -127,6 +127,7 @@ func (f *File) check(parseErr error, checksum, data []byte) error {
 	if err := checkLabel(f.Label); err != nil {
 		return err
 	}
+	// This is Group.Check, which validates the threshold and the holders.
 	if err := f.Check(); err != nil {
 		return err
 	}

@@ -79,7 +79,9 @@ func (o *Opened) Reseal(content []byte, g Group) error {
 // Update replaces the content. The key and the shares stay the same.
 func (o *Opened) Update(content []byte) error { return o.set(o.File, o.key.Copy(), content) }
 
-// set encrypts the content for a file, and changes o only if that succeeds.
+// set encrypts content with key, and makes the result o's new version of file. It changes o
+// only if that succeeds, and then overwrites o's previous key and content. So key must not
+// be o.key itself.
 func (o *Opened) set(file *File, key group.Scalar, content []byte) error {
 	if len(content) > MaxContent {
 		return failure.Usagef("sealing %d bytes: the limit is %d", len(content), MaxContent)

@@ -36,6 +36,7 @@ func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error)
 		}
 		c.Published = merged
 	}
+	// Join returns one result for each primary key, so here exactly one.
 	joined := openpgp.Join(c.Published)[0]
 	joined.AddSubkeys(existing)
 	for _, keyring := range keyrings {

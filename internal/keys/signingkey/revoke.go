@@ -30,8 +30,9 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	if err != nil {
 		return err
 	}
-	// Sign a second revocation only if it is stricter: the first left earlier signatures
-	// valid, and the new reason invalidates them too.
+	// Refuse to sign a second revocation, unless it is stricter: the first left earlier
+	// signatures valid, and the new reason invalidates them too. A stored revocation needs no
+	// signature, and is not refused here.
 	if existing, revoked := c.Revocation(); revoked && r.Stored == "" && (!existing.Reason.KeepsEarlier() || r.Reason.KeepsEarlier()) {
 		y.reportRevocationStatus(c)
 		return fmt.Errorf("certificate %s is %s already; --list shows what it signed", c.File, c.Validity())

@@ -55,9 +55,9 @@ type listing struct {
 
 	// certificate is the fingerprint whose signatures are listed.
 	certificate string
-	// suites is the set of statements under which the certificate has signed: release IDs,
-	// and the digests of decisions about indexes and approvals. The values are empty until
-	// the second pass stores the suite of each release.
+	// suites has two uses. The first pass adds a key, with an empty value, for each thing
+	// that the certificate has signed: a release ID, or the digest of a decision about an
+	// index or an approval. The second pass sets the value of each release ID to its suite.
 	suites map[attest.Digest]string
 	// These count the printed lines of each kind.
 	files, indexes, approved int
@@ -113,6 +113,7 @@ func (l *listing) print(f translog.Fact) error {
 		l.approved++
 		a := d.Approved()
 		fmt.Fprintf(l.Out, "%v  %s  %v  approved %s\n", d.Decided, a.Suite, a.SHA256, words.Plain(a.Subject()))
+	// A release has a suite in l.suites only if the certificate has signed for it.
 	case f.Decision != nil && l.suites[f.Decision.Release] != "":
 		l.printFiles(f.Decision)
 	}
