@@ -85,19 +85,19 @@ func New(c Config) (*Sender, error) {
 			return nil, fmt.Errorf("public address %q is not of the form https://host", c.Public)
 		}
 	}
-	known := map[string]bool{}
+	endpoints := map[string]bool{}
 	for i, r := range c.Receivers {
-		out, err := newSender(r, public)
+		poster, err := newSender(r, public)
 		if err != nil {
 			return nil, fmt.Errorf("webhook %d: %w", i+1, err)
 		}
-		if known[out.endpoint] {
+		if endpoints[poster.endpoint] {
 			return nil, fmt.Errorf("webhook %d: duplicate URL; list each URL only once", i+1)
 		}
-		known[out.endpoint] = true
-		log := c.Log.With(slog.String("webhook", out.host), slog.String("endpoint", out.endpoint))
+		endpoints[poster.endpoint] = true
+		log := c.Log.With(slog.String("webhook", poster.host), slog.String("endpoint", poster.endpoint))
 		s.receivers = append(s.receivers, &receiver{
-			sender: out, suites: r.Suites, store: c.Store, metrics: s.metrics, log: log, wake: make(chan struct{}, 1),
+			sender: poster, suites: r.Suites, store: c.Store, metrics: s.metrics, log: log, wake: make(chan struct{}, 1),
 		})
 	}
 	return s, nil

@@ -168,9 +168,9 @@ func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStat
 }
 
 // await calls poll until isWaiting reports that the status is no longer waiting, and
-// returns that status. It retries errors of [KindUnavailable] with backoff. what names the
-// awaited object in error messages.
-func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSeconds int) (S, error), isWaiting func(S) (reason string, waiting bool)) (none S, _ error) {
+// returns that status. It retries errors of [KindUnavailable] with backoff. awaited names the
+// object in error messages.
+func await[S any](ctx context.Context, c *Conn, awaited string, poll func(waitSeconds int) (S, error), isWaiting func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
 	began := time.Now()
 	// Polls last one second at first. After [UsualSigning], their length doubles up to
@@ -182,7 +182,7 @@ func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSecon
 		switch {
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
 			if pauses.Wait(ctx) != nil {
-				return none, c.classify(ctx, ctx.Err(), "waiting for %s to be signed", what)
+				return none, c.classify(ctx, ctx.Err(), "waiting for %s to be signed", awaited)
 			}
 			continue
 		case err != nil:

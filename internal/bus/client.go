@@ -48,8 +48,8 @@ func (c *Conn) Policies(ctx context.Context, q PolicyRequest) (PolicyReply, erro
 }
 
 // serialAfter returns the serial of the last of policies, which is the cursor for the next
-// page. It fails unless that serial is greater than before, the previous cursor.
-func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
+// page. It fails unless that serial is greater than the current cursor.
+func serialAfter(cursor uint64, policies []*attest.Envelope) (uint64, error) {
 	if len(policies) == 0 {
 		return 0, errors.New("answer without policies says that there are more")
 	}
@@ -57,8 +57,8 @@ func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if last.Serial <= before {
-		return 0, fmt.Errorf("policies after %d end with policy %d", before, last.Serial)
+	if last.Serial <= cursor {
+		return 0, fmt.Errorf("policies after %d end with policy %d", cursor, last.Serial)
 	}
 	return last.Serial, nil
 }
@@ -106,11 +106,11 @@ func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout ti
 	if err != nil {
 		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
-	leave, err := c.window.acquire(ctx, q)
+	release, err := c.window.acquire(ctx, q)
 	if err != nil {
 		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
-	defer func() { leave(err == nil) }()
+	defer func() { release(err == nil) }()
 	ctx, done := c.cancelOnDenial(ctx, publishing, subject)
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -154,18 +154,18 @@ func (x *exchange) run(ctx context.Context, incoming <-chan *nats.Msg) (answer *
 // replySubject returns the reply subject of the current attempt.
 func (x *exchange) replySubject() string { return x.inbox + "." + strconv.Itoa(x.attempt.number) }
 
-// send starts a new attempt, with to as the value of forHeader. A reply to an earlier
+// send starts a new attempt, with addressee as the value of forHeader. A reply to an earlier
 // attempt is still accepted.
-func (x *exchange) send(to string) error {
+func (x *exchange) send(addressee string) error {
 	if x.attempt.number == maxAttempts {
 		return errors.New("the request or its answer keeps getting lost; see the log of the NATS server")
 	}
-	x.attempt = attempt{number: x.attempt.number + 1, to: to}
+	x.attempt = attempt{number: x.attempt.number + 1, to: addressee}
 	header := nats.Header{codesHeader: {allCodes}, requestHeader: {x.name}}
-	if to != "" {
-		header.Set(forHeader, to)
+	if addressee != "" {
+		header.Set(forHeader, addressee)
 	}
-	if to == "" || to == anyAble {
+	if addressee == "" || addressee == anyAble {
 		x.probeAfter(firstProbe)
 	} else {
 		x.probeAfter(fastProbe)
@@ -203,8 +203,8 @@ func (x *exchange) probe() error {
 // handleMessage processes a message on the exchange's inbox. It returns the final reply or
 // an error, or nil and nil if the exchange continues.
 func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
-	reply, _, isProbeReply := strings.Cut(m.Subject, probeMark)
-	from := m.Header.Get(replicaHeader)
+	attemptSubject, _, isProbeReply := strings.Cut(m.Subject, probeMark)
+	responder := m.Header.Get(replicaHeader)
 	state := m.Header.Get(stateHeader)
 	unavailable := m.Header.Get(micro.ErrorCodeHeader) == string(KindUnavailable)
 	if state == stateUnable {
@@ -215,20 +215,20 @@ func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 	case !isProbeReply && state == "" && !unavailable && !noResponders(m):
 		return m, nil
 	// Other messages about earlier attempts are stale.
-	case reply != x.replySubject():
+	case attemptSubject != x.replySubject():
 		return nil, nil
 	case isProbeReply && x.attempt.searching:
-		return x.handleSearchReply(from, state)
+		return x.handleSearchReply(responder, state)
 	case isProbeReply && noResponders(m):
 		return nil, nil // a replica that is shutting down still replies to its pending requests
 	case isProbeReply:
-		return nil, x.handleWatchReply(from, state)
+		return nil, x.handleWatchReply(responder, state)
 	case noResponders(m):
 		return nil, nats.ErrNoResponders
-	case from == "", x.attempt.to == "": // from an older replica, or the reply to the final attempt without an addressee
+	case responder == "", x.attempt.to == "": // from an older replica, or the reply to the final attempt without an addressee
 		return m, nil
 	case unavailable:
-		x.failed = append(x.failed, from)
+		x.failed = append(x.failed, responder)
 		x.refusal = m
 	}
 	// The replica has declined the request or is unavailable, so search for another.
@@ -239,16 +239,16 @@ func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 // noResponders reports whether m is the server's notice that the subject has no subscriber.
 func noResponders(m *nats.Msg) bool { return len(m.Data) == 0 && m.Header.Get("Status") == "503" }
 
-// handleSearchReply processes a probe reply in the searching phase. It resends the request
-// to the replica from if that is healthy and has not failed the request. After enoughProbes
-// other replies, it returns the last refusal or, if there is none, resends the request
-// without an addressee.
-func (x *exchange) handleSearchReply(from, state string) (*nats.Msg, error) {
+// handleSearchReply processes a probe reply in the searching phase. responder is the
+// replica that sent it. If responder is healthy and has not failed the request, the
+// request is resent to it. After enoughProbes other replies, handleSearchReply returns the
+// last refusal or, if there is none, resends the request without an addressee.
+func (x *exchange) handleSearchReply(responder, state string) (*nats.Msg, error) {
 	x.attempt.misses++
 	switch {
-	case (state == stateFree || state == stateWorking) && !slices.Contains(x.failed, from):
+	case (state == stateFree || state == stateWorking) && !slices.Contains(x.failed, responder):
 		x.unableReason = ""
-		return nil, x.send(from)
+		return nil, x.send(responder)
 	case x.attempt.misses < enoughProbes:
 		return nil, x.probe()
 	case x.refusal != nil:
@@ -257,13 +257,13 @@ func (x *exchange) handleSearchReply(from, state string) (*nats.Msg, error) {
 	return nil, x.send("")
 }
 
-// handleWatchReply processes a probe reply in the watching phase. It resends the request to
-// the replica from if that is the addressee and does not have it, or if enough consecutive
-// replies indicate that the request was lost.
-func (x *exchange) handleWatchReply(from, state string) error {
+// handleWatchReply processes a probe reply in the watching phase. responder is the replica
+// that sent it. The request is resent to responder if that is the addressee and does not
+// have it, or if enough consecutive replies indicate that the request was lost.
+func (x *exchange) handleWatchReply(responder, state string) error {
 	// An unhealthy replica says nothing about where the request is. After maxLosses, the
 	// request is no longer moved, so only the addressee's replies matter.
-	if state == stateUnable || x.losses == maxLosses && from != x.attempt.to {
+	if state == stateUnable || x.losses == maxLosses && responder != x.attempt.to {
 		return nil
 	}
 	x.unableReason = ""
@@ -272,8 +272,8 @@ func (x *exchange) handleWatchReply(from, state string) error {
 		x.probeAfter(slowProbe)
 		return nil
 	}
-	if from == x.attempt.to {
-		return x.send(from) // the request went elsewhere; otherwise it would have arrived before the probe
+	if responder == x.attempt.to {
+		return x.send(responder) // the request went elsewhere; otherwise it would have arrived before the probe
 	}
 	// Probing has slowed down for lack of replies. A healthy replica has now replied, so
 	// speed up again.
@@ -286,8 +286,8 @@ func (x *exchange) handleWatchReply(from, state string) error {
 		return nil
 	}
 	x.losses++
-	x.conn.detour.Store(&detour{from, time.Now().Add(detourTime)})
-	return x.send(from)
+	x.conn.detour.Store(&detour{responder, time.Now().Add(detourTime)})
+	return x.send(responder)
 }
 
 // missesUntilLost returns after how many consecutive replies of other free replicas the

@@ -104,20 +104,20 @@ func (s *service) newReceiver(e endpoint) func(subject, reply string, header nat
 			return
 		}
 		s.conn.metrics.count(received, subject, len(data))
-		release := s.conn.replica.track(header.Get(requestHeader))
+		untrack := s.conn.replica.track(header.Get(requestHeader))
 		begun := s.begin(func() {
-			defer release()
-			leave, refusal := limits.acquire(s.ctx, e.guests > 0 && fromOutside(reply), len(data))
+			defer untrack()
+			freeSlot, refusal := limits.acquire(s.ctx, e.guests > 0 && fromOutside(reply), len(data))
 			if refusal != "" {
 				s.refuse(r, refusal)
 				return
 			}
-			defer leave()
+			defer freeSlot()
 			s.handleRequest(e, r, data)
 		})
 		if !begun {
 			s.refuse(r, stopping)
-			release()
+			untrack()
 		}
 	}
 }
@@ -134,8 +134,8 @@ type limiter struct{ house, guests, backlog *semaphore.Weighted }
 
 // acquire blocks until a request of size bytes may be handled, and returns the function
 // that frees its slot. A guest's request does not block. If the request is refused, refusal
-// has the reason and leave is nil.
-func (t limiter) acquire(ctx context.Context, guest bool, size int) (leave func(), refusal string) {
+// has the reason and freeSlot is nil.
+func (t limiter) acquire(ctx context.Context, guest bool, size int) (freeSlot func(), refusal string) {
 	cost := int64(size + queuedOverhead)
 	switch {
 	case ctx.Err() != nil:

@@ -58,9 +58,9 @@ func (c *Conn) consumeVotes(ctx context.Context, batchSize int, handle func(cont
 		capacity := semaphore.NewWeighted(maxBatchBytes)
 		fillErr := make(chan error, 1)
 		ctx, stop := context.WithCancel(ctx)
-		cleaner := newSweeper()
+		sweep := newSweeper()
 		var sweeping sync.WaitGroup
-		sweeping.Go(func() { cleaner.run(ctx, c, consumer) })
+		sweeping.Go(func() { sweep.run(ctx, c, consumer) })
 		defer sweeping.Wait()
 		defer stop()
 		go func() {
@@ -70,7 +70,7 @@ func (c *Conn) consumeVotes(ctx context.Context, batchSize int, handle func(cont
 		for first := range queue {
 			messages := collectBatch(first, queue, batchSize)
 			c.storeVotes(ctx, messages, handle)
-			cleaner.addStored(len(messages))
+			sweep.addStored(len(messages))
 			for _, m := range messages {
 				capacity.Release(queuedSize(m))
 			}
@@ -204,9 +204,9 @@ type sweeper struct {
 // newSweeper returns a sweeper that runs once at the start, because a coordinator may have crashed before it
 // removed the votes that it had stored.
 func newSweeper() *sweeper {
-	b := &sweeper{wake: make(chan struct{}, 1)}
-	b.addStored(sweepEvery)
-	return b
+	s := &sweeper{wake: make(chan struct{}, 1)}
+	s.addStored(sweepEvery)
+	return s
 }
 
 // addStored counts stored votes, and wakes the sweeper when there are enough.

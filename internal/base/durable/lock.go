@@ -39,17 +39,17 @@ func TryLock(path string, mode fs.FileMode) (*Locked, error) {
 	return openLocked(host{}, path, os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, mode)
 }
 
-// Lock is [TryLock], but waits for the holder. Before it begins to wait, it calls waiting, unless waiting
+// Lock is [TryLock], but waits for the holder. Before it begins to wait, it calls onWait, unless onWait
 // is nil. If ctx ends first, the error wraps both [ErrInUse] and the error of ctx.
-func Lock(ctx context.Context, path string, mode fs.FileMode, waiting func()) (*Locked, error) {
+func Lock(ctx context.Context, path string, mode fs.FileMode, onWait func()) (*Locked, error) {
 	pauses := retry.Pauses{First: 5 * time.Millisecond, Longest: 100 * time.Millisecond}
 	for first := true; ; first = false {
 		f, err := TryLock(path, mode)
 		if !errors.Is(err, ErrInUse) {
 			return f, err
 		}
-		if first && waiting != nil {
-			waiting()
+		if first && onWait != nil {
+			onWait()
 		}
 		if err := pauses.Wait(ctx); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrInUse, err)

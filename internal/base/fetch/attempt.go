@@ -27,16 +27,16 @@ var (
 // because [Client.attempt] and [Prober] set deadlines.
 var defaultHTTP = httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Upgrade: true, DialTimeout: connectTimeout, IdleTimeout: time.Minute})
 
-// attempt downloads the URL from once, and passes its body to use. Reading more than limit
+// attempt downloads rawURL once, and passes its body to use. Reading more than limit
 // bytes fails with [ErrMismatch]. The download is canceled after [Timeout], or if the
 // server sends nothing for stallTimeout.
-func (c Client) attempt(ctx context.Context, from string, limit int64, use func(string, io.Reader) error) error {
+func (c Client) attempt(ctx context.Context, rawURL string, limit int64, use func(string, io.Reader) error) error {
 	ctx, stop := context.WithTimeoutCause(ctx, Timeout, errTimeout)
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
-	stream, err := c.open(ctx, from)
+	stream, err := c.open(ctx, rawURL)
 	stall.Stop()
 	if err != nil {
 		// If ctx has ended, report why. If err already wraps that cause, prefer err,
@@ -48,7 +48,7 @@ func (c Client) attempt(ctx context.Context, from string, limit int64, use func(
 	}
 	defer stream.Close()
 	b := &body{stream: stream, limit: limit, stall: stall}
-	err = use(from, b)
+	err = use(rawURL, b)
 	switch {
 	case err == nil:
 		return nil
@@ -94,10 +94,10 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// open returns the content of the http, https or file URL from. File URLs require
+// open returns the content of rawURL, an http, https or file URL. File URLs require
 // c.OpenFile.
-func (c Client) open(ctx context.Context, from string) (io.ReadCloser, error) {
-	u, err := url.Parse(from)
+func (c Client) open(ctx context.Context, rawURL string) (io.ReadCloser, error) {
+	u, err := url.Parse(rawURL)
 	switch {
 	case err != nil:
 		return nil, errors.New("invalid URL") // err would show its credentials
@@ -169,14 +169,14 @@ func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.R
 	return nil, withLastHost(statusError(response), u.Host, lastHost)
 }
 
-// withLastHost adds the host last to err if it differs from first, the host of the original
+// withLastHost adds lastHost to err if it differs from firstHost, the host of the original
 // request. A server has chosen that name in a redirect, so it is quoted, and truncated to
 // the maximum length of a DNS name.
-func withLastHost(err error, first, last string) error {
-	if last == first {
+func withLastHost(err error, firstHost, lastHost string) error {
+	if lastHost == firstHost {
 		return err
 	}
-	return fmt.Errorf("redirected to %.253q: %w", last, err)
+	return fmt.Errorf("redirected to %.253q: %w", lastHost, err)
 }
 
 // http returns a copy of the configured client that applies this package's redirect rules

@@ -62,11 +62,11 @@ func asGPG(saved []byte) []byte {
 }
 
 // Try calls use with each candidate from [Passphrases], until use returns nil or an error
-// that does not wrap wrong. It returns the last result.
-func Try(saved []byte, wrong error, use func(passphrase []byte) error) (err error) {
+// that does not wrap errWrong. It returns the last result.
+func Try(saved []byte, errWrong error, use func(passphrase []byte) error) (err error) {
 	for _, passphrase := range Passphrases(saved) {
 		err = use(passphrase)
-		if !errors.Is(err, wrong) {
+		if !errors.Is(err, errWrong) {
 			break
 		}
 	}
