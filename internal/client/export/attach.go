@@ -57,12 +57,12 @@ type AttachResult struct {
 // package. It requires no key and no server. It verifies the result before it writes it
 // atomically to the destination.
 func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
-	from, err := userfile.Open(o.File)
+	input, err := userfile.Open(o.File)
 	if err != nil {
 		return nil, err
 	}
-	defer from.Close()
-	to, err := o.destination()
+	defer input.Close()
+	dest, err := o.destination()
 	if err != nil {
 		return nil, err
 	}
@@ -74,24 +74,24 @@ func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, chosen, err := o.selectForFile(from, report, PreferredIn(policies, report))
+	file, chosen, err := o.selectForFile(input, report, PreferredIn(policies, report))
 	if err == nil {
-		err = to.write(ctx, file, chosen, report)
+		err = dest.write(ctx, file, chosen, report)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("attaching a signature to %s: %w", o.File, err)
 	}
-	r := &AttachResult{
-		Path: to.given, Release: report.Release, Artifact: chosen.File, Attached: file.Derivation,
+	result := &AttachResult{
+		Path: dest.given, Release: report.Release, Artifact: chosen.File, Attached: file.Derivation,
 		Trusted: o.Trust.Policy != nil, Caveats: report.Caveats(),
 	}
 	for _, s := range chosen.Signatures {
-		r.Signatures = append(r.Signatures, verify.Signature{Fingerprint: s.Certificate, UserID: words.Plain(s.UserID), Created: s.Created})
+		result.Signatures = append(result.Signatures, verify.Signature{Fingerprint: s.Certificate, UserID: words.Plain(s.UserID), Created: s.Created})
 	}
-	r.removeDetached(to.given, bundle)
-	r.removeDetached(to.path, bundle)
-	r.addRefusalCaveats(to.path, report)
-	return r, nil
+	result.removeDetached(dest.given, bundle)
+	result.removeDetached(dest.path, bundle)
+	result.addRefusalCaveats(dest.path, report)
+	return result, nil
 }
 
 func (o AttachOptions) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
@@ -128,10 +128,10 @@ func (o AttachOptions) knownPolicies(bundle *evidence.Bundle) (*policy.Chain, er
 	return newest.Chain()
 }
 
-// selectForFile checks that from is unsigned and is exactly one of the release's files. It
+// selectForFile checks that input is unsigned and is exactly one of the release's files. It
 // returns the parsed file and the signatures to embed in it.
-func (o AttachOptions) selectForFile(from *os.File, report *evidence.Report, preferred []string) (*derive.SignedFile, *evidence.Embedded, error) {
-	file, err := derive.ReadSigned(from)
+func (o AttachOptions) selectForFile(input *os.File, report *evidence.Report, preferred []string) (*derive.SignedFile, *evidence.Embedded, error) {
+	file, err := derive.ReadSigned(input)
 	switch {
 	case errors.Is(err, derive.ErrOtherFormat):
 		return nil, nil, failure.Advise(failure.New(failure.Usage, err), "other files have a detached signature, which reprosign evidence extract writes")
@@ -140,7 +140,7 @@ func (o AttachOptions) selectForFile(from *os.File, report *evidence.Report, pre
 	case len(file.Signatures) > 0:
 		return nil, nil, alreadySignedError(file, report)
 	}
-	built, err := report.CheckFile("", from)
+	built, err := report.CheckFile("", input)
 	if errors.Is(err, evidence.ErrNotVerified) && !errors.Is(err, evidence.ErrUnsigned) {
 		err = o.otherFileError(report)
 	}
@@ -252,36 +252,36 @@ type destination struct {
 }
 
 func (o AttachOptions) destination() (destination, error) {
-	to := destination{given: cmp.Or(o.Out, o.File), mode: userfile.Mode}
-	info, err := os.Stat(to.given)
+	dest := destination{given: cmp.Or(o.Out, o.File), mode: userfile.Mode}
+	info, err := os.Stat(dest.given)
 	switch {
-	case to.given == "-" || err == nil && !info.Mode().IsRegular():
-		return to, failure.Advise(failure.Usagef("%s is not a regular file, so it cannot be replaced", to.given), "name the signed file with --out FILE")
+	case dest.given == "-" || err == nil && !info.Mode().IsRegular():
+		return dest, failure.Advise(failure.Usagef("%s is not a regular file, so it cannot be replaced", dest.given), "name the signed file with --out FILE")
 	case errors.Is(err, fs.ErrNotExist):
-		if from, err := os.Stat(o.File); err == nil && from.Mode().IsRegular() {
-			to.mode = from.Mode().Perm()
+		if original, err := os.Stat(o.File); err == nil && original.Mode().IsRegular() {
+			dest.mode = original.Mode().Perm()
 		}
-		to.path = to.given
-		return to, nil
+		dest.path = dest.given
+		return dest, nil
 	case err != nil:
-		return to, err
+		return dest, err
 	case o.Out != "" && !o.Force:
-		return to, failure.Advise(fmt.Errorf("%s exists already and is not replaced", o.Out), "choose another location, or pass --force")
+		return dest, failure.Advise(fmt.Errorf("%s exists already and is not replaced", o.Out), "choose another location, or pass --force")
 	}
-	to.path, err = filepath.EvalSymlinks(to.given)
-	return to, err
+	dest.path, err = filepath.EvalSymlinks(dest.given)
+	return dest, err
 }
 
 // write writes the signed file to a temporary name, reads it back and verifies it, and only
-// then renames it to to.path.
-func (to destination) write(ctx context.Context, file *derive.SignedFile, chosen *evidence.Embedded, report *evidence.Report) error {
+// then renames it to d.path.
+func (d destination) write(ctx context.Context, file *derive.SignedFile, chosen *evidence.Embedded, report *evidence.Report) error {
 	content, err := file.Signed(chosen.Signatures)
 	if err != nil {
 		return err
 	}
 	// Remove the leftovers of interrupted writes. That may fail in a shared directory,
 	// where they can be another user's.
-	_ = durable.RemovePartial(filepath.Dir(to.path))
+	_ = durable.RemovePartial(filepath.Dir(d.path))
 	fill := func(f *os.File) error {
 		if _, err := io.Copy(f, content); err != nil {
 			return err
@@ -295,9 +295,9 @@ func (to destination) write(ctx context.Context, file *derive.SignedFile, chosen
 		}
 		return ctx.Err()
 	}
-	err = durable.File{Path: to.path, Fill: fill, Mode: to.mode, Preserve: true}.Write()
+	err = durable.File{Path: d.path, Fill: fill, Mode: d.mode, Preserve: true}.Write()
 	if err != nil {
-		return fmt.Errorf("writing %s: %w", to.given, err)
+		return fmt.Errorf("writing %s: %w", d.given, err)
 	}
 	return nil
 }

@@ -88,8 +88,8 @@ func historyOf(policies []*policy.Version) history {
 }
 
 // uses reports whether a key is still in use for a purpose.
-func (h history) uses(fingerprint string, of purpose) bool {
-	return slices.ContainsFunc(h, func(p period) bool { return p.Until == nil && p.Fingerprint == fingerprint && p.Purpose == of })
+func (h history) uses(fingerprint string, wanted purpose) bool {
+	return slices.ContainsFunc(h, func(p period) bool { return p.Until == nil && p.Fingerprint == fingerprint && p.Purpose == wanted })
 }
 
 // fingerprints returns the distinct fingerprints in h.

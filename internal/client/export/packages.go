@@ -67,14 +67,15 @@ type edition struct {
 	Content attest.Digest `json:"content"` // Content is the result of [packages.contentDigest].
 }
 
-// add adds the sources of the keyring packages, and returns their edition. Their version is
-// higher than that of before if anything in them differs, for example because a newer
-// reprosign writes them differently.
-func (p *packages) add(to *collection, before edition) edition {
+// add adds the sources of the keyring packages, sets p.version, and returns their edition.
+// previous is the edition of the previous export. The version never falls below
+// previous.Version, and is higher if anything in the sources differs, for example because
+// a newer reprosign writes them differently.
+func (p *packages) add(to *collection, previous edition) edition {
 	next := edition{p.name, p.leastVersion(), p.contentDigest()}
-	if !next.Version.after(before.Version) {
-		next.Version = before.Version
-		if next.Content != before.Content {
+	if !next.Version.after(previous.Version) {
+		next.Version = previous.Version
+		if next.Content != previous.Content {
 			next.Version.Revision++
 		}
 	}

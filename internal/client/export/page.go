@@ -150,17 +150,17 @@ func (p *Page) checkMayReplace(site string, names []string) error {
 		return failure.Advise(fmt.Errorf("the host has %s, which is not from reprosign trust export", names[0]),
 			"check the path in --remote; to replace such files in %s, pass --force", installDir)
 	}
-	var served Page
+	var hostPage Page
 	for _, name := range names {
-		if err := served.read(site, name); err != nil {
+		if err := hostPage.read(site, name); err != nil {
 			return failure.Advise(fmt.Errorf("reading the host's page: %w", err), "find out who has changed the page, and pass --force to replace it")
 		}
 	}
 	const exportAgain = "export again on the server, and upload that export; if the host's page is wrong, pass --force"
-	if served.Policy > p.Policy {
-		return failure.Advise(fmt.Errorf("the host's page has policy %d, and this export has only policy %d", served.Policy, p.Policy), exportAgain)
+	if hostPage.Policy > p.Policy {
+		return failure.Advise(fmt.Errorf("the host's page has policy %d, and this export has only policy %d", hostPage.Policy, p.Policy), exportAgain)
 	}
-	if theirs, ours := served.keysVersion(), p.keysVersion(); served.Policy == p.Policy && theirs.after(ours) {
+	if theirs, ours := hostPage.keysVersion(), p.keysVersion(); hostPage.Policy == p.Policy && theirs.after(ours) {
 		return failure.Advise(fmt.Errorf("the host's page has version %v of the keys, and this export has only version %v", theirs, ours), exportAgain)
 	}
 	return nil

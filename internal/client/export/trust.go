@@ -87,11 +87,11 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if o.Keyring != "" && !packageName.MatchString(o.Keyring) {
 		return nil, failure.Usagef("--keyring is %q, must be lower-case letters, digits, and inner dots and hyphens", o.Keyring)
 	}
-	before, err := readManifest(o.Dir)
+	previous, err := readManifest(o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	if name := before.Packages.Name; o.Keyring != "" && name != "" && name != o.Keyring && !o.Force {
+	if name := previous.Packages.Name; o.Keyring != "" && name != "" && name != o.Keyring && !o.Force {
 		return nil, failure.Advise(failure.Usagef("--keyring is %s, but the packages in %s have the name %s", o.Keyring, o.Dir, name),
 			"clients that installed them would get no further keys; if no client has installed them yet, pass --force")
 	}
@@ -103,7 +103,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	// Keep the package versions and URLs of the previous export, unless it belongs to
 	// another installation.
 	if !k.foreign {
-		next = manifest{Packages: before.Packages, Site: before.Site}
+		next = manifest{Packages: previous.Packages, Site: previous.Site}
 	}
 	result, err := k.render(o, &next)
 	if err != nil {
@@ -112,7 +112,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if result.Web != nil {
 		previousExport(o.Dir).markChanges(result)
 	}
-	if err := update(o, result.Files, next, before); err != nil {
+	if err := update(o, result.Files, next, previous); err != nil {
 		return nil, err
 	}
 	if result.Web != nil {

@@ -129,14 +129,13 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 }
 
 func (m *Machine) begin(ctx context.Context, manager policy.IndexFormat, input io.Reader) (Transaction, error) {
-	// waitForManager returns at once. It sets a timeout for the package manager's programs.
-	ctx, done := m.waitForManager(ctx, manager)
+	ctx, done := m.withManagerTimeout(ctx, manager)
 	defer done()
 	return m.Managers[manager].Begin(ctx, input)
 }
 
 func (s *survey) packages(ctx context.Context, t Transaction, sources Sources) ([]*Package, error) {
-	ctx, done := s.waitForManager(ctx)
+	ctx, done := s.withManagerTimeout(ctx)
 	defer done()
 	return t.Packages(ctx, sources)
 }
@@ -169,10 +168,10 @@ func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
 	byPackage := map[*Package][]*listingVerdict{}
 	for _, p := range packages {
 		for _, l := range p.Listings {
-			c := &listingVerdict{Listing: l, Verdict: Verdict{Package: p, Err: errNotJudged}}
-			byPackage[p] = append(byPackage[p], c)
+			listing := &listingVerdict{Listing: l, Verdict: Verdict{Package: p, Err: errNotJudged}}
+			byPackage[p] = append(byPackage[p], listing)
 			if s.allowedBy(p) == nil {
-				byIndex[l.Index] = append(byIndex[l.Index], c)
+				byIndex[l.Index] = append(byIndex[l.Index], listing)
 			}
 		}
 	}
@@ -198,8 +197,8 @@ func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
 // isSettled reports whether a listing needs no second attempt. It needs one if it failed
 // because a server was unavailable, and the machine now has evidence or an exemption for
 // its file.
-func (x *source) isSettled(c *listingVerdict) bool {
-	return failure.StatusOf(c.Err) != failure.Unavailable || x.needsServer(c.Package.SHA256)
+func (x *source) isSettled(listing *listingVerdict) bool {
+	return failure.StatusOf(listing.Err) != failure.Unavailable || x.needsServer(listing.Package.SHA256)
 }
 
 // allowedBy returns a repository for which the user has allowed a package, or nil.
@@ -228,9 +227,9 @@ func (s *survey) worstVerdict(p *Package, listings []*listingVerdict) Verdict {
 		return Verdict{Package: p, Err: err, Warn: onlyWarn(s.enabled)}
 	}
 	worst := listings[0]
-	for _, c := range listings {
-		if c.severity() > worst.severity() {
-			worst = c
+	for _, listing := range listings {
+		if listing.severity() > worst.severity() {
+			worst = listing
 		}
 	}
 	return worst.Verdict
@@ -262,7 +261,7 @@ func (s *survey) dropOtherSources(ctx context.Context, t Transaction, sources So
 	if len(reasons) == 0 {
 		return verdicts
 	}
-	ctx, done := s.waitForManager(ctx)
+	ctx, done := s.withManagerTimeout(ctx)
 	defer done()
 	t.Reconsider(ctx, sources, reasons)
 	var remaining []Verdict

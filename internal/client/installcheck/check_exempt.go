@@ -43,23 +43,23 @@ func (x *source) exemptionOf(e repoindex.Entry) (repoevidence.Exemption, error) 
 
 // checkExempt refuses an exempt package if it differs from its entry, or if the user refuses this kind of
 // exemption.
-func (x *source) checkExempt(c *listingVerdict, e repoevidence.Exemption) error {
+func (x *source) checkExempt(listing *listingVerdict, exemption repoevidence.Exemption) error {
 	r := x.owner
 	var err error
-	if e.ByName {
+	if exemption.ByName {
 		// The admins have signed only the name. So the package file itself must have that
 		// name, whichever package manager is used. Neither branch requires matching
 		// relations (dependencies), hence false.
-		err = c.compareWithPackage(x.rules.Format, false)
+		err = listing.compareWithPackage(x.rules.Format, false)
 	} else {
-		err = c.compareEntry(x.rules.Format, false)
+		err = listing.compareEntry(x.rules.Format, false)
 	}
 	if err != nil {
 		return r.adviseOfTheft(err)
 	}
-	if r.RefuseExempt == "" || r.RefuseExempt == RefuseNames && !e.ByName {
+	if r.RefuseExempt == "" || r.RefuseExempt == RefuseNames && !exemption.ByName {
 		return nil
 	}
-	return failure.Advise(fmt.Errorf("it is not rebuilt but exempt (%q), and you have enabled %s with --refuse-exempt %s", e.Reason, r.name, r.RefuseExempt),
-		"only if you trust this file: %s", r.machine.Command("allow", r.name, c.Package.SHA256.String()))
+	return failure.Advise(fmt.Errorf("it is not rebuilt but exempt (%q), and you have enabled %s with --refuse-exempt %s", exemption.Reason, r.name, r.RefuseExempt),
+		"only if you trust this file: %s", r.machine.Command("allow", r.name, listing.Package.SHA256.String()))
 }

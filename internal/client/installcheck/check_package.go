@@ -44,13 +44,13 @@ func (x *source) judge(ctx context.Context, listings []*listingVerdict) {
 	// like) in this index's entry for the file. Under these rules the signer checks the
 	// relations of every package, so an honest entry has the same relations as its file. A
 	// difference therefore makes the refusal final.
-	for _, c := range listings {
-		if c.Err == nil || c.Package.Err != nil {
+	for _, listing := range listings {
+		if listing.Err == nil || listing.Package.Err != nil {
 			continue
 		}
-		if err := c.compareEntry(x.rules.Format, true); errors.Is(err, errOtherRelations) {
-			c.Err = x.owner.adviseOfTheft(err)
-			c.final = true
+		if err := listing.compareEntry(x.rules.Format, true); errors.Is(err, errOtherRelations) {
+			listing.Err = x.owner.adviseOfTheft(err)
+			listing.final = true
 		}
 	}
 }
@@ -61,19 +61,19 @@ func (x *source) judge(ctx context.Context, listings []*listingVerdict) {
 func (x *source) judgeByEvidence(ctx context.Context, listings []*listingVerdict) {
 	r := x.owner
 	byFile := map[attest.Digest][]*listingVerdict{}
-	for _, c := range listings {
-		c.Repository = r.name
-		c.Warn = onlyWarn(x.candidates)
-		if c.Package.Err != nil {
-			c.Err = c.Package.Err
+	for _, listing := range listings {
+		listing.Repository = r.name
+		listing.Warn = onlyWarn(x.candidates)
+		if listing.Package.Err != nil {
+			listing.Err = listing.Package.Err
 			continue
 		}
-		byFile[c.Package.SHA256] = append(byFile[c.Package.SHA256], c)
+		byFile[listing.Package.SHA256] = append(byFile[listing.Package.SHA256], listing)
 	}
 	files := slices.Collect(maps.Keys(byFile))
 	if err := x.updateTrust(ctx, files); err != nil {
-		for _, c := range listings {
-			c.Err = err
+		for _, listing := range listings {
+			listing.Err = err
 		}
 		return
 	}
@@ -82,14 +82,14 @@ func (x *source) judgeByEvidence(ctx context.Context, listings []*listingVerdict
 		if err != nil {
 			return err
 		}
-		for _, c := range byFile[file] {
-			c.Rebuilt, c.Err = x.judgeRebuilt(c, report)
+		for _, listing := range byFile[file] {
+			listing.Rebuilt, listing.Err = x.judgeRebuilt(listing, report)
 		}
 		return nil
 	})
 	for file, reason := range failures {
-		for _, c := range byFile[file] {
-			c.Exempt, c.Err = x.judgeUnverified(c, reason)
+		for _, listing := range byFile[file] {
+			listing.Exempt, listing.Err = x.judgeUnverified(listing, reason)
 		}
 	}
 }
@@ -220,25 +220,25 @@ func (r *repository) checkThreshold(report *evidence.Report) error {
 }
 
 // judgeRebuilt gives the verdict on a package whose evidence verifies.
-func (x *source) judgeRebuilt(c *listingVerdict, report *evidence.Report) (*Rebuilt, error) {
-	if err := x.owner.checkNotWithdrawn(c.Package.SHA256, report.Request.Publisher); err != nil {
+func (x *source) judgeRebuilt(listing *listingVerdict, report *evidence.Report) (*Rebuilt, error) {
+	if err := x.owner.checkNotWithdrawn(listing.Package.SHA256, report.Request.Publisher); err != nil {
 		return nil, err
 	}
 	// The relations include name, version and architecture. If the rebuilders voted for the entry's relations,
 	// the hook need not read the package.
-	if !c.hasVotedRelations(report) {
-		if err := c.compareEntry(x.rules.Format, x.rules.Relations); err != nil {
+	if !listing.hasVotedRelations(report) {
+		if err := listing.compareEntry(x.rules.Format, x.rules.Relations); err != nil {
 			return nil, x.owner.adviseOfTheft(err)
 		}
 	}
-	reproduced := report.Reproduced(decidedName(report, c.Package.SHA256))
+	reproduced := report.Reproduced(decidedName(report, listing.Package.SHA256))
 	return &Rebuilt{len(report.Operators), reproduced, report.Unwitnessed, report.Insecure}, nil
 }
 
 // hasVotedRelations reports whether the rebuilders voted for exactly the relations that the entry has.
-func (c *listingVerdict) hasVotedRelations(report *evidence.Report) bool {
-	name := attest.DeriveRelations.NameFor(decidedName(report, c.Package.SHA256))
-	listed := attest.SHA256([]byte(c.Entry.Relations))
+func (l *listingVerdict) hasVotedRelations(report *evidence.Report) bool {
+	name := attest.DeriveRelations.NameFor(decidedName(report, l.Package.SHA256))
+	listed := attest.SHA256([]byte(l.Entry.Relations))
 	return slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name && a.SHA256 == listed })
 }
 
@@ -253,21 +253,21 @@ func (r *repository) checkNotWithdrawn(file attest.Digest, publisher string) err
 }
 
 // judgeUnverified returns the exemption of a package without valid evidence, or else the
-// reason to refuse it. unverified is the error from obtaining the evidence.
-func (x *source) judgeUnverified(c *listingVerdict, unverified error) (*repoevidence.Exemption, error) {
+// reason to refuse it. evidenceErr is the error from obtaining the evidence.
+func (x *source) judgeUnverified(listing *listingVerdict, evidenceErr error) (*repoevidence.Exemption, error) {
 	r := x.owner
-	file := c.Package.SHA256
+	file := listing.Package.SHA256
 	if err := r.checkNotWithdrawn(file, ""); err != nil {
 		return nil, err
 	}
-	e, err := x.exemptionOf(c.Entry)
+	e, err := x.exemptionOf(listing.Entry)
 	if errors.Is(err, repoevidence.ErrNotExempt) {
-		return nil, x.adviseOnPackage(file, unverified)
+		return nil, x.adviseOnPackage(file, evidenceErr)
 	}
 	if err != nil {
-		return nil, failure.Advise(fmt.Errorf("%w, and %w", unverified, err), "ask the repository's admins to exempt it again")
+		return nil, failure.Advise(fmt.Errorf("%w, and %w", evidenceErr, err), "ask the repository's admins to exempt it again")
 	}
-	if err := x.checkExempt(c, e); err != nil {
+	if err := x.checkExempt(listing, e); err != nil {
 		return nil, err
 	}
 	return &e, nil
@@ -295,21 +295,21 @@ func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 // The hook does not rely on the signer's comparison, because an attacker with the signer's
 // key could offer a genuine package under another name or a higher version, or make it
 // remove other packages.
-func (c *listingVerdict) compareEntry(manager policy.IndexFormat, checkRelations bool) error {
+func (l *listingVerdict) compareEntry(manager policy.IndexFormat, checkRelations bool) error {
 	if manager == policy.IndexPacman && !checkRelations {
 		return nil // pacman has compared name and version
 	}
-	return c.compareWithPackage(manager, checkRelations)
+	return l.compareWithPackage(manager, checkRelations)
 }
 
 // compareWithPackage reads the package, and compares its name, version and architecture
 // with the index's entry. If checkRelations is true, its relations must match too.
-func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, checkRelations bool) error {
+func (l *listingVerdict) compareWithPackage(manager policy.IndexFormat, checkRelations bool) error {
 	format, err := indexformat.Lookup(manager)
 	if err != nil {
 		return err
 	}
-	f, err := os.Open(c.Package.Path)
+	f, err := os.Open(l.Package.Path)
 	if err != nil {
 		return err
 	}
@@ -318,7 +318,7 @@ func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, checkRel
 	if err != nil {
 		return err
 	}
-	e := c.Entry
+	e := l.Entry
 	relations, err := packaging.Relations(f, info.Size(), format.PackageKind)
 	// The relations include name, version and architecture, so equal relations settle
 	// everything.

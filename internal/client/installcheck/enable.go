@@ -63,7 +63,7 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err := r.installSettingsAndHooks(ctx); err != nil {
 		return nil, err
 	}
-	survey := newSurvey(store, r.withNeighbours(all))
+	survey := newSurvey(store, r.withNeighbors(all))
 	defer survey.saveKeys()
 	if survey.clearAlarmsOf(r) {
 		warnings = append(warnings, "an index was refused earlier; update the package lists, so that it is checked with these settings")
@@ -147,10 +147,10 @@ func (s *survey) keepStoredIndexes(ctx context.Context, r *repository) (warnings
 	return warnings
 }
 
-// withNeighbours returns r, followed by the other enabled repositories of its package
+// withNeighbors returns r, followed by the other enabled repositories of its package
 // manager. They are needed because an index that r's keys have signed may belong to one of
 // them. A damaged repository is left out.
-func (r *repository) withNeighbours(enabled []*repository) []*repository {
+func (r *repository) withNeighbors(enabled []*repository) []*repository {
 	all := []*repository{r}
 	for _, other := range ofManager(enabled, r.Manager) {
 		if other.name == r.name {

@@ -114,7 +114,7 @@ func (s *survey) likelyEntries(ctx context.Context, x *Index) (map[attest.Digest
 
 func (s *survey) upcomingEntries(ctx context.Context, x *Index) (map[attest.Digest]repoindex.Entry, error) {
 	if s.upcoming == nil {
-		ctx, done := s.waitForManager(ctx)
+		ctx, done := s.withManagerTimeout(ctx)
 		defer done()
 		s.upcoming = map[string][]string{}
 		for _, v := range s.store.Upcoming(ctx) {

@@ -129,12 +129,12 @@ func (m *Machine) addOptionalHooks(ctx context.Context, manager policy.IndexForm
 // prune deletes the evidence that this refresh has not needed, and the copies and cached
 // verification results of indexes that are no longer checked.
 func (s *survey) prune() (failures []error) {
-	stored := map[string]bool{}
+	checkedIDs := map[string]bool{}
 	for _, x := range s.checked {
-		stored[x.ID] = true
+		checkedIDs[x.ID] = true
 	}
 	for _, r := range s.enabled {
-		err := errors.Join(deleteAllBut(r.path(evidenceDir), r.needed), deleteAllBut(r.path(copiesDir), stored), deleteAllBut(r.path(receiptsDir), stored))
+		err := errors.Join(deleteAllBut(r.path(evidenceDir), r.needed), deleteAllBut(r.path(copiesDir), checkedIDs), deleteAllBut(r.path(receiptsDir), checkedIDs))
 		if err != nil {
 			failures = append(failures, err)
 		}

@@ -125,7 +125,7 @@ func (r *repository) checkHooks(ctx context.Context) error {
 			return fmt.Errorf("the hook %s is missing or changed, so packages may not be checked; run enable again", h.Path)
 		}
 	}
-	ctx, done := r.machine.waitForManager(ctx, r.Manager)
+	ctx, done := r.machine.withManagerTimeout(ctx, r.Manager)
 	defer done()
 	return r.machine.Managers[r.Manager].CheckHooks(ctx, r.machine.hookCommand())
 }

@@ -38,7 +38,7 @@ func isConflict(err error) bool {
 // update downloads the trust file and the notices from location, and stores any changes. It
 // contacts each location only once per command; later calls return the first result.
 func (r *repository) update(ctx context.Context, location string, mirror Mirror) error {
-	if err, asked := r.updated[location]; asked {
+	if err, tried := r.updated[location]; tried {
 		return err
 	}
 	began := time.Now()

@@ -31,33 +31,34 @@ func (m *Machine) withStepTimeout(ctx context.Context, activity string) (_ conte
 	}
 }
 
-// waitForManager is [Machine.withStepTimeout] for a step that runs programs of a package
-// manager. It only sets up the timeout, and returns at once.
-func (m *Machine) waitForManager(ctx context.Context, manager policy.IndexFormat) (_ context.Context, done func()) {
+// withManagerTimeout is [Machine.withStepTimeout] for a step that runs programs of a
+// package manager.
+func (m *Machine) withManagerTimeout(ctx context.Context, manager policy.IndexFormat) (_ context.Context, done func()) {
 	return m.withStepTimeout(ctx, "reading the settings and files of "+string(manager))
 }
 
-// waitForManager calls [Machine.waitForManager] for the package manager whose indexes s
-// examines. All repositories in s.enabled have the same manager, so it uses the first one.
-func (s *survey) waitForManager(ctx context.Context) (_ context.Context, done func()) {
+// withManagerTimeout calls [Machine.withManagerTimeout] for the package manager whose
+// indexes s examines. All repositories in s.enabled have the same manager, so it uses the
+// first one.
+func (s *survey) withManagerTimeout(ctx context.Context) (_ context.Context, done func()) {
 	r := s.enabled[0]
-	return r.machine.waitForManager(ctx, r.Manager)
+	return r.machine.withManagerTimeout(ctx, r.Manager)
 }
 
 func (m *Machine) open(ctx context.Context, manager policy.IndexFormat) (Store, error) {
-	ctx, done := m.waitForManager(ctx, manager)
+	ctx, done := m.withManagerTimeout(ctx, manager)
 	defer done()
 	return m.Managers[manager].Open(ctx)
 }
 
 func (r *repository) locate(ctx context.Context) (string, error) {
-	ctx, done := r.machine.waitForManager(ctx, r.Manager)
+	ctx, done := r.machine.withManagerTimeout(ctx, r.Manager)
 	defer done()
 	return r.machine.Managers[r.Manager].Locate(ctx, r.Location)
 }
 
 func (m *Machine) hooks(ctx context.Context, manager policy.IndexFormat) ([]Hook, error) {
-	ctx, done := m.waitForManager(ctx, manager)
+	ctx, done := m.withManagerTimeout(ctx, manager)
 	defer done()
 	return m.Managers[manager].Hooks(ctx, m.hookCommand())
 }

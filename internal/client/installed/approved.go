@@ -8,15 +8,15 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// applyApprovals updates the installed packages in byName from files, which people have
-// approved for signing without a rebuild. Only signed and withdrawn files count. A file
-// matches a package by the name, version and architecture in its file name, and replaces
-// the package's status unless that comes later in [precedence].
+// applyApprovals updates the installed packages in byName from approved, the files that
+// people have approved for signing without a rebuild. Only signed and withdrawn files
+// count. A file matches a package by the name, version and architecture in its file name.
+// It replaces the package's status, unless that status comes later in [precedence].
 //
-// files is sorted newest first. It is applied in reverse, so that newer approvals overwrite
-// older ones.
-func applyApprovals(byName map[string][]*Package, files []query.ApprovedFile) {
-	for _, f := range slices.Backward(files) {
+// The files are sorted newest first. They are applied in reverse, so that newer approvals
+// overwrite older ones.
+func applyApprovals(byName map[string][]*Package, approved []query.ApprovedFile) {
+	for _, f := range slices.Backward(approved) {
 		status, isRelevant := map[string]Status{"signed": Approved, "withdrawn": Withdrawn}[f.State]
 		name, isPackage := packaging.ParseFileName(f.Name)
 		if !isRelevant || !isPackage {

@@ -128,17 +128,17 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	}
 	for i, path := range paths {
 		data, err := readDownload(filepath.Join(downloads, strconv.Itoa(i)), limit)
-		failure := failures[base.String()+path]
+		aptErr := failures[base.String()+path]
 		// If apt-helper ended early, it reported nothing about this file, and its own error is the reason.
 		mayHaveEndedEarly := len(failures) == 0 || errors.Is(err, fs.ErrNotExist)
-		if failure == nil && mayHaveEndedEarly {
-			failure = runErr
+		if aptErr == nil && mayHaveEndedEarly {
+			aptErr = runErr
 		}
 		// For a file that reached the size limit, ErrTooLarge is a better reason than apt's
 		// write error.
-		if failure != nil && !errors.Is(err, installcheck.ErrTooLarge) {
+		if aptErr != nil && !errors.Is(err, installcheck.ErrTooLarge) {
 			data = nil
-			err = failure
+			err = aptErr
 		}
 		each(path, data, err)
 	}

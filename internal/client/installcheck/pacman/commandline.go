@@ -23,7 +23,7 @@ type commandLine struct {
 	// --sysroot is given
 	sysroot           bool
 	noDownloadTimeout bool // --disable-download-timeout
-	files             bool // -U: the targets are files or URLs
+	targetsAreFiles   bool // -U: the targets are files or URLs
 	// -u: upgrade the whole system
 	sysupgrade bool
 	// the arguments that are not options
@@ -144,7 +144,7 @@ func (c *commandLine) longOption(arg string, next func() string) {
 	case abbreviates("disable-download-timeout"):
 		c.noDownloadTimeout = true
 	case abbreviates("upgrade"):
-		c.files = true
+		c.targetsAreFiles = true
 	case abbreviates("sysupgrade"):
 		c.sysupgrade = true
 	}
@@ -154,7 +154,7 @@ func (c *commandLine) shortOptions(letters string, next func() string) {
 	for i, letter := range letters {
 		switch letter {
 		case 'U':
-			c.files = true
+			c.targetsAreFiles = true
 		case 'u':
 			c.sysupgrade = true
 		// -b (--dbpath) and -r (--root) take a value: the rest of the word, or the next

@@ -36,7 +36,7 @@ func TestCommandLineIsReadAsByGetopt(t *testing.T) {
 		"pacman --sync a --confirm --confi /c -":    {known: true, config: "/c", targets: []string{"a", "-"}},
 		"pacman -S --cachedir=/a --cac /b --sysu":   {known: true, sysupgrade: true, caches: []string{"/a", "/b"}},
 		"pacman -S --arch a --ar=b --disable-d":     {known: true, noDownloadTimeout: true, architectures: []string{"a", "b"}},
-		"pacman --upgrade -r / --dbp /d -- --cac=x": {known: true, files: true, dbPath: "/d", targets: []string{"--cac=x"}},
+		"pacman --upgrade -r / --dbp /d -- --cac=x": {known: true, targetsAreFiles: true, dbPath: "/d", targets: []string{"--cac=x"}},
 	} {
 		if diff := cmp.Diff(want, parseCommandLine(strings.Fields(line)), cmp.AllowUnexported(want)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", line, diff)

@@ -24,9 +24,9 @@ import (
 type store struct {
 	*config
 
-	line   commandLine // of the pacman that runs the hook; the zero value outside a transaction
-	names  []string    // the repositories whose databases pacman may use
-	locked bool        // the pacman that runs the hook has locked the databases
+	line          commandLine // of the pacman that runs the hook; the zero value outside a transaction
+	names         []string    // the repositories whose databases pacman may use
+	inTransaction bool        // a pacman runs the hook, and holds the lock of the databases
 }
 
 // Mirror implements [installcheck.Store].
@@ -93,7 +93,7 @@ func (*store) StrayLists(*installcheck.Index) []installcheck.List { return nil }
 // pacman holds it. Otherwise another pacman could read a forged database, and run the hook
 // just after change has removed that database, so that the hook would miss the forgery.
 func (s *store) ChangeIndexes(change func() error) error {
-	if s.locked {
+	if s.inTransaction {
 		return change()
 	}
 	lock := durable.File{Path: s.lockFile(), NoReplace: true}
@@ -110,7 +110,7 @@ func (s *store) ChangeIndexes(change func() error) error {
 
 // IsUsual implements [installcheck.Store]. It is false during a transaction, because
 // pacman's command line may then have replaced the machine's configuration.
-func (s *store) IsUsual() bool { return !s.locked }
+func (s *store) IsUsual() bool { return !s.inTransaction }
 
 // Upcoming implements [installcheck.Store]. It returns the versions that an upgrade would
 // install, and those in the caches. It leaves out installed versions, whose files pacman

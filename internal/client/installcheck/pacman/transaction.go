@@ -119,10 +119,10 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 	}
 	// With pacman -U and a single target, that file is the user's own choice and is not
 	// checked. Its dependencies are checked, because they come from the repositories.
-	if file, ok := packaging.ParseFileName(path.Base(line.onlyTarget())); ok && line.files {
+	if file, ok := packaging.ParseFileName(path.Base(line.onlyTarget())); ok && line.targetsAreFiles {
 		delete(names, file.Name)
 	}
-	s := &store{config: c, line: line, names: c.repositories, locked: true}
+	s := &store{config: c, line: line, names: c.repositories, inTransaction: true}
 	if !line.known {
 		// The calling program is not a pacman whose command line can be read, so it may use
 		// other repositories and settings than pacman.conf.

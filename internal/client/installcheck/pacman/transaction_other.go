@@ -58,7 +58,7 @@ func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Pa
 	target := other + "/" + p.Name
 	// pacman's command line (t.line) names only this package, and not as a file with -U. So
 	// pacman has taken it from the preferred repository.
-	if only := t.line.onlyTarget(); !t.line.files && (only == target || only == p.Name) {
+	if only := t.line.onlyTarget(); !t.line.targetsAreFiles && (only == target || only == p.Name) {
 		return nil
 	}
 	// Relations includes the file's SHA-256. If both entries have the same file and
