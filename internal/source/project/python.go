@@ -96,23 +96,23 @@ var (
 // parsePython returns the metadata in the contents of the three files, or nil if they
 // describe no Python package.
 func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error) {
-	t, err := parsePyproject(pyprojectTOML)
+	doc, err := parsePyproject(pyprojectTOML)
 	if err != nil {
 		return nil, fmt.Errorf("pyproject.toml: %w", err)
 	}
 	cfgName := strings.TrimSpace(iniValue(setupCfg, "metadata", "name"))
-	described := t.BuildSystem != nil || t.Project != nil || cfgName != "" || setupImport.MatchString(setupPy)
-	if !described || isOff(t.Tool.Poetry.PackageMode) || isOff(t.Tool.UV.Package) {
+	described := doc.BuildSystem != nil || doc.Project != nil || cfgName != "" || setupImport.MatchString(setupPy)
+	if !described || isOff(doc.Tool.Poetry.PackageMode) || isOff(doc.Tool.UV.Package) {
 		return nil, nil //nolint:nilnil // no Python project
 	}
-	p := &python{pyproject: pyprojectTOML, compiles: t.Tool.Setuptools.ExtModules != nil || setupExtension.MatchString(setupPy)}
+	p := &python{pyproject: pyprojectTOML, compiles: doc.Tool.Setuptools.ExtModules != nil || setupExtension.MatchString(setupPy)}
 	switch {
-	case t.Project != nil && t.Project.Name != "":
-		p.name = t.Project.Name
-		p.version = t.Project.Version
+	case doc.Project != nil && doc.Project.Name != "":
+		p.name = doc.Project.Name
+		p.version = doc.Project.Version
 		p.namedIn = "pyproject.toml"
-	case t.Tool.Poetry.Name != "": // its version is often a placeholder that a plugin replaces
-		p.name = t.Tool.Poetry.Name
+	case doc.Tool.Poetry.Name != "": // its version is often a placeholder that a plugin replaces
+		p.name = doc.Tool.Poetry.Name
 		p.namedIn = "pyproject.toml"
 	case cfgName != "":
 		p.name = cfgName
@@ -122,8 +122,8 @@ func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error
 		p.likelyName = m[1]
 	}
 	p.requires = []string{"setuptools"} // as PEP 518 says
-	if t.BuildSystem != nil {
-		p.requires = t.BuildSystem.Requires
+	if doc.BuildSystem != nil {
+		p.requires = doc.BuildSystem.Requires
 	}
 	p.requires = slices.Concat(p.requires, requiredBySetup(setupCfg, setupPy))
 	unusable := func(r string) bool { return len(r) > maxRequirement || strings.ContainsRune(r, 0) }

@@ -91,10 +91,10 @@ func draftAutotools(t *tree) (*draft, error) {
 	macros := t.find("*.m4")
 	script := t.first("bootstrap", "bootstrap.sh", "autogen.sh", "autogen", "buildconf", "buildconf.sh")
 	d.install("autoconf", "automake")
-	all := configure + t.code(append(t.find("*.am"), script, "bootstrap.conf", "Makefile.in")...)
-	d.installTools(slices.Concat(autotoolsTools, docBookTools), all)
+	buildCode := configure + t.code(append(t.find("*.am"), script, "bootstrap.conf", "Makefile.in")...)
+	d.installTools(slices.Concat(autotoolsTools, docBookTools), buildCode)
 	// Many projects check for Doxygen, which is large, and few distribute what it writes.
-	if strings.Contains(all, "doxygen") && distributedManual.MatchString(all) {
+	if strings.Contains(buildCode, "doxygen") && distributedManual.MatchString(buildCode) {
 		d.install("doxygen")
 	}
 	if lacksArchiveMacro(configure, macros) {
@@ -107,7 +107,7 @@ func draftAutotools(t *tree) (*draft, error) {
 		own := slices.DeleteFunc(macros, copiedMacros.MatchString)
 		d.needAutoconfChecks(configure + t.code(own...))
 		d.install("gcc", "libc6-dev", "make")
-		d.fixClock(all)
+		d.fixClock(buildCode)
 		if hasDist {
 			d.fixDistVersion(configure)
 		}

@@ -202,20 +202,20 @@ type pacers struct {
 // adds the scheduled rebuilders, and then, if necessary, the offline ones.
 func (f fleet) pacersOf(v *policy.Version, suite *policy.Suite, architecture string) pacers {
 	perSlot := min(max(int(suite.Deadline.Duration()/timePerBuild), leastPerSlot), mostPerSlot)
-	c := pacers{operators: map[string][]member{}}
+	p := pacers{operators: map[string][]member{}}
 	for _, wanted := range []availability{running, scheduled, offline} {
 		for _, invited := range v.Invited(suite, architecture) {
 			name := invited.Key.Name()
 			if status, hasRoom := f.room(name, perSlot); status == wanted {
-				c.operators[invited.Operator] = append(c.operators[invited.Operator], member{name, hasRoom})
+				p.operators[invited.Operator] = append(p.operators[invited.Operator], member{name, hasRoom})
 			}
 		}
-		if len(c.operators) >= suite.Threshold {
-			c.running = wanted == running
+		if len(p.operators) >= suite.Threshold {
+			p.running = wanted == running
 			break
 		}
 	}
-	return c
+	return p
 }
 
 // room returns the availability of the named rebuilder, and whether it can accept another
@@ -235,8 +235,8 @@ func (f fleet) room(name string, perSlot int) (status availability, hasRoom bool
 
 // usableQuota returns how many started requests a publisher with this quota may have before
 // its requests for these rebuilders must wait.
-func (c pacers) usableQuota(quota int) int {
-	if c.running {
+func (p pacers) usableQuota(quota int) int {
+	if p.running {
 		return quota
 	}
 	// Scheduled or offline rebuilders may take a day, so leave a tenth of the quota for the
@@ -247,8 +247,8 @@ func (c pacers) usableQuota(quota int) int {
 // operatorsWithRoom counts the operators that can accept another release. It returns zero if
 // any rebuilder of c is in reserved, so that this lane cannot overtake the lane that waits
 // for that rebuilder.
-func (c pacers) operatorsWithRoom(reserved []string) (n int) {
-	for _, members := range c.operators {
+func (p pacers) operatorsWithRoom(reserved []string) (n int) {
+	for _, members := range p.operators {
 		if slices.ContainsFunc(members, func(m member) bool { return slices.Contains(reserved, m.name) }) {
 			return 0
 		}
@@ -259,8 +259,8 @@ func (c pacers) operatorsWithRoom(reserved []string) (n int) {
 	return n
 }
 
-func (c pacers) fullRebuilders() (names []string) {
-	for _, members := range c.operators {
+func (p pacers) fullRebuilders() (names []string) {
+	for _, members := range p.operators {
 		for _, m := range members {
 			if !m.hasRoom {
 				names = append(names, m.name)

@@ -118,14 +118,14 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	// commands that copy the other files into the staging directory.
 	inPlace, moves := t.archiveFiles(s, a.Get("files"), staged)
 	needsStaging := wrap != "" || moves != nil
-	var b block
+	var viaStaging block
 	var members []string
 	for _, built := range programs {
 		member := built.name + p.extension()
 		if s.isTrue(a.Get("strip_binary_directory", "strip_parent_binary_folder")) {
 			member = path.Base(member)
 		}
-		b.add("install -D", built.path, staged(member))
+		viaStaging.add("install -D", built.path, staged(member))
 		members = append(members, member)
 		needsStaging = needsStaging || built.path != t.scratch(member)
 	}
@@ -139,14 +139,14 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 		p.add(archiving, direct)
 		return
 	}
-	b = append(b, moves...)
+	viaStaging = append(viaStaging, moves...)
 	if inPlace != nil {
-		b.add("cp -R --parents -- "+strings.Join(inPlace, " "), staged(""))
+		viaStaging.add("cp -R --parents -- "+strings.Join(inPlace, " "), staged(""))
 	}
-	b.add(`ls -A "$work/.archive" | `+packCommand, file)
-	b.extend(`-C "$work/.archive" -T -`)
-	b.add(`rm -r "$work/.archive"`)
-	p.add(archiving, b)
+	viaStaging.add(`ls -A "$work/.archive" | `+packCommand, file)
+	viaStaging.extend(`-C "$work/.archive" -T -`)
+	viaStaging.add(`rm -r "$work/.archive"`)
+	p.add(archiving, viaStaging)
 }
 
 // likeOption matches arguments that bsdtar would not treat as file names.

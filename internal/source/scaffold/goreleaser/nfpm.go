@@ -98,17 +98,17 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, 
 }
 
 // packageCommand returns the command that makes one package, or nothing if the target gets no such package.
-func (s scope) packageCommand(n *node, platform target, format, arch string) block {
+func (s scope) packageCommand(entry *node, platform target, format, arch string) block {
 	if format == "archlinux" && !slices.Contains([]string{"amd64", "arm64", "386", "arm7"}, arch) {
 		return nil
 	}
-	file := s.packageFile(n, format, arch)
+	file := s.packageFile(entry, format, arch)
 	// key is equal for targets whose packages would get the same conventional name.
 	key := path.Join(s.fields["PackageName"], format, arch)
 	if format == "deb" {
 		key = path.Join(s.fields["PackageName"], format, repository.ClientsArchitecture(policy.IndexApt, arch))
 	}
-	s.warnOfUnreadableFields(n, format)
+	s.warnOfUnreadableFields(entry, format)
 	first, isTaken := s.t.packaged[key]
 	if isTaken && file == "" {
 		s.t.omitf("left out: the %s package for %v, whose file name would not tell it from the package for %v", format, platform, first)

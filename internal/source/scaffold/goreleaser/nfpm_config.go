@@ -52,7 +52,7 @@ func (s scope) describePackage(n *node, arch string, programs []program, formats
 // indent is empty at the top level, and not empty in an override. programs are the entries
 // of contents that install the built programs. An override's contents replace the top-level
 // contents, so they repeat these entries.
-func (s scope) formatLines(n *node, indent string, programs, formats []string) []string {
+func (s scope) formatLines(n *node, indent string, programEntries, formats []string) []string {
 	var lines []string
 	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
 		if value := n.Get(key); value != nil {
@@ -63,7 +63,7 @@ func (s scope) formatLines(n *node, indent string, programs, formats []string) [
 		return lines
 	}
 	lines = append(lines, indent+"contents:")
-	for _, line := range programs {
+	for _, line := range programEntries {
 		lines = append(lines, indent+line)
 	}
 	for _, entry := range n.Get("contents").Items() {

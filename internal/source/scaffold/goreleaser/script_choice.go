@@ -36,16 +36,16 @@ func (k key) of(p *plan) string {
 // keyFor returns the first of byOS, byArch and byTarget that determines the values in all:
 // plans for which the key is equal have equal values. cases maps each value of the key,
 // such as "linux", to the value that its plans have in all.
-func keyFor[V comparable](all map[*plan]V) (k key, cases map[string]V) {
+func keyFor[V comparable](valueOf map[*plan]V) (k key, cases map[string]V) {
 	for _, k = range []key{byOS, byArch, byTarget} {
 		cases = map[string]V{}
-		exact := true
-		for p, value := range all {
+		determines := true
+		for p, value := range valueOf {
 			other, seen := cases[k.of(p)]
-			exact = exact && (!seen || other == value)
+			determines = determines && (!seen || other == value)
 			cases[k.of(p)] = value
 		}
-		if exact {
+		if determines {
 			break
 		}
 	}
