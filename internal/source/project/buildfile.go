@@ -47,22 +47,23 @@ type buildFile struct {
 	inputs    []Input
 	checksums string
 	normalize []string
-	// The entries of the setting locks are split: goLocks are Go's checksum files, and
+	// The entries of the setting "locks" are split: goLocks are Go's checksum files, and
 	// locks are the rest.
 	locks, goLocks []string
 	// These turn a built-in rule on or off. They are nil if the file does not have them.
 	tarball, python, golang *bool
 	goOptions               gomodules.Options
 
-	// history is the setting history if that is true or false, and otherwise nil.
-	// fullHistory is true for the value full.
+	// The setting "history" is true, false or full. history holds the first two values, and
+	// is otherwise nil. fullHistory is true for the third.
 	history        *bool
 	fullHistory    bool
 	skipSubmodules []string
 	subdirectories map[string]string // project directories, by normalized source name
 
-	// converted is true if [savedtext.Normalize] changed the text more than the rules
-	// before version 4 do, for example by decoding UTF-16.
+	// converted is true if the file needs the cleanup of [savedtext.Normalize], such as
+	// decoding UTF-16, which version 4 of the rules introduced. Earlier versions only
+	// remove a byte order mark and replace CRLF.
 	converted bool
 	// isBlank is true if the file exists, but contains only white space.
 	isBlank bool
@@ -75,6 +76,8 @@ type Input struct {
 	SHA256 attest.Digest
 }
 
+// readBuildFile reads and parses the build file at the top of tree. A missing file is
+// treated as one without settings.
 func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 	data, found, err := readFile(tree, FileName, MaxFile)
 	if err != nil {

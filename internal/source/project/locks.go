@@ -30,7 +30,7 @@ var otherLocks = map[string]string{
 	"pnpm-lock.yaml": "npm install --package-lock-only",
 }
 
-// addLock validates and stores one entry of the build file's setting locks. That setting
+// addLock validates and stores one entry of the build file's setting "locks". That setting
 // names the lock files whose dependencies rebuilders download before the build, which has
 // no network.
 func (f *buildFile) addLock(name string) error {
@@ -53,8 +53,8 @@ func (f *buildFile) addLock(name string) error {
 }
 
 // resolveLocks makes the paths of the lock files relative to the top of the repository.
-// They may leave subdirectory, because the lock file of a workspace is above the
-// workspace's members.
+// subdirectory is the project's directory. A path may lead out of that directory, because
+// the lock file of a workspace is above the workspace's members.
 func (f *buildFile) resolveLocks(subdirectory string) error {
 	for _, names := range [][]string{f.locks, f.goLocks} {
 		for i, name := range names {
@@ -110,8 +110,8 @@ func (p *Project) addGoLocks(tree fs.FS, f buildFile) error {
 	locks, err := gomodules.ReadLocks(tree, f.goLocks)
 	switch {
 	case err != nil:
-	// The build brings its own toolchain if it has go: false, or an image and no setting
-	// go.
+	// The build brings its own toolchain if the build file has "go: false", or if it names
+	// an image and lacks the setting "go".
 	case p.Go == nil && (isOff(f.golang) || f.golang == nil && f.image != ""):
 		p.GoModules = locks.Dependencies()
 	default:

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// normalizeArchives is the script behind the build file's setting normalize. It rewrites
+// normalizeArchives is the script behind the build file's setting "normalize". It rewrites
 // the archives that the setting names, so that the order, times and owners of their members
 // do not vary between builds. It runs in the build environment, whose compressors are the
 // same on every rebuilder.
@@ -31,7 +31,7 @@ func checkNormalizePattern(pattern string) error {
 	return checkPattern(pattern)
 }
 
-// normalizeStep returns the step that rewrites the archives in the setting normalize.
+// normalizeStep returns the step that rewrites the archives in the setting "normalize".
 func (p *Project) normalizeStep(source, version string) Step {
 	// With -I, a file in the checkout cannot shadow a Python module.
 	step := Step{Script: `python3 -I -c "$@"`, Args: []string{normalizeArchives}}
@@ -41,9 +41,10 @@ func (p *Project) normalizeStep(source, version string) Step {
 	return step
 }
 
-// NormalizePattern returns an entry to suggest for the setting normalize, so that it covers
-// the released file with the base name file. The version in the name is replaced by a
-// variable. The result is empty if no pattern in the build file's outputs matches file.
+// NormalizePattern returns an entry to suggest for the setting "normalize". file is the
+// base name of a released file, which the entry matches. The version in the name is
+// replaced by a variable. The result is empty if no pattern in the build file's outputs
+// matches file.
 func (p *Plan) NormalizePattern(file string) string {
 	for _, pattern := range p.project.outputs {
 		if ok, _ := path.Match(path.Base(expandPattern(pattern, p.Source, p.Version)), file); ok {

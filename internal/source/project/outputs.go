@@ -71,9 +71,9 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 		}
 		for _, match := range matches {
 			switch other := paths[path.Base(match)]; other {
-			case match:
+			case match: // an earlier pattern has selected this file
 				continue
-			case "":
+			case "": // the file name is still free
 			default:
 				return nil, fmt.Errorf("the outputs %.100q and %.100q have the same file name; rename one in the command", other, match)
 			}

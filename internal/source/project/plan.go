@@ -109,6 +109,7 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 		}
 		plan.add(source)
 	}
+	// failure.New returns nil if the recipe is valid.
 	return plan, failure.New(failure.Usage, plan.Recipe.Check())
 }
 

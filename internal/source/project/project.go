@@ -91,6 +91,9 @@ func ReadIn(ctx context.Context, top fs.FS, subdirectory string, rules Rules) (*
 	return p, err
 }
 
+// read implements [ReadIn]. It works in three steps: it reads the build file and the lock
+// files, finds out which built-in rules apply, and lists the Debian packages that the
+// build needs.
 func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	tree, err := within(top, subdirectory)
 	if err != nil {
@@ -127,6 +130,7 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	if !p.tarball && p.python == nil && !p.GoPrograms && p.command == "" {
 		return nil, fmt.Errorf("%s turns off the tarball, and there is nothing else to build; add a command", FileName)
 	}
+	// Nothing is installed into an image, so such a build needs no packages.
 	if p.Image != "" {
 		return p, nil
 	}
@@ -166,6 +170,8 @@ func (p *Project) setNameIfUnset(file, name string) {
 	}
 }
 
+// addPython records the name and build requirements of a Python project, even if a command
+// builds it. It sets p.python only if the built-in rule for Python applies.
 func (p *Project) addPython(tree fs.FS, f buildFile) error {
 	if isOff(f.python) {
 		return nil
@@ -174,6 +180,7 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w; fix the file, or write python: false in %s", err, FileName)
+	// The setting "python" is present, and true, because false was handled above.
 	case found == nil && f.python != nil:
 		return fmt.Errorf("%s has python: true, but no pyproject.toml, setup.cfg or setup.py describes a package", FileName)
 	case found == nil:
@@ -202,8 +209,8 @@ func (p *Project) addGo(top fs.FS, f buildFile) error {
 	switch {
 	case err != nil:
 		return err
-	// Without go.mod, the setting go is valid only for a command that has Go checksum files
-	// in locks.
+	// Without go.mod, the setting "go" is an error, unless the build file has both a command
+	// and a Go checksum file in "locks".
 	case !found && f.golang != nil && (f.goLocks == nil || f.command == ""):
 		return fmt.Errorf("%s has the setting go, but there is no go.mod beside it", FileName)
 	case !found:
@@ -214,9 +221,12 @@ func (p *Project) addGo(top fs.FS, f buildFile) error {
 	if p.likelyName == "" {
 		p.setNameIfUnset("go.mod", path.Base(withoutMajor))
 	}
+	// A command in an image gets no Go toolchain unless the setting "go" requests one.
 	if f.golang == nil && f.command != "" && f.image != "" {
 		return nil // the command uses the image's own tools
 	}
+	// A command replaces the built-in rule for Go. ReadRequirements does not look for
+	// programs, so GoPrograms then stays false.
 	readModule := gomodules.Read
 	if f.command != "" {
 		readModule = gomodules.ReadRequirements
@@ -250,6 +260,8 @@ func (p *Project) CheckRelease(source, version string) error {
 	if p.name != "" && source != p.name && !sameNormalName {
 		return &packaging.Contradiction{File: p.namedIn, What: "source", Requested: source, Found: p.name}
 	}
+	// The built-in rule for Python also requires the name and version of the Python
+	// metadata. That name can differ from p.name, which the build file may have set.
 	switch py := p.python; {
 	case py == nil:
 	case py.name != "" && policy.NormalName(source) != policy.NormalName(py.name):

@@ -101,6 +101,8 @@ func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error
 		return nil, fmt.Errorf("pyproject.toml: %w", err)
 	}
 	cfgName := strings.TrimSpace(iniValue(setupCfg, "metadata", "name"))
+	// One of the files must describe a package, and the project must not have turned
+	// packaging off in its settings for Poetry or uv.
 	described := doc.BuildSystem != nil || doc.Project != nil || cfgName != "" || setupImport.MatchString(setupPy)
 	if !described || isOff(doc.Tool.Poetry.PackageMode) || isOff(doc.Tool.UV.Package) {
 		return nil, nil //nolint:nilnil // no Python project

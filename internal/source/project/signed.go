@@ -65,7 +65,9 @@ func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, 
 	})
 }
 
-// isOwnTag is [isTagOf], but the tag may begin with the subdirectory, as Go requires.
+// isOwnTag reports whether tag is meant for c.Source, according to [isTagOf]. The tag may
+// also begin with c.Subdirectory, as in tools/hello/v1.0.0, which Go requires for a module
+// in a subdirectory.
 func (c Choices) isOwnTag(tag string) bool {
 	version := gitsource.TagVersion(tag)
 	if rest, ok := strings.CutPrefix(tag, c.Subdirectory+"/"); ok && len(rest) >= len(version) {

@@ -84,6 +84,8 @@ func fillFromDSC(r *attest.Request, name string, dsc packaging.SourcePackage) er
 		flag := map[string]string{"source": "--source", "version": "--version", "architecture": "--arch"}[c.What]
 		return fmt.Errorf("%s is %q, but %s says %s %q", flag, c.Requested, c.File, c.What, c.Found)
 	}
+	// Debian's build "any" makes only the architecture-dependent packages, and this source
+	// has none.
 	if r.Recipe.Parameters["build"] == "any" && slices.Equal(dsc.Architectures, []string{packaging.Independent}) {
 		return fmt.Errorf("nothing would be built: the packages of %s are for all architectures, and the recipe's build is any; change it to all", name)
 	}
@@ -92,7 +94,7 @@ func fillFromDSC(r *attest.Request, name string, dsc packaging.SourcePackage) er
 
 // architectureOf returns this machine's architecture if dsc can be built on it. Otherwise
 // it returns the architecture that dsc lists, or an error if dsc lists several or a
-// wildcard such as any-arm.
+// wildcard such as any-arm. name is the file name of the .dsc.
 func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
 	native := attest.Request{Source: dsc.Name, Version: dsc.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
 	if dsc.Check(name, native) == nil {

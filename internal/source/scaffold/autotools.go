@@ -111,6 +111,8 @@ func draftAutotools(t *tree) (*draft, error) {
 		if hasDist {
 			d.fixDistVersion(configure)
 		}
+		// make dist always gets a fresh configure script. A build that only compiles the
+		// program uses the committed script, if there is one.
 		if hasDist || !t.has("configure") {
 			d.bootstrap(t, script)
 		}
@@ -161,6 +163,7 @@ func configureCommand(t *tree, configure string) string {
 func (d *draft) releaseDist(t *tree, configurePath string) {
 	const stem = "*-$REPROSIGN_VERSION"
 	options := strings.Join(automakeOptions.FindAllString(t.code(configurePath, "Makefile.am"), -1), " ")
+	// Automake makes a .tar.gz by default. options is empty if no use of Automake was found.
 	if options != "" && !strings.Contains(options, "no-dist-gzip") {
 		d.releaseArchive(stem + ".tar.gz")
 	}
@@ -181,6 +184,7 @@ func (d *draft) releaseDist(t *tree, configurePath string) {
 		d.command = slices.Insert(d.command, 0, `export TAR_OPTIONS="--sort=name --mtime=@$SOURCE_DATE_EPOCH"  # normalize cannot read .tar.lz`)
 		d.outputs = append(d.outputs, stem+f.ending)
 	}
+	// The formats are unknown, so release whichever compressed tarball make dist writes.
 	if d.outputs == nil {
 		d.releaseArchive(stem + ".t*z*")
 	}
@@ -217,6 +221,7 @@ func (d *draft) bootstrap(t *tree, script string) {
 		line = "bash " + line
 	}
 	switch text := t.text(script); {
+	// bootstrap.conf belongs to the bootstrap script of gnulib, GNU's portability library.
 	case t.has("bootstrap.conf"):
 		gnulib := t.first("gnulib/gnulib-tool", ".gnulib/gnulib-tool")
 		if gnulib == "" {
@@ -272,7 +277,7 @@ func (d *draft) needAutoconfChecks(configure string) {
 		case c.name == "PKG_CHECK_MODULES":
 			d.install("pkgconf")
 			d.needModules(c.arg(1))
-		case !autoconfError.MatchString(c.rest):
+		case !autoconfError.MatchString(c.rest): // no error follows, so the check is optional
 		case c.name == "AC_CHECK_LIB":
 			d.need(asLibrary, wordsOf(c.arg(0))...)
 		case c.name == "AC_SEARCH_LIBS":

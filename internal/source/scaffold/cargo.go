@@ -34,6 +34,7 @@ func draftCargo(t *tree) (*draft, error) {
 	// Keep the crates that are published or have programs. By convention, an unpublished
 	// xtask is the project's own build tool.
 	crates := slices.DeleteFunc(slices.Clone(all), func(c *crate) bool { return !c.isPublished() && (c.programs(t) == nil || c.Package.Name == "xtask") })
+	// This also covers an error of readCrates, which returns no crates with it.
 	if len(crates) == 0 {
 		return nil, err
 	}
@@ -81,9 +82,10 @@ for crate in %s; do
   printf '{"files":{},"package":"%%.64s"}' "$(sha256sum "$file")" >"target/vendor/$(basename "$file" .crate)/.cargo-checksum.json"
 done`
 
-// packageCrates adds the commands that package the published crates among released. Before
-// each, it packages the published crates of the workspace (all) that the crate depends on.
-// Only the crates in released become outputs. lockedFlag is " --locked" or empty.
+// packageCrates adds the commands that make a .crate file of each published crate in
+// released. all holds every crate of the workspace. If a crate depends on another published
+// crate of the workspace, that dependency is packaged first, but becomes an output only if
+// it is in released too. lockedFlag is " --locked" or empty.
 func (d *draft) packageCrates(released, all []*crate, lockedFlag string) {
 	unvisited := map[string]*crate{}
 	for _, c := range all {

@@ -65,6 +65,7 @@ func (c *crate) identity() (name, version string) {
 // description counts as internal, because the public registry would reject it.
 func (c *crate) isPublished() bool {
 	p := c.Package
+	// The key "publish" permits publishing if it is absent, true, or a list of registries.
 	allowed := p.Publish == nil || p.Publish == true || len(stringsIn(p.Publish)) > 0
 	return allowed && p.Version != nil && (c.dir == "." || p.Description != nil)
 }
@@ -81,8 +82,8 @@ func (c *crate) requires() []string {
 	add := func(dependencies map[string]any, onlyWithVersion bool) {
 		for name, value := range dependencies {
 			table, isTable := value.(map[string]any)
-			// The key package gives the real name of a renamed dependency. A value that is
-			// not a table is a version.
+			// The key "package" gives the real name of a renamed dependency. A dependency states
+			// a version if its value is a plain string, or a table with the key "version".
 			if realName, _ := table["package"].(string); !onlyWithVersion || !isTable || table["version"] != nil {
 				names = append(names, cmp.Or(realName, name))
 			}

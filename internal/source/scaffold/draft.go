@@ -25,7 +25,7 @@ type draft struct {
 	outputs   []string
 	normalize []string
 	checksums string
-	// These make up the setting go.
+	// These three fields make up the setting "go". withoutGo stands for "go: false".
 	withoutGo bool
 	toolchain string
 	platforms []string
@@ -140,9 +140,9 @@ func scalar(text string) string {
 	return strconv.Quote(text) // YAML has all of Go's escapes
 }
 
-// releaseArchive adds pattern to the outputs and to the setting normalize, which makes the
-// metadata in archives reproducible. The entry in normalize matches any version, so that a
-// file with the wrong version is reported as such and not as missing.
+// releaseArchive adds pattern to the outputs and to the setting "normalize", which makes
+// the metadata in archives reproducible. The entry in "normalize" matches any version, so
+// that a file with the wrong version is reported as such and not as missing.
 func (d *draft) releaseArchive(pattern string) {
 	d.outputs = append(d.outputs, pattern)
 	d.normalize = append(d.normalize, anyVersion.Replace(pattern))

@@ -103,6 +103,7 @@ func findGoreleaser(t *tree) (files []string, config string) {
 		return files, t.text(files[0])
 	}
 	for _, name := range t.ciFiles() {
+		// A run without the flag for a configuration file uses goreleaser's defaults.
 		if code := t.code(name); goreleaserRun.MatchString(code) && !goreleaserFlag.MatchString(code) {
 			return []string{name}, ""
 		}

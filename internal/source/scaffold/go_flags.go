@@ -150,6 +150,8 @@ func (d *draft) buildGoPrograms(programs []gomodules.Program, platforms, linkerF
 // path, and name is the project's name, which may prefix a variable, as in helloVersion.
 func (d *draft) goLinkerFlags(script, module, name string) []string {
 	const maxFlags = 64
+	// "go list -m" prints the module path. Turn that call into a made-up variable, so that
+	// it is expanded like the script's own variables.
 	script = strings.NewReplacer("$(shell go list -m)", "$(go_module)", "$(go list -m)", "$(go_module)").Replace(script)
 	definitions := map[string]string{"go_module": module, "github.repository": strings.TrimPrefix(module, "github.com/")}
 	// Iterate backward, so that the first definition of a variable wins.
@@ -159,10 +161,11 @@ func (d *draft) goLinkerFlags(script, module, name string) []string {
 	flags := goStripped.FindAllString(script, 1)
 	seen := map[string]bool{}
 	for _, m := range goSetter.FindAllStringSubmatch(script, maxFlags) {
+		// m holds the parts of -X PACKAGE.NAME=VALUE, from index 1 on.
 		symbol := goExpand(m[1], definitions) + "." + m[2]
 		value := goStamp(strings.TrimPrefix(strings.ToLower(m[2]), name), m[3], goExpand(m[3], definitions))
 		switch {
-		case seen[symbol]:
+		case seen[symbol]: // the first flag for a symbol wins
 		case value == "" || !goPlain.MatchString(symbol):
 			d.omitf("left out: the linker flag %.200q, which cannot be evaluated", m[0])
 		default:
@@ -193,7 +196,8 @@ func goExpand(text string, definitions map[string]string) string {
 
 // goStamp returns the shell text for the value of the -X variable name, or "" if it is
 // unknown. written is the value in the script, and expanded is that value with the script's
-// variables replaced.
+// variables replaced. If name matches none of goStamps, the written value is kept, provided
+// that it is plain text.
 func goStamp(name, written, expanded string) string {
 	for _, s := range goStamps {
 		switch {

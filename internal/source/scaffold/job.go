@@ -137,7 +137,8 @@ func (r *jobReader) reportUnknownKeys(n *yamlnode.Node, kind, known string) {
 }
 
 // releaseJobs returns the jobs for which isRelease or providesFiles is true, or nil if
-// isRelease is true for none. It ignores jobs that already run reprosign.
+// isRelease is true for none. providesFiles selects the jobs that may build files for a
+// release job. It ignores jobs that already run reprosign.
 func (r *jobReader) releaseJobs(jobs *yamlnode.Node, isRelease, providesFiles func(job *yamlnode.Node) bool) []*yamlnode.Node {
 	var found []*yamlnode.Node
 	anyReleases := false
@@ -158,6 +159,10 @@ func (r *jobReader) releaseJobs(jobs *yamlnode.Node, isRelease, providesFiles fu
 	return found
 }
 
+// readGitHub reads the release jobs of a GitHub workflow. A job counts as a release job if
+// the workflow runs only for releases or tags, if the job publishes a package, or if its
+// condition tests for a tag. If there is such a job, the jobs that upload an artifact or
+// call another workflow are read too.
 func (r *jobReader) readGitHub(workflow *yamlnode.Node) {
 	push := workflow.Get("on").Get("push")
 	onRelease := workflow.Get("on").Get("release") != nil || slices.Contains(workflow.Get("on").Texts(), "release")
@@ -198,6 +203,9 @@ func (r *jobReader) readStep(workflow, job, step *yamlnode.Node) {
 	r.readVariables(step.Get("env"))
 }
 
+// readGitLab reads the release jobs of a .gitlab-ci.yml. A job counts as a release job if
+// it has the key "release", publishes a package, or has rules that mention tags. If there
+// is such a job, the jobs that keep artifacts are read too.
 func (r *jobReader) readGitLab(config *yamlnode.Node) {
 	if included := config.Get("include"); included != nil { // The release job may be there.
 		r.report(included, "setting", "include")

@@ -97,9 +97,11 @@ func (d *draft) usesGo(t *tree) bool {
 }
 
 // followGoVersion sets the draft's toolchain to the version of Go that the release jobs
-// use, unless the draft has one, or the jobs take it from a toolchain line that the build
-// reads too. If some jobs visibly build with Go, only these count. It warns if the jobs do
-// not agree on one exact, usable release.
+// use. If some jobs visibly build with Go, only these count. It warns, and sets nothing, if
+// the jobs do not agree on one exact, usable release.
+//
+// It does nothing if the draft already has a toolchain, or if the jobs take their version
+// from a "toolchain" line that the build reads too.
 func (d *draft) followGoVersion(t *tree) {
 	if !d.usesGo(t) || d.toolchain != "" || len(d.goChoices) == 0 {
 		return
@@ -144,7 +146,7 @@ func (t *tree) goModule(toolchain string) (*gomodules.Module, error) {
 	return gomodules.ReadRequirements(t.top, o)
 }
 
-// goSettings returns the lines of the setting go.
+// goSettings returns the YAML lines of the build file's setting "go", or "" if it needs none.
 func (d *draft) goSettings() string {
 	if d.withoutGo {
 		return "go: false\n"

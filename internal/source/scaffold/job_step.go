@@ -17,8 +17,9 @@ import (
 // anyInput stands for all inputs of an action.
 const anyInput = "*"
 
-// knownActions maps GitHub actions to a space-separated list of those of their inputs that
-// change no released file. If kind is set, only a draft of that kind reproduces the action.
+// knownActions lists the GitHub actions that need no note. inputs is a space-separated list
+// of the action's inputs that change no released file. If kind is set, only a draft of that
+// kind reproduces the action.
 var knownActions = map[string]struct{ kind, inputs string }{
 	"actions/checkout":                {"", "fetch-depth fetch-tags persist-credentials submodules token"},
 	"actions/cache":                   {"", anyInput},

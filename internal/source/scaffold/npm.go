@@ -43,6 +43,7 @@ func draftNPM(t *tree) (*draft, error) {
 		d.installNPMDependencies(t, top, packages)
 	}
 	scripts := t.text("package.json") + t.releaseScripts()
+	// If the project sets its real version only when it publishes, take it from the tag.
 	if isPlaceholder(packages[0].Version) || npmVersionFromTag.MatchString(scripts) {
 		for _, p := range packages {
 			d.addCommands(p.inDir(`npm pkg set version="$REPROSIGN_VERSION"`))
@@ -131,6 +132,8 @@ func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
 	if p.dir == "." {
 		names = p.builtByCI(t)
 	}
+	// So far, names holds only the scripts that CI runs. If there are none, fall back to a
+	// script with a usual name.
 	mustBuild := names != nil || p.lacksFiles(t)
 	if name := p.buildScript(); names == nil && name != "" {
 		names = []string{name}
@@ -171,8 +174,10 @@ func (p *npmPackage) publishSteps() []string {
 	for _, name := range []string{"prepublish", "prepublishOnly"} {
 		switch steps, keptAll := buildSteps(p.script(name)); {
 		case len(steps) == 0:
+		// The script has no chores, so run it as it is.
 		case keptAll:
 			lines = append(lines, "npm run "+name)
+		// Some remaining step is not a plain "npm run", so run the steps through npm exec.
 		case slices.ContainsFunc(steps, func(step string) bool { return !npmRun.MatchString(step) }):
 			lines = append(lines, words.Shell("npm", "exec", "--call", strings.Join(steps, " && ")))
 		default:
@@ -210,6 +215,8 @@ func (d *draft) packNPM(p *npmPackage) {
 		d.addCommands(words.Shell("npm", "pack", "./"+dir))
 	}
 	d.outputs = append(d.outputs, p.fileStem()+"-$REPROSIGN_VERSION.tgz")
+	// Make the build check that the tarball has the first entry point. Skip that if another
+	// directory than the package's own is packed.
 	if entries := p.entryPoints(); len(entries) > 0 && entries[0] != "." && p.publishDir == "" {
 		entry := []string{"package/" + entries[0]}
 		if !javaScriptFile.MatchString(entries[0]) { // Node.js adds the ending

@@ -147,10 +147,13 @@ var (
 // isPublished reports whether p seems to be a published package, as opposed to a
 // package.json that only installs development tools.
 func (p *npmPackage) isPublished(t *tree) bool {
+	// A private package still counts if another directory is published in its place.
 	if p.isPrivate() && p.publishDir == "" || !npmName.MatchString(p.Name) {
 		return false
 	}
-	// npm init writes "main": "index.js" whether or not that file exists.
+	// Require a sign that the package has content for users: a directory or a list of files
+	// to publish, an index.js, an .npmignore, or an entry point. The entry point index.js is
+	// no such sign, because npm init writes it whether or not that file exists.
 	return p.publishDir != "" || p.Files != nil || t.has(path.Join(p.dir, "index.js")) || t.has(path.Join(p.dir, ".npmignore")) ||
 		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
 }

@@ -51,10 +51,12 @@ func (d *draft) packInstallRoot(t *tree, description, license string) {
 	}
 }
 
-// addPackStep adds the steps that pack the draft's payload, in the formats of the project's
-// repository, which t.keyring gives. If that has both formats, the rpm is left out for a
-// program that seems to link Debian's libraries. So d.packages must be complete before the
-// call.
+// addPackStep adds the steps that pack the draft's payload as a deb, an rpm, or both.
+// t.keyring says which of these formats the project's repository has. It also changes d.name
+// into a valid package name.
+//
+// If the repository has both formats, the rpm is left out for a program that seems to link
+// Debian's libraries. So d.packages must be complete before the call.
 func (d *draft) addPackStep(t *tree) {
 	d.name = packageName(cmp.Or(d.name, t.Name))
 	script := choosePackPath(t)

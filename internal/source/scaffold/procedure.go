@@ -39,6 +39,7 @@ func (t *tree) ciFiles() []string {
 func (t *tree) releaseFiles() []string {
 	var names []string
 	for _, name := range slices.Concat(t.find("*[Rr]eleas*", "*RELEAS*", "*dist*", "*tarball*", "*tgz*"), t.list(".github", "*"), t.list(".ci", "*")) {
+		// Keep a file that matches releaseFile or distScript, unless it matches releaseNotes.
 		if base := path.Base(name); !releaseFile.MatchString(base) && !distScript.MatchString(base) || releaseNotes.MatchString(name) {
 			continue
 		}

@@ -30,10 +30,11 @@ const (
 )
 
 // Review returns the likely problems of a release of s, as far as the tree shows them
-// before a build. rules describes what is built. Unless the project's build file chooses
-// that (rules.Chosen), the built-in rules apply, which know only source tarballs, Python
-// and Go, and Review reports what they leave out. checkout is the working directory that
-// the commit is from, or empty.
+// before a build. rules describes what is built. checkout is the working directory that the
+// commit is from, or empty.
+//
+// The built-in rules know only source tarballs, Python and Go. Review reports what they
+// leave out, unless the build file explicitly chooses what to build (rules.Chosen).
 func Review(s Source, rules project.Summary, checkout string) []Finding {
 	t := &tree{Source: s, rules: rules}
 	var found []Finding
@@ -66,6 +67,8 @@ func ignoredFindings(t *tree) []Finding {
 	if text := describeIgnoredOthers(t); text != "" {
 		found = append(found, Finding{Text: text, Advice: adviceCommand})
 	}
+	// Look for a plain Makefile, or for a project one directory down, only if nothing else
+	// was recognized at the top.
 	if found != nil || t.rules.Python || t.has("go.mod") {
 		return found
 	}

@@ -56,6 +56,8 @@ func strayBuildFile(t *tree) string {
 		}
 		for _, file := range t.list(dir, "*") {
 			name := path.Base(file)
+			// A candidate has a name like reprosign.yml, or is a YAML file in .reprosign/. It must
+			// also contain a setting, unless its path differs from the right one only in case.
 			hasSimilarName := buildFileLike.MatchString(name) && path.Ext(name) != "" || dir == ".reprosign" && matchesAny([]string{"*.y*ml"}, name)
 			if hasSimilarName && (strings.EqualFold(file, project.FileName) || buildSetting.MatchString(t.text(file))) {
 				return file

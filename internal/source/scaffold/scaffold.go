@@ -137,6 +137,9 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		t.Name = cmp.Or(builtin.Name(), t.Name)
 	}
 	t.procedure = readProcedure(t)
+
+	// Draft the file with the first template that suits the tree, or else with the built-in
+	// rules.
 	d, err := choose(t, o.Kind)
 	if err == nil && d == nil {
 		d, err = draftWithoutTemplate(t, o.Kind)
@@ -144,6 +147,9 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 			err = builtinErr
 		}
 	}
+
+	// Complete the draft. addPackages needs the Debian packages that lookUpNeeds finds, and
+	// followGoVersion needs the versions that noteReleaseJobs collects.
 	if err == nil && t.err == nil {
 		d.lookUpNeeds(ctx, o)
 	}
@@ -156,12 +162,16 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		d.requestFullHistory(t)
 		d.dropTagSuffix(t)
 	}
+	// An unreadable file has appeared empty to the steps above, so its error comes first.
 	if t.err != nil {
 		err = t.err
 	}
 	if err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
+
+	// Add the lock files and the remaining warnings. The Python template applies only if the
+	// built-in rules accept the tree, so builtin is not nil for it.
 	if d.kind == pythonKind {
 		d.lockPythonTools(t, builtin)
 	}
@@ -225,6 +235,7 @@ func choose(t *tree, kindName string) (*draft, error) {
 		if text := describeIgnoredOthers(t); text != "" {
 			d.omitf("%s", text)
 		}
+		// The tree has a go.mod, but the command belongs to another build system.
 		if k.name != "go" && k.name != nfpmKind && len(d.command) > 0 && t.has("go.mod") {
 			d.withoutGo = true // otherwise the command would get a Go toolchain that it does not need
 		}
@@ -237,6 +248,8 @@ func choose(t *tree, kindName string) (*draft, error) {
 func (d *draft) mentionOtherKinds(t *tree, chosen kind) {
 	const text = "the tree has files for %s too; if the project is released with those files, remove the build file and pass --init=%[1]s"
 	for _, other := range kinds {
+		// The built-in rules leave nothing out of a Python project, so its template has no
+		// such sentence.
 		suits := other.describeIgnored(t) != "" || other.name == "python" && t.rules.Python
 		switch {
 		case !suits, other.name == chosen.name:

@@ -14,8 +14,8 @@ import (
 // Cargo or npm project that consists of several packages, its members.
 const maxMembers = 1024
 
-// members returns the paths of the files called manifest in the directories that match a
-// workspace's patterns. It omits the manifest at the top.
+// members returns the paths of the manifests in the directories that match a workspace's
+// patterns. manifest is a file name such as Cargo.toml. It omits the manifest at the top.
 func (t *tree) members(patterns []string, manifest string) []string {
 	if len(patterns) == 0 {
 		return nil
@@ -29,10 +29,10 @@ type member interface {
 	identity() (name, version string)
 }
 
-// releasedTogether returns the main member of all, followed by the other members with the
-// same version. It adds a warning about the rest to d. The main member is the best match
-// for the tag's version and then for the project's name. It reorders all, which must not be
-// empty.
+// releasedTogether returns the workspace's main member, followed by the other members with
+// the same version. It adds a warning about the rest to d. The main member is the best
+// match for the tag's version and then for the project's name. The slice all, which lists
+// the members, gets reordered and must not be empty.
 func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 	rank := func(m M) (points int) {
 		name, version := m.identity()

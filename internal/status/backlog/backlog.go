@@ -25,7 +25,7 @@ const (
 	UrgentPeriod = 24 * time.Hour
 
 	// A rebuilder has room for a few open releases for each of its slots (concurrent
-	// builds): one for every timePerBuild of the suite's deadline, but at least
+	// builds). That number is the suite's deadline divided by timePerBuild, but at least
 	// leastPerSlot and at most mostPerSlot. With fewer, a slot would wait for the
 	// coordinator after each build. With more, the next suite would wait a long time for
 	// its turn.
@@ -51,9 +51,11 @@ type Head struct {
 	Request attest.Digest
 }
 
-// Load counts the requests of a lane that are not queued and still need builds: those that
-// wait for a release to be opened and are not paused, and those whose release is building
-// and has results from fewer operators than the threshold.
+// Load counts the started requests of a lane, which have left the queue and still need
+// builds. Such a request is in one of two states:
+//
+//   - It waits for its release to be opened, and is not paused.
+//   - Its release is building, and has results from fewer operators than the threshold.
 type Load struct {
 	Lane
 
@@ -93,6 +95,7 @@ func (s State) Next(v *policy.Version) (Head, bool) {
 			return head, true
 		}
 		pacers := fleet.pacersOf(v, suite, head.Architecture)
+		// The policy invites too few operators for a quorum, so waiting would not help.
 		if len(pacers.operators) < suite.Threshold {
 			return head, true
 		}
@@ -245,7 +248,7 @@ func (p pacers) usableQuota(quota int) int {
 }
 
 // operatorsWithRoom counts the operators that can accept another release. It returns zero if
-// any rebuilder of c is in reserved, so that this lane cannot overtake the lane that waits
+// any rebuilder of p is in reserved, so that this lane cannot overtake the lane that waits
 // for that rebuilder.
 func (p pacers) operatorsWithRoom(reserved []string) (n int) {
 	for _, members := range p.operators {

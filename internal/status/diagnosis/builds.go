@@ -50,6 +50,7 @@ func buildsOf(c policy.Case) builds {
 		}
 	}
 	b.sort()
+	// addClaim needs sorted groups, and can change their sizes.
 	b.addClaim(c)
 	b.sort()
 	return b

@@ -124,6 +124,7 @@ func (c *comparison) compareList(place string, e edit) {
 	} else {
 		c.compareValues(place, e, gained, lost)
 	}
+	// Compare the order of the items that are in both lists.
 	if !slices.Equal(without(before, lost), without(after, gained)) {
 		c.add(place, e.withKind(reordered), fmt.Sprintf("%s now has the order %s", e.member.name(), strings.Join(after, ", ")))
 	}
@@ -259,8 +260,10 @@ func (c *comparison) compareApprovals() {
 			})
 			switch {
 			case err != nil: // the rule is new
+			// The keys and the threshold are unchanged.
 			case len(gained) == 0 && len(eligible.Keys) == len(eligibleBefore.Keys) && eligible.Threshold == eligibleBefore.Threshold:
 				continue
+			// The names and the threshold are unchanged, but some names have other keys.
 			case quorum(eligible) == quorum(eligibleBefore):
 				text += ", with new keys of " + words.Names(gained)
 			default:

@@ -102,6 +102,7 @@ func (r JoinRequest) To(p *policy.Policy) JoinRequest {
 	if p.Format() < knowsHSM {
 		r.HSM = RequestedHSM{}
 	}
+	// Role is empty only for a rebuilder or witness. The other roles require Installation.
 	if r.Role != "" || p.Format() >= knowsInstallation {
 		r.Installation = InstallationOf(p)
 	}
@@ -131,6 +132,8 @@ func (r JoinRequest) fitsRole() bool {
 		// those, and no URL.
 		return r.Witness() != (hasRebuilderMembers || r.NATS != "") && r.Witness() == (r.URL != "")
 	case RoleCoordinator, RoleMonitor, RolePublisher, RoleSigner:
+		// These roles need a bus key and an installation, and have none of the members of a
+		// rebuilder or witness.
 		return !r.Witness() && !hasRebuilderMembers && r.Operator+r.URL == "" && r.NATS != "" && r.Installation != nil
 	}
 	return false
@@ -179,8 +182,8 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 // Checksum returns 20 hexadecimal digits in groups of four, which two people can compare
 // over the telephone. If the request names an HSM, 20 more digits follow for the HSM.
 func (r JoinRequest) Checksum() (string, error) {
-	// The other admins compute the first 20 digits from the policy, which stores neither of
-	// these members.
+	// The other admins compute the first 20 digits from the policy, which stores neither HSM
+	// nor Installation.
 	hsm := r.HSM
 	r.HSM = RequestedHSM{}
 	r.Installation = nil
@@ -222,10 +225,13 @@ func (c *comparison) checksumsForKeyChange(group reflect.Value, m member) []stri
 	return c.joinChecksums(group)
 }
 
-// joinChecksums returns lines with the checksum that reprosign join printed for the party
-// v, or nil if v cannot have come from a join request. Only the admin who proposes the
-// policy has the request, so it is reconstructed from the policy. If the policy leaves open
-// which form the request had, there is a line for each candidate.
+// joinChecksums returns lines with the checksum that reprosign join printed for a party. v
+// is the party's entry in the newer policy. The result is nil if v cannot have come from a
+// join request.
+//
+// Only the admin who proposes the policy has the request, so it is reconstructed from the
+// policy. If the policy leaves open which form the request had, there is a line for each
+// candidate.
 func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	addLine := func(label string, request JoinRequest) {
 		if checksum, err := request.Checksum(); err == nil { // values from a valid policy can be encoded
@@ -237,7 +243,8 @@ func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	}
 	if r, ok := c.roleRequest(v.Interface()); ok {
 		addLine("request of reprosign join --role "+r.Role, r)
-		// The policy does not record which signer created the keys.
+		// An installation's first signer also sends the certificates that it has created. The
+		// policy does not record which signer that was, so show this form too.
 		if r.Role == RoleSigner && len(c.before.Signers) == 0 {
 			r.Certificates = slices.DeleteFunc(slices.Clone(c.after.Suites[0].Certificates), func(x policy.Certificate) bool {
 				return slices.Contains(c.before.Suites[0].Certificates, x)
@@ -256,7 +263,8 @@ func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	if admin != nil {
 		addLine("request of reprosign join --admin", requestWith(admin))
 	}
-	// If the admin key is not new, the request may or may not have included it.
+	// Show the form without an admin key if the operator has none, or if that key is not
+	// new. In the second case, the request may or may not have included it.
 	if former := adminOf(c.before, r.Key.Name()); admin == nil || former != nil && former.String() == admin.String() {
 		addLine("request of reprosign join", requestWith(nil))
 	}

@@ -67,6 +67,7 @@ func (e edit) loosens() bool {
 	case "Policy.Serial", "Policy.Previous", "Policy.Issued", "Policy.Expires", // they change with every policy
 		"Policy.SLSAProperties", "Suite.KeepPackages", "Witness.URL", "Policy.CheckpointInterval":
 		return false
+	// Lowering one of these values loosens.
 	case "Admins.Threshold", "Witnesses.Quorum", "Suite.Threshold", "Suite.Settle", "Rebuilder.ValidFrom":
 		return e.after.Int() < e.before.Int()
 	// zero means the admins' threshold
@@ -74,9 +75,12 @@ func (e edit) loosens() bool {
 		return cmp.Or(int(e.after.Int()), e.later.Admins.Threshold) < cmp.Or(int(e.before.Int()), e.earlier.Admins.Threshold)
 	case "ApprovalRule.Approvers": // without a list all admins approve
 		return e.kind == added || e.after.Len() == 0
+	// Raising one of these values loosens.
 	case "Publisher.Quota", "Suite.Deadline", "Suite.MaxDissent", "Suite.Retries", "Stolen.Since":
 		return e.after.Int() > e.before.Int()
-	case "Rebuilder.ValidUntil": // extending a key that lasted as long as the policy is a routine renewal
+	// Extending a key loosens only if it would have expired before the earlier policy.
+	// Otherwise the extension is a routine renewal.
+	case "Rebuilder.ValidUntil":
 		return e.after.Int() > e.before.Int() && attest.Time(e.before.Int()) < e.earlier.Expires
 	case "Suite.MaxCheckpointAge":
 		before := policy.Suite{MaxCheckpointAge: policy.Seconds(e.before.Int())}
@@ -111,10 +115,13 @@ func (e edit) loosens() bool {
 		return e.kind == removed
 	case "Witnesses.Keys": // The first witnesses add a condition; later witnesses add a way to meet it.
 		return e.kind == added && e.before.Len() > 0
-	case "Suite.Recipes": // without a list all are allowed
+	// An empty list allows all recipes. So the first entries restrict, while further entries
+	// loosen, and so does emptying the list.
+	case "Suite.Recipes":
 		return e.kind == added && e.before.Len() > 0 || e.after.Len() == 0
 	case "Suite.Tags":
 		return e.kind == removed || e.kind == added && e.tagRuleLoosens()
+	// A new pattern loosens only if no earlier pattern already covers it.
 	case "Publisher.Sources":
 		return e.kind == added && slices.ContainsFunc(names(e.after), func(s string) bool { return !isCovered(s, names(e.before)) })
 	}

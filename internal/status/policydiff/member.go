@@ -84,6 +84,7 @@ var defaults = map[string]string{
 // show formats v, a value of the member, for display. For an absent value it describes the
 // default.
 func (m member) show(v reflect.Value) string {
+	// An empty list counts as absent. An omitted bool does not, and is shown as false.
 	if m.isOmitted(v) && v.Kind() != reflect.Bool || v.Kind() == reflect.Slice && v.Len() == 0 {
 		return cmp.Or(defaults[m.id], "none")
 	}

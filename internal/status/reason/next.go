@@ -15,9 +15,9 @@ import (
 // of [Ended.NextStep].
 const AfterTheft = "do not use its files; have other keys confirm them with `reprosign submit --again`, or withdraw the release and remove its files from each repository"
 
-// Held is the reason that reprosign submit gives when it withdraws a held release, one on
-// which more operators disagree than the policy allows. The log stores it and [WasHeld]
-// recognizes it, so it must not change.
+// Held is the reason that reprosign submit gives when it withdraws a held release. A release
+// is held if more operators disagree than the policy allows. The log stores this text and
+// [WasHeld] recognizes it, so it must not change.
 const Held = "submit ended it, because more operators differ than the suite allows"
 
 // WasHeld reports whether text is the reason of a release that was withdrawn with [Held].

@@ -62,7 +62,9 @@ func (q Query) Run(ctx context.Context, index Index, policies Policies) (bus.Fou
 		if note != "" && !slices.Contains(found.Notes, note) {
 			found.Notes = append(found.Notes, note)
 		}
+		// In a search by name, rows with one digest are duplicates only within a release.
 		isDuplicate := func(m bus.Match) bool { return m.Digest == row.Digest && (q.Prefix != "" || m.Release == row.Release) }
+		// If a row fits and has a note, part of the package URL could not be checked.
 		if fits && len(found.Matches) < MaxMatches && !slices.ContainsFunc(found.Matches, isDuplicate) {
 			row.Doubtful = note != ""
 			found.Matches = append(found.Matches, row.Match)
@@ -105,14 +107,15 @@ func highestVersions(rows []Row) []Row {
 	return slices.DeleteFunc(rows, func(r Row) bool { return r.Version != highest[r.Suite] })
 }
 
-// withOpenTries prepends to rows the later tries of their unsigned releases, if those tries
-// are still under embargo. A try is another release that builds the same packages, and
-// during its embargo its files are secret. A search by package name cannot find it then, so
-// it is looked up by source name.
+// withOpenTries returns rows, preceded by the releases under embargo that try again to
+// build an unsigned release in rows. The files of such a later try are still secret, so a
+// search by package name cannot find it. It is looked up by source name instead.
 func withOpenTries(ctx context.Context, index Index, rows []Row) ([]Row, error) {
 	var open []Row
 	searched := map[[2]string]bool{}
 	for _, r := range rows {
+		// Look up each version of a source once, and only for an unsigned release that was
+		// found by a package name.
 		if r.By != bus.MatchedPackage || r.State == "signed" || searched[[2]string{r.Source, r.Version}] {
 			continue
 		}

@@ -29,6 +29,7 @@ func fitsRow(u purl.URL, r Row) bool {
 		// Debian source, and "all" if it builds only the independent ones.
 		return r.Part != "any"
 	}
+	// A specific architecture excludes a release that builds only the part "all".
 	return r.Part != packaging.Independent && arch == packaging.Architecture(r.Architecture)
 }
 
@@ -48,6 +49,8 @@ func fitsSuite(u purl.URL, p *policy.Policy, name string) (fits bool, note strin
 		if a.Format != u.Format() {
 			continue
 		}
+		// A certain match ends the search. Otherwise the note on a doubtful match takes
+		// precedence over the note on the first mismatch.
 		switch doubt, err := u.Check(purl.Archive{Archive: a}); {
 		case err == nil && doubt == "":
 			return true, ""

@@ -88,7 +88,9 @@ func (p Package) Published() (Published, error) {
 		if err != nil {
 			return Published{}, err
 		}
+		// counted is sorted worst first, so counted[0] has the result of this version.
 		counted := Counted(tries)
+		// If an index lists the package, no other version than the listed one is published.
 		mayBePublished := offered == "" || p.Order(version, offered) == 0
 		switch {
 		// All releases of this version are withdrawn.
@@ -104,6 +106,7 @@ func (p Package) Published() (Published, error) {
 		// An index lists this version, or users presumably get it without an index.
 		case mayBePublished && (offered != "" || p.isPublishedUnlisted(counted[0])):
 			return publishedOf(counted).withRefused(refused), nil
+		// The version is not published, and is the highest that failed or differed.
 		case counted[0].Result != Equal && refused == nil:
 			refused = counted
 		}
@@ -137,14 +140,15 @@ func (p Package) isPublishedUnlisted(t Try) bool {
 }
 
 // waitsForSignature reports whether the publisher appears to publish t only if it gets
-// signed.
+// signed. The signs are that the suite has a signed index, that t claims files that are not
+// published yet, or that t builds a Git tag.
 func (p Package) waitsForSignature(t Try) bool {
 	return p.HasIndex || t.Claimed && !t.MeasuresPublished || t.Recipe.Backend == attest.GitBackend
 }
 
 // stillCounts reports whether the earlier result p remains valid while version is built
 // again. The rating [RatedDecided] remains valid only as long as none of its releases is
-// withdrawn.
+// withdrawn. A withdrawn release is recognized by its absence from tries.
 func (p Published) stillCounts(version string, tries []Try) bool {
 	if p.Version != version {
 		return false

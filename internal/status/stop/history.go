@@ -32,6 +32,8 @@ func (h History) Stopped(suite, name string) (err error) {
 		return nil
 	}
 	releases, signed := h.Deciding(suite, name)
+	// One release that is not stopped is enough. Otherwise the last release's error is
+	// returned.
 	for _, r := range releases {
 		err = h.checkRelease(r, name, signed)
 		if err == nil {

@@ -8,10 +8,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// CheckRelease applies [CheckNotWithdrawn] and [CheckTag], to which it passes revoked, to
-// the release id. It also refuses file names that a newer policy reserves for the holders
-// of other tag keys, the keys that sign Git tags. For stolen keys that the release's
-// decision depends on, see [Decision.CheckNotStolen] and [Decision.Quorum].
+// CheckRelease returns an error if the release with the given id, or one of its files, may
+// no longer be signed. It applies [CheckNotWithdrawn] and [CheckTag], and revoked is as in
+// CheckTag. It also refuses file names that a newer policy reserves for the holders of
+// other tag keys, the keys that sign Git tags.
+//
+// For stolen keys that the release's decision depends on, see [Decision.CheckNotStolen]
+// and [Decision.Quorum].
 func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
 	if err := CheckNotWithdrawn(log, id, files); err != nil {
 		return err
@@ -19,6 +22,7 @@ func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agree
 	if err := CheckTag(log, id, revoked); err != nil {
 		return err
 	}
+	// CheckTag has verified that the release is in the log.
 	r, _ := log.Release(id)
 	for _, a := range files {
 		if err := checkNotReserved(log.InForce(), r, a.Name); err != nil {

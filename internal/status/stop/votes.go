@@ -93,9 +93,12 @@ func (h History) StolenVote(suites []string, name string, sha256 attest.Digest, 
 			Policy: &r.Policy.Policy, Entry: r.Decision.Index, Publisher: r.Publisher, Signer: r.Decision.Signer,
 			Threshold: agreement.Threshold, Agreeing: agreement.Rebuilders,
 		}.NeededKey(&newest.Policy)
+		// One sound release is enough to confirm the file.
 		if cause == nil && !r.Withdrawn {
 			return nil, nil
 		}
+		// Only a rebuilder's key is reported. A release that needed another stolen key merely
+		// fails to confirm the file.
 		if cause != nil && cause.BreaksQuorum() {
 			stolen = cause
 		}

@@ -27,6 +27,7 @@ func (stolen Packages) RefuseIn(v *verdict.Verdict) {
 		if len(v.Problems) >= coverage.MaxProblems {
 			continue // the verdict may count this package already, without naming it
 		}
+		// The package becomes refused, so it no longer counts as uncovered or covered.
 		if i := v.Uncovered.Index(path); i >= 0 {
 			v.Uncovered = slices.Delete(v.Uncovered, i, i+1)
 		} else {

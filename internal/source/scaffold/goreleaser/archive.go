@@ -104,6 +104,7 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	}
 	appendNew(&t.Packages, "libarchive-tools")
 	appendNew(&t.Normalize, Out+"/*."+format)
+	// wrap is the directory at the top of the archive, or empty for none.
 	wrap := s.textOr(a.Get("wrap_in_directory"), "")
 	switch wrap {
 	case "true":
@@ -118,6 +119,7 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	// commands that copy the other files into the staging directory.
 	inPlace, moves := t.archiveFiles(s, a.Get("files"), staged)
 	needsStaging := wrap != "" || moves != nil
+	// The commands in viaStaging are used only if the files cannot be packed directly.
 	var viaStaging block
 	var members []string
 	for _, built := range programs {
@@ -130,8 +132,8 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 		needsStaging = needsStaging || built.path != t.scratch(member)
 	}
 	file := t.out(name + "." + format)
-	// If all files keep their paths, pack them from where they are. Otherwise, copy them
-	// into a staging directory first.
+	// If all files keep their paths, and no name looks like an option of bsdtar, pack them
+	// from where they are. Otherwise, copy them into a staging directory first.
 	if !needsStaging && !slices.ContainsFunc(slices.Concat(inPlace, members), likeOption.MatchString) {
 		var direct block
 		direct.add(packCommand, file)

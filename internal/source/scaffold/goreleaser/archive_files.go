@@ -54,9 +54,9 @@ const placeFunction = `place() ( # copies files into $1, with their paths below 
   find "$@" ! -type d | cut -b "$(printf %s. "$top" | wc -c)-" | (cd "$top" && xargs -d '\n' cp -P --parents -t "$to" --)
 )`
 
-// copyFiles returns the commands that copy f, an entry of the "files" setting, into the
-// destination to, with the paths that goreleaser would use. from is the entry's source, and
-// pattern is its form for the shell.
+// copyFiles returns the commands that copy f, an entry of the "files" setting, with the
+// paths that goreleaser would use. from is the entry's source, pattern is the same source
+// as a shell word, and to is the destination.
 func (t *translator) copyFiles(f *node, from, pattern, to string) block {
 	var b block
 	switch {
@@ -155,6 +155,8 @@ func (t *translator) mayExist(name string) bool {
 		found = t.matches(name)
 	}
 	switch {
+	// requirePreparationOf looks for a workflow step that may make the file, and has that
+	// step copied into the script.
 	case found, literal != "." && t.requirePreparationOf(literal):
 		return true
 	case t.hasHooks:

@@ -81,7 +81,8 @@ func (t *translator) builds(s scope) []*node {
 	return all
 }
 
-// planPrograms returns a plan for each target that has a program, sorted.
+// planPrograms returns a plan for each target that has a program, sorted. It returns nil
+// if it finds that the translation has exceeded [MaxWork].
 func (t *translator) planPrograms(s scope, builds []*node) []*plan {
 	// variables lists the variant variables, such as GOARM, that any target needs. Every
 	// target sets all of them, so that the targets' commands can be merged into one loop.
@@ -114,9 +115,10 @@ func (t *translator) planPrograms(s scope, builds []*node) []*plan {
 func (t *translator) planProgram(p *plan, build *node, platform []string) {
 	override := p.overrideIn(build)
 	s, env := p.scope.withEnv(build.Get("env"), override.Get("env"))
-	// iOS and most Android targets always need cgo. The build has a C compiler only for
-	// linux/amd64.
+	// A program needs cgo if the configuration enables it. iOS, and Android except on arm64,
+	// always need it.
 	if s.env["CGO_ENABLED"] == "1" || p.os == "ios" || p.os == "android" && p.arch != "arm64" {
+		// The only C compiler of the build is gcc for linux/amd64.
 		if p.os != "linux" || p.arch != "amd64" || !slices.Contains([]string{"", "gcc", "x86_64-linux-gnu-gcc"}, s.env["CC"]) {
 			t.omitf("left out: %s/%s of the build in line %d, which requires cgo and another C compiler", p.os, p.arch, build.Line)
 			return
@@ -177,6 +179,7 @@ func (p target) overrideIn(build *node) *node {
 func (s scope) flags(setting func(key string) *node) []string {
 	args := []string{"-trimpath"}
 	for _, flag := range s.texts(setting("flags")) {
+		// A single string may hold several flags, but an item of a list is one argument.
 		if setting("flags").List == nil {
 			args = append(args, strings.Fields(flag)...)
 		} else {

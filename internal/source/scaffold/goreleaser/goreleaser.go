@@ -105,6 +105,8 @@ func Translate(text string, p Project) (*Release, error) {
 	// exports.
 	top, env := t.projectScope(p).withEnv(config.Get("env"))
 	builds := t.builds(top)
+	// An unsupported build leaves a warning, and leads to the error at the end. So without a
+	// warning, the configuration itself skips all builds.
 	if len(builds) == 0 && len(t.Warnings) == 0 {
 		return nil, nil
 	}
@@ -113,6 +115,8 @@ func Translate(text string, p Project) (*Release, error) {
 	var start, hooks block
 	t.addSourceArchive(&start, top)
 	t.addHooks(&hooks, top, config.Get("before").Get("hooks"))
+
+	// Plan each target's programs, archives and packages.
 	plans := t.planPrograms(top, builds)
 	t.nameAfterPackages(top)
 	for _, plan := range plans {
@@ -125,6 +129,9 @@ func Translate(text string, p Project) (*Release, error) {
 	t.previewPublication(top)
 	t.setChecksums(top)
 	t.noteSections()
+
+	// Assemble the script. Only now is it known which workflow steps the planned files need,
+	// and whether nfpm must be built.
 	t.addPreparations(&start)
 	start.add("export CGO_ENABLED=0", env...)
 	start = append(start, hooks...)
@@ -135,6 +142,7 @@ func Translate(text string, p Project) (*Release, error) {
 	switch {
 	case t.work > MaxWork:
 		return nil, errors.New("it has too many targets and settings for one build file")
+	// No file or package was planned, or no target has a program.
 	case len(t.reservedNames)+len(t.packaged) == 0 || len(plans) == 0:
 		return nil, fmt.Errorf("none of its files can be built: %s", cmp.Or(strings.Join(t.Warnings, "; "), "it has no valid target"))
 	}

@@ -19,8 +19,8 @@ func (s scope) packageName(n *node) string {
 	return s.textOr(n.Get("package_name"), "{{.ProjectName}}")
 }
 
-// belongsTo reports whether a package with this name may be released as part of source:
-// name must be source, or begin with source and a hyphen.
+// belongsTo reports whether a package with this name may be released as part of the named
+// source. The source hello may have the packages hello and hello-doc, for example.
 func belongsTo(name, source string) bool {
 	return tagpackage.Package{Name: name, Source: name}.IsOfSource(source)
 }
@@ -97,7 +97,9 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, 
 	}
 }
 
-// packageCommand returns the command that makes one package, or nothing if the target gets no such package.
+// packageCommand returns the command that makes one package for an entry of nfpms, or
+// nothing if the target gets no such package. It records the package in the translator's
+// packaged and expected.
 func (s scope) packageCommand(entry *node, platform target, format, arch string) block {
 	if format == "archlinux" && !slices.Contains([]string{"amd64", "arm64", "386", "arm7"}, arch) {
 		return nil
@@ -109,6 +111,8 @@ func (s scope) packageCommand(entry *node, platform target, format, arch string)
 		key = path.Join(s.fields["PackageName"], format, repository.ClientsArchitecture(policy.IndexApt, arch))
 	}
 	s.warnOfUnreadableFields(entry, format)
+	// An empty file means that nfpm chooses the conventional name, so only the first target
+	// with this key can have it.
 	first, isTaken := s.t.packaged[key]
 	if isTaken && file == "" {
 		s.t.omitf("left out: the %s package for %v, whose file name would not tell it from the package for %v", format, platform, first)
@@ -142,8 +146,9 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
 	case name == conventional:
 	// A deb, rpm or Arch package is signed only if its file name matches its name, version
-	// and platform, so one whose name does not fit gets nfpm's name. An apk or ipk may keep
-	// such a name, unless it embeds the conventional name, which is unknown here.
+	// and platform. If the configured name does not fit, nfpm chooses the name. An apk or
+	// ipk may keep a name that does not fit, unless that name embeds the conventional name,
+	// which is unknown here.
 	case !fits && (format != "apk" && format != "ipk" || strings.Contains(name, conventional)):
 		s.t.warnf("%s packages get nfpm's usual file names: a name may hold only the package's name, version and platform", format)
 	case s.t.reserveName(file):

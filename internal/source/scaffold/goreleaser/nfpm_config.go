@@ -49,9 +49,9 @@ func (s scope) describePackage(n *node, arch string, programs []program, formats
 }
 
 // formatLines returns the YAML lines for the settings of n that a format can override.
-// indent is empty at the top level, and not empty in an override. programs are the entries
-// of contents that install the built programs. An override's contents replace the top-level
-// contents, so they repeat these entries.
+// indent is empty at the top level, and not empty in an override. programEntries are the
+// entries of the setting "contents" that install the built programs. An override's contents
+// replace the top-level contents, so they repeat these entries.
 func (s scope) formatLines(n *node, indent string, programEntries, formats []string) []string {
 	var lines []string
 	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
@@ -74,8 +74,9 @@ func (s scope) formatLines(n *node, indent string, programEntries, formats []str
 	return lines
 }
 
-// contentLines translates an entry of contents. nfpm has no templates, so an entry that depends on the
-// format becomes one line for each format, and the setting packager selects the line.
+// contentLines translates an entry of the setting "contents". nfpm has no templates, so an
+// entry that depends on the format becomes one line for each format. The key "packager"
+// tells nfpm to which format a line applies.
 func (s scope) contentLines(entry *node, formats []string) []string {
 	info := entry.Get("file_info")
 	if !strings.Contains(entry.Text("src")+entry.Text("dst")+info.Text("owner")+info.Text("group"), ".Format") {
@@ -103,6 +104,7 @@ func (s scope) contentLines(entry *node, formats []string) []string {
 func (s scope) canPack(entry *node) bool {
 	from, _ := s.text(entry.Get("src"))
 	to, _ := s.text(entry.Get("dst"))
+	// An entry may lack "src", but if it has one, that must evaluate to some text.
 	if to == "" || from == "" && entry.Text("src") != "" {
 		s.t.omitf("left out: the file %.100q of packages, whose src or dst has no value in line %d; add it in the command", entry.Text("dst"), entry.Line)
 		return false

@@ -45,7 +45,9 @@ func (s scope) sampleVersion() string {
 // previewPublication adds notes and warnings about the packages that reprosign publish
 // would leave out or reject.
 func (t *translator) previewPublication(s scope) {
+	// The messages should say VERSION in place of the made-up sample version.
 	withoutSample := strings.NewReplacer(t.sample(s.fields["Version"], 0), "VERSION")
+	// The argument true states that the release is built from a Git tag.
 	preview := repository.PreviewPackages(t.expected, true)
 	for _, choice := range preview.Choices {
 		t.notef("%s", withoutSample.Replace(choice.String()))

@@ -33,9 +33,10 @@ func (k key) of(p *plan) string {
 	}
 }
 
-// keyFor returns the first of byOS, byArch and byTarget that determines the values in all:
-// plans for which the key is equal have equal values. cases maps each value of the key,
-// such as "linux", to the value that its plans have in all.
+// keyFor returns the first of byOS, byArch and byTarget that determines the values in
+// valueOf: plans for which the key is equal have equal values. cases maps each value of the
+// key to the value of its plans. For example, if the Windows plans have "zip" and the Linux
+// plans have "tgz", the result is byOS and {"windows": "zip", "linux": "tgz"}.
 func keyFor[V comparable](valueOf map[*plan]V) (k key, cases map[string]V) {
 	for _, k = range []key{byOS, byArch, byTarget} {
 		cases = map[string]V{}
@@ -146,8 +147,13 @@ type choice struct {
 // variableFor returns a text that expands to each target's value in v. It uses a key's own
 // variable or an equal existing choice if it can, and otherwise adds a choice. name is as
 // in [loop.factor].
+//
+// For example, if v has the system's name, except for "macOS" in place of "darwin", the
+// choice has the fallback $os and the single case "darwin": "macOS".
 func (l *loop) variableFor(v values, name string) string {
 	k, cases := keyFor(v)
+	// The fallback starts as the key's own variable, such as $os. c shares the map cases, so
+	// the changes below apply to it.
 	c := choice{key: k, cases: cases, fallback: l.t.placeholder(string(k), "")}
 	count := map[string]int{}
 	for keyValue, text := range cases {
@@ -180,7 +186,8 @@ func (l *loop) variableFor(v values, name string) string {
 	return l.t.placeholder(c.name, "")
 }
 
-// assignments returns the lines that set the choices.
+// assignments returns the lines that set the choices. They first assign each fallback, and
+// then override it in one case statement for each key.
 func (l *loop) assignments() []string {
 	var fallbacks []string
 	special := map[key]map[string][]string{byOS: {}, byArch: {}, byTarget: {}}

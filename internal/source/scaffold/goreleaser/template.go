@@ -47,6 +47,8 @@ func (s scope) evaluate(source string) (string, bool) {
 	if err != nil {
 		return "", false
 	}
+	// run executes the template. fill either keeps the placeholders or replaces them with
+	// samples.
 	run := func(fill func(string) string) (string, bool) {
 		var b strings.Builder
 		err := parsed.Execute(&b, s.data(source, fill))
@@ -89,9 +91,10 @@ func (s scope) data(source string, fill func(string) string) map[string]any {
 		name := m[2]
 		_, inEnv := env[name]
 		switch value, isField := s.fields[name]; {
+		// The template refers to a variable of .Env that s lacks.
 		case m[1] != "" && !inEnv:
 			env[name] = fill(s.t.unknown())
-		case data[name] != nil:
+		case data[name] != nil: // already set
 		case isField && len(value) <= maxText:
 			data[name] = fill(value)
 		default:

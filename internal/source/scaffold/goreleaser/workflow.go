@@ -62,6 +62,8 @@ func (t *translator) readPreparations(workflows []string) {
 		if plainScript.MatchString(script) && idleHook.MatchString(script) {
 			continue
 		}
+		// A step is not portable if it has a condition, variables or a directory of its own,
+		// or uses the expressions or variables of GitHub Actions.
 		portable := isLocal(script) && s.Get("if", "env", "working-directory") == nil && !strings.Contains(script, "${{") && !strings.Contains(script, "GITHUB_")
 		t.preparations = append(t.preparations, &preparation{script: script, portable: portable})
 	}
