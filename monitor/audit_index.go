@@ -106,8 +106,8 @@ func (a *auditor) lostRace(fact *translog.Fact) bool {
 		return false
 	}
 	newest, decided := a.follower.Newest(d.Suite, d.Index)
-	before, known := a.follower.IndexDecision(d.Previous)
-	return decided && d.Previous != newest.Statement && (d.Previous.IsZero() || known && before.Decision.Suite == d.Suite && before.Decision.Index == d.Index)
+	predecessor, known := a.follower.IndexDecision(d.Previous)
+	return decided && d.Previous != newest.Statement && (d.Previous.IsZero() || known && predecessor.Decision.Suite == d.Suite && predecessor.Decision.Index == d.Index)
 }
 
 // examineIndex returns an alarm if fact, the log entry at position entry, is a decision

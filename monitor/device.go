@@ -24,21 +24,21 @@ func (w *watch) auditDevice(ctx context.Context) error {
 	if w.Device == nil {
 		return nil
 	}
-	c, err := w.readSigners(ctx)
+	reading, err := w.readSigners(ctx)
 	if err != nil {
 		w.recordMissed(fmt.Errorf("the signer's count of signatures: %w", err))
 		w.raiseStanding(alarm(DeviceUnreachable, "metrics", "the signer's count of signatures cannot be read: %v", err))
 		return nil
 	}
-	w.resolveKind(DeviceUnreachable, c.unread...)
-	for _, certificate := range c.unread {
+	w.resolveKind(DeviceUnreachable, reading.unread...)
+	for _, certificate := range reading.unread {
 		w.recordMissed(fmt.Errorf("the signer's count of signatures: its device gives none for certificate %s", certificate))
 		w.raiseStanding(alarm(DeviceUnreachable, certificate, "the signer cannot read the count of signatures for certificate %s from its device", certificate))
 	}
-	for _, certificate := range c.uncounted {
+	for _, certificate := range reading.uncounted {
 		w.reportUncounted(certificate)
 	}
-	if begun := c.restore.begun; !begun.IsZero() {
+	if begun := reading.restore.begun; !begun.IsZero() {
 		w.trackRestore(ctx, begun)
 		return nil
 	}
@@ -49,8 +49,8 @@ func (w *watch) auditDevice(ctx context.Context) error {
 	if seen, err := w.lastCheckpoint(); err != nil || w.auditor == nil || w.auditor.follower.Size() < seen.Size {
 		return nil //nolint:nilerr // a damaged checkpoint has its own alarm
 	}
-	for _, certificate := range slices.Sorted(maps.Keys(c.made)) {
-		if err := w.compareCount(ctx, c, certificate); err != nil {
+	for _, certificate := range slices.Sorted(maps.Keys(reading.made)) {
+		if err := w.compareCount(ctx, reading, certificate); err != nil {
 			return err
 		}
 	}
@@ -86,40 +86,40 @@ func (w *watch) trackRestore(ctx context.Context, begun attest.Time) {
 
 // compareCount updates the [deviceRecord] of certificate with the counts c, and raises the
 // resulting alarms. The first reading sets the baseline, and a finished restore resets it.
-func (w *watch) compareCount(ctx context.Context, c counts, certificate string) error {
+func (w *watch) compareCount(ctx context.Context, reading counts, certificate string) error {
 	now := w.time()
-	count := c.made[certificate]
-	logged := c.logged(certificate, w.auditor.signed, c.recorded)
+	count := reading.made[certificate]
+	logged := reading.logged(certificate, w.auditor.signed, reading.recorded)
 	record, known := w.state.Device[certificate]
 	switch {
 	case !known:
-		record = deviceRecord{Explained: count - logged, Retries: c.unseen, Restored: c.restore.finished}
+		record = deviceRecord{Explained: count - logged, Retries: reading.unseen, Restored: reading.restore.finished}
 		w.logger.InfoContext(ctx, "first reading of the HSM's signature count", slog.String("certificate", certificate),
 			slog.Int64("device", count), slog.Int64("logged", logged))
-	case c.restore.finished > record.Restored:
-		signed, err := w.signedBefore(c.restore)
+	case reading.restore.finished > record.Restored:
+		signed, err := w.signedBefore(reading.restore)
 		if err != nil {
 			return err
 		}
-		restored, counted := c.restore.made[c.keys[certificate]]
-		loggedThen := c.logged(certificate, signed, c.restore.recorded)
+		countThen, hasCountThen := reading.restore.made[reading.keys[certificate]]
+		loggedThen := reading.logged(certificate, signed, reading.restore.recorded)
 		// Looked is zero if an earlier version of the monitor took the last reading. Those
 		// versions ignore restores, so the reading may be from before or after this
 		// restore. In that case, or if the restore recorded no count, start from the
 		// current counts.
-		if !counted || record.Looked.IsZero() {
-			restored, loggedThen = count, logged
+		if !hasCountThen || record.Looked.IsZero() {
+			countThen, loggedThen = count, logged
 		}
-		w.recordAlarm(alarm(DeviceRestored, fmt.Sprintf("%s at %v", certificate, c.restore.finished),
+		w.recordAlarm(alarm(DeviceRestored, fmt.Sprintf("%s at %v", certificate, reading.restore.finished),
 			"the HSM was restored from a backup at %v: its count of signatures for certificate %s was last seen at %d, and is now compared from %d on",
-			c.restore.finished, certificate, record.Count, restored), false)
-		record.restore(c.restore.finished, restored, loggedThen, now)
+			reading.restore.finished, certificate, record.Count, countThen), false)
+		record.restore(reading.restore.finished, countThen, loggedThen, now)
 	}
 	if count < record.Count {
 		w.logger.WarnContext(ctx, "the HSM's signature count decreased, possibly after a power loss", slog.String("certificate", certificate),
 			slog.Int64("before", record.Count), slog.Int64("device", count))
 	}
-	if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {
+	if a, bad := record.balance(certificate, count, reading.unseen, logged, now, w.patience.Device); bad {
 		w.recordAlarm(a, false) // not raiseOnce, because the same numbers may recur
 	}
 	w.state.Device[certificate] = record

@@ -70,7 +70,7 @@ func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 // with each extended chain, until found returns true. It returns an error if the log is
 // unreachable, ctx is canceled or a policy is unreadable. It skips invalid policies and
 // missing bodies. A missing or damaged bundle or tile ends the search without an error.
-func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, unverified translog.Checkpoint, from int64, found func(*policy.Chain) bool) error {
+func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, unverified translog.Checkpoint, from int64, accept func(*policy.Chain) bool) error {
 	chain, tree := policy.ChainOf(newest), l.Tree(unverified)
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {
 		leaves, err := tree.Leaves(ctx, n)
@@ -92,7 +92,7 @@ func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, unveri
 			if errors.Is(err, policy.ErrUnreadable) {
 				return err
 			}
-			if err == nil && found(chain) {
+			if err == nil && accept(chain) {
 				return nil
 			}
 		}

@@ -73,12 +73,12 @@ func (w *watch) auditRepositories(ctx context.Context) {
 	}
 	for i, r := range w.Repositories {
 		newest, decided := w.auditor.follower.Newest(r.Suite, r.Index)
-		known := &w.repositoryStates[i]
-		if !decided || newest.Statement == known.newest && w.time() < known.next {
+		repoState := &w.repositoryStates[i]
+		if !decided || newest.Statement == repoState.newest && w.time() < repoState.next {
 			continue
 		}
 		compareCtx, cancel := context.WithTimeout(ctx, repositoryTimeout)
-		err := w.compareIndex(compareCtx, r, newest, known)
+		err := w.compareIndex(compareCtx, r, newest, repoState)
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -90,25 +90,25 @@ func (w *watch) auditRepositories(ctx context.Context) {
 		if err != nil && !errors.Is(err, errDiffers) {
 			// The index may not have reached the log or the mirror yet, so wait before
 			// raising an alarm.
-			if known.since.IsZero() {
-				known.since = w.time()
+			if repoState.since.IsZero() {
+				repoState.since = w.time()
 			}
 			if errors.Is(err, ErrUnreachable) || errors.Is(err, ErrMissing) {
 				w.recordMissed(fmt.Errorf("index %s: %w", cause, err))
 			}
 			w.logger.InfoContext(ctx, "repository index not compared", slog.String("index", cause), slog.Any("reason", err))
-			if w.time() >= known.since.Add(w.patience.Evidence) {
-				w.raiseStanding(alarm(IndexUnknown, cause, "%s, since %v: %v", cause, known.since, err))
+			if w.time() >= repoState.since.Add(w.patience.Evidence) {
+				w.raiseStanding(alarm(IndexUnknown, cause, "%s, since %v: %v", cause, repoState.since, err))
 			}
 			continue
 		}
 		if err != nil {
-			w.raiseOnce(alarm(IndexDiffers, cause+" "+known.counted.String(), "%s: %v", cause, err))
+			w.raiseOnce(alarm(IndexDiffers, cause+" "+repoState.counted.String(), "%s: %v", cause, err))
 		}
 		w.resolveCause(IndexUnknown, cause)
-		known.newest = newest.Statement
-		known.next = w.time().Add(repositoryPause)
-		known.since = 0
+		repoState.newest = newest.Statement
+		repoState.next = w.time().Add(repositoryPause)
+		repoState.since = 0
 	}
 }
 
@@ -116,7 +116,7 @@ func (w *watch) auditRepositories(ctx context.Context) {
 // index that was already counted. Because mirrors lag behind, it also skips an index that a
 // later decision, up to newest, has replaced with other packages. The error wraps
 // errDiffers if the index contradicts the log.
-func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.IndexState, known *repositoryState) error {
+func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.IndexState, repoState *repositoryState) error {
 	content, err := r.Source.Get(ctx, r.File, attest.MaxIndex)
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	switch {
 	case !found:
 		return fmt.Errorf("the log has no decision about the published index, SHA-256 %v", published)
-	case !hasNewestPackages || decided.Statement == known.counted:
+	case !hasNewestPackages || decided.Statement == repoState.counted:
 		return nil
 	}
 	if rules, err = w.auditor.rulesOf(decided.Decision); err != nil { // the policy may have changed since
@@ -154,13 +154,13 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	if err != nil {
 		return err
 	}
-	confirmErr := w.confirmEntries(ctx, r, listing, known)
+	confirmErr := w.confirmEntries(ctx, r, listing, repoState)
 	if confirmErr != nil && !errors.Is(confirmErr, errDiffers) {
 		return confirmErr
 	}
-	before, counted := known.listing, known.counted
-	known.counted, known.listing = decided.Statement, listing
-	known.confirmed = nil
+	before, counted := repoState.listing, repoState.counted
+	repoState.counted, repoState.listing = decided.Statement, listing
+	repoState.confirmed = nil
 	if confirmErr != nil {
 		return confirmErr
 	}

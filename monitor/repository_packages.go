@@ -30,11 +30,11 @@ var errUnfinished = errors.New("not all packages were read yet")
 //
 // The error wraps errDiffers if an entry or signature is wrong, and is errUnfinished if
 // packagesTime has run out.
-func (w *watch) confirmEntries(ctx context.Context, r Repository, listing *coverage.Listing, known *repositoryState) error {
+func (w *watch) confirmEntries(ctx context.Context, r Repository, listing *coverage.Listing, repoState *repositoryState) error {
 	began := time.Now()
 	verifier := &packageVerifier{watch: w, certificates: map[string]*openpgp.Certificate{}}
-	for _, e := range listing.Unconfirmed(known.listing) {
-		if known.confirmed[e.Text] {
+	for _, e := range listing.Unconfirmed(repoState.listing) {
+		if repoState.confirmed[e.Text] {
 			continue
 		}
 		if time.Since(began) > packagesTime {
@@ -47,10 +47,10 @@ func (w *watch) confirmEntries(ctx context.Context, r Repository, listing *cover
 		if err := verifier.verify(ctx, e.File, scanned); err != nil {
 			return err
 		}
-		if known.confirmed == nil {
-			known.confirmed = map[repoindex.TextID]bool{}
+		if repoState.confirmed == nil {
+			repoState.confirmed = map[repoindex.TextID]bool{}
 		}
-		known.confirmed[e.Text] = true
+		repoState.confirmed[e.Text] = true
 	}
 	return nil
 }

@@ -54,9 +54,9 @@ func (w *watch) open(dir string) error {
 	}
 	pinned := w.Trust.Policy.Digest()
 	a := newAuditor(w.log, w.Trust, chain)
-	var rejected, mayLackApproval bool
+	var mayHaveRejectedPolicy, mayLackApproval bool
 	w.store, w.state, err = openStateDir(dir, pinned, func(f translog.Fact) error {
-		rejected = rejected || f.MayBePolicy()
+		mayHaveRejectedPolicy = mayHaveRejectedPolicy || f.MayBePolicy()
 		mayLackApproval = mayLackApproval || f.MayBeNewerApproval()
 		return a.learn(f)
 	})
@@ -70,7 +70,7 @@ func (w *watch) open(dir string) error {
 	// be accepted now: a policy that leads to a newly pinned policy, or an approval in a
 	// newer format. Pending returns an error while the entries read so far lack the pinned
 	// policy.
-	mayLackPin := rejected && w.state.Trust != pinned && a.follower.Pending() != nil
+	mayLackPin := mayHaveRejectedPolicy && w.state.Trust != pinned && a.follower.Pending() != nil
 	if mayLackApproval || mayLackPin {
 		w.state.forgetEntries()
 	}
