@@ -132,7 +132,8 @@ func (s *Sender) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// receiver is the delivery loop for one [Receiver]. Each runs in its own goroutine.
+// receiver is the delivery loop for one [Receiver]. Each runs in its own goroutine, and
+// posts the notices with its embedded [sender].
 type receiver struct {
 	*sender
 
@@ -167,6 +168,8 @@ func (r *receiver) run(ctx context.Context) {
 // round delivers one batch of due notices, and returns how long to wait before the next
 // round.
 func (r *receiver) round(ctx context.Context) (time.Duration, error) {
+	// KeepWebhook renews the registration. It also deletes the notices that are too old,
+	// those of other receivers included, and returns their number.
 	if time.Since(r.renewed) >= pollInterval {
 		lost, err := r.store.KeepWebhook(ctx, r.endpoint, r.suites)
 		if err != nil {
@@ -178,6 +181,10 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 		}
 		r.renewed = time.Now()
 	}
+
+	// ClaimNotices leases the receiver until Delivered is called. If it returns no
+	// notices, wait is the time until the next call is worthwhile, or 0 if no notice is
+	// pending.
 	notices, failures, wait, err := r.store.ClaimNotices(ctx, r.endpoint, maxInFlight, lease)
 	if err != nil {
 		return 0, err
@@ -216,6 +223,8 @@ func (r *receiver) summarize(ctx context.Context, notices []coordinator.Notice, 
 			r.log.WarnContext(ctx, "webhook delivery failed, retrying", subjectOf(n), slog.Any("state", n.State), slog.Any("reason", errs[i]))
 		}
 	}
+	// A round fails if the receiver has accepted nothing. The store then keeps the lease
+	// for d.Pause, which delays the next round.
 	if len(d.Taken) == 0 && len(d.Aside) > 0 {
 		d.Failures, d.Pause = failures+1, backOff(failures, maxReceiverPause)
 	}

@@ -146,6 +146,7 @@ func (c *Conn) RequestedReleases(ctx context.Context) ([]attest.Digest, error) {
 // piece to start at. It returns nil if this rebuilder need not upload anything now.
 func (c ExplainClient) OfferArtifacts(ctx context.Context, o Offer) (*ArtifactPiece, error) {
 	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Offer: &o})
+	// The requested piece must be valid, and belong to the offered release.
 	if err == nil && r.Upload != nil && (r.Upload.Release != o.Release || r.Upload.check() != nil) {
 		return nil, Errorf(KindInternal, "the coordinator asks for a piece that no artifact of release %s has", o.Release.Short())
 	}

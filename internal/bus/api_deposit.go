@@ -93,6 +93,7 @@ func (q anyReceiptsRequest) dispatch(ctx context.Context, api API, rebuilder str
 			break
 		}
 		r.Error = api.Schedule(ctx, rebuilder, time.Duration(q.Schedule.Seconds)*time.Second)
+	// The remaining cases are about q.Deposit.
 	case len(q.Deposit.Sealed) > MaxDeposit:
 		r.Error = Errorf(KindInvalid, "deposit of %d bytes, at most %d allowed", len(q.Deposit.Sealed), MaxDeposit)
 	default:

@@ -126,6 +126,8 @@ func (c *Conn) Report(ctx context.Context, r Report) error {
 func (c *Conn) KeepReporting(ctx context.Context, instance health.Instance, examine func(context.Context) Health) error {
 	for {
 		pause := health.ReportPause
+		// Examine and send only while connected. Retry sooner if the connection is down or
+		// the coordinators are unavailable.
 		if !c.Connected() || KindOf(c.Report(ctx, Report{Health: examine(ctx), Instance: instance})) == KindUnavailable {
 			pause = time.Second
 		}

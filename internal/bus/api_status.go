@@ -103,6 +103,8 @@ func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error)
 		switch {
 		// The coordinators are unavailable: poll again after a pause.
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
+		// Polling ends with any other error, with a reply that has no release, and with a
+		// release that is final or has reached the wanted state.
 		case err != nil, r.Release == nil, r.Release.Final, Reached(r.Release.State, q.WaitFor):
 			return r, err
 		case q.WaitSeconds == pollSeconds:

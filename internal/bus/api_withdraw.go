@@ -79,7 +79,9 @@ func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r Withd
 	return r
 }
 
-// Withdraw sends q on api.v1.withdraw. The sender of a withdrawal need not be its signer.
+// Withdraw sends q on api.v1.withdraw. q is a withdrawal, or one of the other requests
+// that [WithdrawRequest.Dispatch] lists. The sender of a withdrawal need not be its
+// signer.
 func (c *Conn) Withdraw(ctx context.Context, q WithdrawRequest) (WithdrawReply, error) {
 	r, err := callRetrying[WithdrawReply](ctx, c, subjectWithdraw, requestTimeout, q)
 	return r, replyError(err, r.Error)

@@ -209,6 +209,9 @@ func withRetries[R any](ctx context.Context, c *Conn, try func() (R, error)) (R,
 		reply, err := try()
 		kind := KindOf(err)
 		left := c.retries.remaining(begun)
+		// Return after a success or a permanent error. After a temporary error, return too
+		// if the retry time is used up, ctx has ended, or the connection is closed for
+		// good.
 		if kind != KindUnavailable && kind != KindNotReady || left <= 0 || ctx.Err() != nil || c.nc.IsClosed() {
 			return reply, err
 		}
@@ -221,8 +224,11 @@ func withRetries[R any](ctx context.Context, c *Conn, try func() (R, error)) (R,
 
 // request sends payload and waits for the reply. It fails with errLost as soon as the
 // connection breaks, because NATS loses a request that is in flight and would let the
-// caller wait for the whole timeout. While the connection is down, NATS buffers new
-// requests; request relies on that only if retries are disabled.
+// caller wait for the whole timeout.
+//
+// If the connection is already down and retries are enabled, request fails with errLost at
+// once. Without retries, it lets the NATS client buffer the request until the connection
+// is back.
 func (c *Conn) request(ctx context.Context, subject string, payload []byte) (*nats.Msg, error) {
 	lost := c.retries.nextLoss()
 	if !c.Connected() {

@@ -56,7 +56,8 @@ func (w *window) acquire(ctx context.Context, request any) (release func(arrived
 }
 
 // pieceLength returns the length of the file piece that request uploads or downloads, or 0
-// if the window does not apply to request.
+// if the window does not apply to request. It does not apply to the pieces that
+// [Conn.OpenRebuilt] and [Conn.OpenIndexFile] download.
 func pieceLength(request any) int64 {
 	switch q := request.(type) {
 	case SubmitRequest:

@@ -88,23 +88,19 @@ type Conn struct {
 	retries retryPolicy
 	nc      *nats.Conn
 	js      jetstream.JetStream
-	// makes the network connections, and tracks the newest
-	links linkDialer
-	down  atomic.Pointer[error] // why there is no connection; points to nil while there is one
-	// prober checks individual servers, denials routes permission violations to the waiting
-	// calls, and replica tracks this process's health for failover.
-	prober    prober
-	denials   denials
-	replica   *replica
+	links   linkDialer            // makes the network connections, and tracks the newest
+	down    atomic.Pointer[error] // why there is no connection; points to nil while there is one
+
+	prober    prober                 // checks individual servers
+	denials   denials                // routes permission violations to the waiting calls
+	replica   *replica               // tracks this process's health, for failover
 	detour    atomic.Pointer[detour] // where to send requests after a failover; one suffices, as a party calls either coordinators or signers
 	exchanges atomic.Int64           // number of requests in flight
-	// limits the bytes of file pieces in flight
-	window  *window
-	metrics *metrics
-	// closed when the connection has ended
-	closed chan struct{}
-	// guards Close
-	once   sync.Once
+	window    *window                // limits the bytes of file pieces in flight
+	metrics   *metrics
+
+	closed chan struct{}                          // closed when the connection has ended
+	once   sync.Once                              // guards Close
 	events atomic.Pointer[jetstream.StreamConfig] // configuration of the events stream, as set by EnsureStreams
 }
 
@@ -232,8 +228,14 @@ func (c *Conn) options() []nats.Option {
 	}
 }
 
-// dial makes the initial connection, and retries as [Connect] describes. publicKey is the
-// party's public nkey, for messages.
+// dial makes the initial connection, and sets c.nc. publicKey is the party's public nkey,
+// for messages. After a failed attempt, the cause decides what happens:
+//
+//   - The server does not know the key: dial retries if cfg.Connecting is set, even
+//     with cfg.Once.
+//   - The server is unreachable, or ssh-agent cannot sign: dial retries unless
+//     cfg.Once is set.
+//   - Anything else: dial fails.
 func (c *Conn) dial(ctx context.Context, cfg Config, publicKey string, options []nats.Option) error {
 	addresses := cfg.URL
 	loggedUnreachable := false
@@ -262,6 +264,7 @@ func (c *Conn) dial(ctx context.Context, cfg Config, publicKey string, options [
 		if cfg.Once && errors.Is(err, sshagent.ErrUnavailable) {
 			return fmt.Errorf("signing in to NATS with %s: %w", cfg.SeedFile, err) // the server is there
 		}
+		// Give up with cfg.Once, or if neither the network nor ssh-agent is the cause.
 		if cfg.Once || !isUnreachable(err) && !errors.Is(err, sshagent.ErrUnavailable) {
 			return wrapf(err, KindUnavailable, "connecting to NATS at %s", addresses)
 		}

@@ -43,6 +43,8 @@ func (c *Conn) leaveIsolated() {
 		case !isolated():
 			graceStart = time.Now()
 			switches = 0
+		// The server is isolated. Leave it after the grace period, which doubles with each
+		// switch that has not helped.
 		case time.Since(graceStart) > retry.Backoff(gracePeriod, maxSwitchInterval, switches) && c.Connected():
 			c.log.Warn("nats server reaches no majority or no coordinator, trying the next", slog.String("url", c.nc.ConnectedUrl()))
 			_ = c.nc.ForceReconnect() // fails only if the connection is closed
@@ -79,7 +81,9 @@ func (c *Conn) lacksMajority() bool {
 		return !errors.Is(err, jetstream.ErrStreamNotFound)
 	}
 	info := stream.CachedInfo()
-	// A leader that is cut off goes on answering for up to 20 seconds.
+	// The majority is missing if the cluster has no leader, or if more than half of the
+	// replicas are silent. The second test is needed because a leader that is cut off goes
+	// on answering for up to 20 seconds.
 	return info.Cluster != nil && info.Cluster.Leader == "" || 2*len(silentServers(info, isolationTimeout)) > info.Config.Replicas
 }
 

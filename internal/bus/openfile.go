@@ -91,6 +91,7 @@ func (r *fileReader) Read(b []byte) (int, error) {
 		switch {
 		case len(r.ahead) > 0:
 			r.err = r.next()
+		// All pieces have been read, so the digest is complete.
 		case attest.Digest(r.hash.Sum(nil)) != r.file.SHA256:
 			r.err = Errorf(KindInternal, "file %s from the coordinators does not match its digest; their operator must check the database", r.file.SHA256)
 		default:

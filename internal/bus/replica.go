@@ -91,9 +91,12 @@ func (r *replica) stateReply(header nats.Header) *nats.Msg {
 		return &nats.Msg{Header: nats.Header{stateHeader: {stateUnable}}, Data: []byte(r.unable.Error())}
 	case r.inProgress[probe] > 0:
 		return &nats.Msg{Header: nats.Header{stateHeader: {stateWorking}}}
+	// The request is addressed to this replica, or to any healthy one.
 	case to == anyAble, to == r.name:
 		return nil
 	}
+	// This is a probe for a request that this replica does not have, or a request that is
+	// addressed to another replica.
 	return &nats.Msg{Header: nats.Header{stateHeader: {stateFree}}}
 }
 
@@ -155,6 +158,7 @@ func (c *Conn) Unable() error {
 func (c *Conn) whileAble(ctx context.Context, work func(context.Context) error) error {
 	for ctx.Err() == nil {
 		changed, unable := c.replica.state()
+		// period lasts until the replica next changes between able and unable.
 		period, end := context.WithCancel(ctx)
 		go func() {
 			defer end()

@@ -223,6 +223,7 @@ func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 		return nil, nil // a replica that is shutting down still replies to its pending requests
 	case isProbeReply:
 		return nil, x.handleWatchReply(responder, state)
+	// The remaining cases are about the reply to the request itself.
 	case noResponders(m):
 		return nil, nats.ErrNoResponders
 	case responder == "", x.attempt.to == "": // from an older replica, or the reply to the final attempt without an addressee
@@ -268,6 +269,7 @@ func (x *exchange) handleWatchReply(responder, state string) error {
 	}
 	x.unableReason = ""
 	if state != stateFree { // this replica has the request, or is too old to report a state and so may have it
+		// Keep watching the same attempt, but reset its counters.
 		x.attempt = attempt{number: x.attempt.number, to: x.attempt.to}
 		x.probeAfter(slowProbe)
 		return nil
@@ -285,6 +287,8 @@ func (x *exchange) handleWatchReply(responder, state string) error {
 	if x.attempt.misses < x.missesUntilLost() {
 		return nil
 	}
+	// The request counts as lost. Move it to responder, and with it the connection's next
+	// requests; see [detour].
 	x.losses++
 	x.conn.detour.Store(&detour{responder, time.Now().Add(detourTime)})
 	return x.send(responder)

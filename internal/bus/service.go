@@ -105,6 +105,9 @@ func (s *service) newReceiver(e endpoint) func(subject, reply string, header nat
 		}
 		s.conn.metrics.count(received, subject, len(data))
 		untrack := s.conn.replica.track(header.Get(requestHeader))
+		// Handle the request in a goroutine, which may have to wait for a slot. A request
+		// from outside HOUSE counts as a guest's only if the endpoint has a limit for
+		// guests.
 		begun := s.begin(func() {
 			defer untrack()
 			freeSlot, refusal := limits.acquire(s.ctx, e.guests > 0 && fromOutside(reply), len(data))
@@ -142,6 +145,8 @@ func (t limiter) acquire(ctx context.Context, guest bool, size int) (freeSlot fu
 		return nil, stopping
 	case guest && t.guests.TryAcquire(1):
 		return func() { t.guests.Release(1) }, ""
+	// A guest has found no free slot, or the backlog has no room for a request that is not
+	// a guest's.
 	case guest, !t.backlog.TryAcquire(cost):
 		return nil, tooMany
 	}

@@ -150,8 +150,10 @@ func isJetStreamNotReady(err error) bool {
 	if !errors.As(err, &api) {
 		return KindOf(err) == KindUnavailable
 	}
-	// JetStream's error codes for replicas that cannot be placed. More peers may still
-	// join, but a single server never becomes a cluster.
+	// A server error (5xx) is temporary, with one exception. JetStream has two error codes
+	// for replicas that cannot be placed. noPeers is temporary, because more peers may
+	// still join. notInCluster is the exception, because a single server never becomes a
+	// cluster.
 	const noPeers, notInCluster = 10005, 10074
 	return api.ErrorCode == noPeers || api.Code >= http.StatusInternalServerError && api.ErrorCode != notInCluster
 }

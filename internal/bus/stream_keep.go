@@ -57,6 +57,7 @@ func (k *streamKeeper) restoreIfLost(ctx context.Context) error {
 		}
 		created, age, err = k.survey(ctx)
 	}
+	// Equal creation times mean that these are the streams that were refilled last.
 	if err != nil || maps.EqualFunc(created, k.filled, time.Time.Equal) {
 		return err
 	}

@@ -46,6 +46,8 @@ func (t TaskMessage) Later(d time.Duration) { t.conn.logAckError(t.msg, t.msg.Na
 func (c *Conn) Tasks(ctx context.Context, rebuilder string, slots int, handle func(context.Context, TaskMessage)) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+	// busy holds one token for each slot in use, from before the fetch until handle
+	// returns.
 	busy := make(chan struct{}, slots)
 	return c.consume(ctx, StreamTasks, tasksConsumer(rebuilder), func(ctx context.Context, consumer jetstream.Consumer) error {
 		for {

@@ -42,12 +42,22 @@ type Message struct {
 // while the database is unavailable. An invalid vote is not an error: handle must record it
 // and continue.
 //
-// While this coordinator fails its readiness check (see [Conn.WatchAbility]), the votes go
+// While this coordinator fails its health check (see [Conn.WatchAbility]), the votes go
 // to the other coordinators or wait on the bus.
 func (c *Conn) Votes(ctx context.Context, batchSize int, handle func(context.Context, []Message) error) error {
 	return c.whileAble(ctx, func(ctx context.Context) error { return c.consumeVotes(ctx, batchSize, handle) })
 }
 
+// consumeVotes implements [Conn.Votes] while this coordinator is able to work. It runs
+// three goroutines:
+//
+//   - [fillQueue] moves votes from the server into queue.
+//   - The calling goroutine takes batches from queue, stores them, and acknowledges
+//     them.
+//   - A [sweeper] removes the acknowledged votes from the stream.
+//
+// The semaphore "capacity" counts the bytes of a vote from fillQueue until its batch is
+// done.
 func (c *Conn) consumeVotes(ctx context.Context, batchSize int, handle func(context.Context, []Message) error) error {
 	return c.consume(ctx, StreamVotes, votesConsumer, func(ctx context.Context, consumer jetstream.Consumer) error {
 		votes, err := pull(consumer, jetstream.PullMaxMessagesWithBytesLimit(2*batchSize, maxBatchBytes))
@@ -75,6 +85,8 @@ func (c *Conn) consumeVotes(ctx context.Context, batchSize int, handle func(cont
 				capacity.Release(queuedSize(m))
 			}
 		}
+		// queue is closed, so fillQueue has ended. [Conn.consume] retries after its error,
+		// unless the outer ctx has ended.
 		stop()
 		votes.Stop()
 		return <-fillErr

@@ -43,7 +43,9 @@ type Source struct {
 }
 
 // Load returns a program's settings. It starts with defaults, and applies the file, the
-// environment and the flags of s, in that order.
+// environment and the flags of s, in that order. It resolves the paths from the file with
+// [ResolvePaths], and finally expands a leading "~/" in strings. On an error, it returns
+// defaults.
 func Load[T any](s Source, defaults T) (T, error) {
 	cfg := defaults
 	if s.File != "" {

@@ -65,7 +65,10 @@ func Target(path string) string {
 	return cmp.Or(target, path)
 }
 
-// createHiddenFile makes the hidden file, with its final owner and mode.
+// createHiddenFile makes the hidden file, with its final owner and mode. It first checks
+// that an existing file at the final name may be replaced. With Preserve, the hidden file
+// inherits owner and mode from an existing regular file. In all other cases it gets
+// p.want.Mode.
 func (p *Pending) createHiddenFile() error {
 	old, err := p.dir.Lstat(p.name)
 	switch {

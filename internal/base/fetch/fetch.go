@@ -75,8 +75,10 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 	}
 	pauses := retry.Pauses{First: time.Second, Longest: 10 * time.Second}
 	errs := make([]error, len(urls))
+	// Each iteration is one round over urls. The first round tries all of them, and later
+	// rounds only those whose last error, in errs, is temporary.
 	for attempt := 1; ; attempt++ {
-		var pause time.Duration
+		var pause time.Duration    // the longest Retry-After of this round
 		busy := map[string]error{} // hosts that sent Retry-After get no further request in this round
 		for i, from := range urls {
 			if attempt > 1 && !isTemporary(errs[i]) {

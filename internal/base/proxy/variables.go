@@ -26,9 +26,9 @@ var (
 // password.
 type Variables []string
 
-// Current returns the proxy variables of this process, or nil if none of proxyNames is set.
-// An empty variable counts as set, so that a user can override the [Stored] variables with
-// no proxy.
+// Current returns the proxy variables of this process, or nil if none of proxyNames is
+// set. An empty variable counts as set. So a user can set one to "" in order to turn off a
+// proxy that [Stored] would otherwise return.
 func Current() Variables {
 	if filterVariables(proxyNames, os.Environ()) == nil {
 		return nil

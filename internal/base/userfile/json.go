@@ -77,7 +77,7 @@ func checkComplexity(data []byte) error {
 	values := 0
 	for i := 0; i < len(data); i++ {
 		switch data[i] {
-		case '"':
+		case '"': // skip the string, in which brackets and commas mean nothing
 			for i++; i < len(data) && data[i] != '"'; i++ {
 				if data[i] == '\\' {
 					i++

@@ -43,8 +43,8 @@ func Example[T any](t *testing.T, path string, defaults T) T {
 	return settings
 }
 
-// missingSettings returns the sorted keys of the struct type settings that the TOML table
-// given lacks.
+// missingSettings returns the sorted, dotted keys of the fields of a struct type that a
+// decoded TOML table lacks.
 func missingSettings(settings reflect.Type, given map[string]any) []string {
 	var missing []string
 	for field := range settings.Fields() {
@@ -59,6 +59,7 @@ func missingSettings(settings reflect.Type, given map[string]any) []string {
 			continue
 		}
 		fieldType := field.Type
+		// Of a list of tables, check only the first table.
 		tables, isList := value.([]any)
 		if isList && fieldType.Kind() == reflect.Slice && fieldType.Elem().Kind() == reflect.Struct && len(tables) > 0 {
 			fieldType, value = fieldType.Elem(), tables[0]
