@@ -136,6 +136,7 @@ func (x index) aptLines(distribution, keyring string) []string {
 	return []string{
 		words.Shell("install", "-D", "-m", "644", x.certificateFile(), keyring),
 		setSite,
+		// This line and the next are one command: write the entry unless grep finds one.
 		fmt.Sprintf(`%s --format %s | sort -u | grep -F "/$site "%s ||`, listSources, found, words.Shell(distribution+" ")),
 		fmt.Sprintf("  printf %s %s %s >%s", words.Shell(entry), repositoryURL, words.Shell(distribution), sources),
 		// A mistyped URL, or a spelling that grep has missed, must not leave apt unusable either.

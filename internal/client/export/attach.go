@@ -88,6 +88,8 @@ func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
 	for _, s := range chosen.Signatures {
 		result.Signatures = append(result.Signatures, verify.Signature{Fingerprint: s.Certificate, UserID: words.Plain(s.UserID), Created: s.Created})
 	}
+	// If the destination is a symlink, signatures may be beside the link or beside its
+	// target.
 	result.removeDetached(dest.given, bundle)
 	result.removeDetached(dest.path, bundle)
 	result.addRefusalCaveats(dest.path, report)
@@ -103,6 +105,8 @@ func (o AttachOptions) openEvidence() (*evidence.Bundle, *evidence.Report, error
 	return bundle, report, err
 }
 
+// trustFor returns o.Trust. If that has no policy, it fills in the last policy of bundle;
+// see [AttachOptions].Trust.
 func (o AttachOptions) trustFor(bundle *evidence.Bundle) evidence.Trust {
 	trust := o.Trust
 	if trust.Policy == nil && len(bundle.Policies) > 0 {
@@ -140,6 +144,7 @@ func (o AttachOptions) selectForFile(input *os.File, report *evidence.Report, pr
 	case len(file.Signatures) > 0:
 		return nil, nil, alreadySignedError(file, report)
 	}
+	// The empty name accepts the file under any of the release's names.
 	built, err := report.CheckFile("", input)
 	if errors.Is(err, evidence.ErrNotVerified) && !errors.Is(err, evidence.ErrUnsigned) {
 		err = o.otherFileError(report)
@@ -251,6 +256,9 @@ type destination struct {
 	mode  fs.FileMode // of a new file, before the umask
 }
 
+// destination returns where the signed file goes: to o.Out or, if that is empty, in place
+// of o.File. A new file gets the mode of o.File, if that is a regular file. An existing
+// file must be regular, and an existing o.Out is replaced only with o.Force.
 func (o AttachOptions) destination() (destination, error) {
 	dest := destination{given: cmp.Or(o.Out, o.File), mode: userfile.Mode}
 	info, err := os.Stat(dest.given)

@@ -53,7 +53,8 @@ func (k *keys) inUse() []*openpgp.Published {
 
 // importCertificate imports those keys of the certificate raw that a policy names. It
 // merges all versions of a key, so that an outdated file cannot undo an extension or a
-// revocation. If no policy names any of the keys, the error wraps errNotNamed.
+// revocation. If no policy names any of the keys, the error wraps errNotNamed. Even after
+// an error, raw is in k.found, where [keys.applyRevocations] looks for revocations.
 //
 // It adds the imported fingerprints to source, unless that is nil. source is k.fromFile or
 // k.fromEvidence, which record where certificates were found.
@@ -160,6 +161,7 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 	switch {
 	case len(keyring) == 0:
 		return fmt.Errorf("%s: it contains no certificate", path)
+	// At least one certificate was imported.
 	case len(failures) < len(keyring):
 		return nil
 	}
@@ -279,6 +281,8 @@ func (k *keys) warnOfCertificates(o Options) {
 				continue
 			}
 			switch end, ends := c.Certificate().Expires(); {
+			// The key is retired. Warn if its certificate came only from evidence or a
+			// dashboard. The other cases are about current keys.
 			case !slices.Contains(r.current, fingerprint):
 				if k.fromEvidence[fingerprint] && !k.fromFile[fingerprint] && !isRevoked(c) {
 					o.Warn("retired key %s may be revoked: evidence never shows a revocation, and a dashboard shows it only if the signer received it; pass the admins' certificate with --certificate", fingerprint)

@@ -87,6 +87,8 @@ func update(o Options, files []File, next, previous manifest) error {
 		return err
 	}
 	defer root.Close()
+
+	// First only read: find the files to write and to remove.
 	var changed []File
 	for _, f := range files {
 		next.Files = append(next.Files, f.Name)
@@ -94,6 +96,8 @@ func update(o Options, files []File, next, previous manifest) error {
 		switch {
 		case err == nil && bytes.Equal(old, f.Data):
 			continue
+		// The file exists with other content, or is unreadable, and the previous export
+		// did not write it.
 		case !errors.Is(err, fs.ErrNotExist) && !o.Force && !slices.Contains(previous.Files, f.Name):
 			return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", f.Name), "choose another location, or pass --force")
 		}

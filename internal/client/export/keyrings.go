@@ -67,17 +67,20 @@ type history []period
 func historyOf(policies []*policy.Version) history {
 	var h history
 	for _, v := range policies {
+		// named has a new period for each key and purpose that v names.
 		var named history
 		for i := range v.Suites {
 			for _, c := range v.Suites[i].Certificates {
 				named = append(named, period{Fingerprint: c.Fingerprint, Purpose: purpose{c.Use, v.Suites[i].Name, c.Index}, From: v})
 			}
 		}
+		// End the open periods that v does not continue.
 		for i, p := range h {
 			if p.Until == nil && !named.uses(p.Fingerprint, p.Purpose) {
 				h[i].Until = v
 			}
 		}
+		// Start the periods that are not open yet.
 		for _, p := range named {
 			if !h.uses(p.Fingerprint, p.Purpose) {
 				h = append(h, p)

@@ -83,7 +83,7 @@ func (p *packages) offersAt(s *site) (offers []Offer) {
 			o = p.completeForRPM(o, s.downloads())
 		case o.IsApt():
 			o = p.completeForApt(o, s.downloads())
-		default:
+		default: // pacman
 			o.Install = o.pacmanLines(s.downloads())
 		}
 		if !o.IsRPM() {
@@ -102,9 +102,9 @@ func (p *packages) keyringPackage(o Offer) string {
 	switch {
 	case o.IsApt(), o.IsRPM() && o.FromGit:
 		return o.Name + "-keyring"
-	case o.IsRPM(), o.FromGit:
+	case o.IsRPM(), o.FromGit: // an rpm without Git, or pacman with Git
 		return ""
-	default:
+	default: // pacman without Git
 		return p.name + "-" + o.ID + "-keyring"
 	}
 }

@@ -73,6 +73,8 @@ type edition struct {
 // a newer reprosign writes them differently.
 func (p *packages) add(to *collection, previous edition) edition {
 	next := edition{p.name, p.leastVersion(), p.contentDigest()}
+	// If the policy and the certificates give no higher version, continue from the
+	// previous one, and raise it only if the content has changed.
 	if !next.Version.after(previous.Version) {
 		next.Version = previous.Version
 		if next.Content != previous.Content {

@@ -88,6 +88,8 @@ func (p *packages) pacmanTrust(r keyring) (trusted, disabled []string) {
 			}
 		case stillNeeded && !isRevoked(c):
 			trusted = appendOnce(trusted, primaryOf(c))
+		// The key is revoked or no longer needed. Disable its certificate, unless an
+		// unrevoked key of that certificate is still in use.
 		case !p.hasKeyInUse(primaryOf(c)):
 			disabled = appendOnce(disabled, primaryOf(c))
 		}

@@ -41,8 +41,9 @@ func (p *policies) follow(envelopes []*attest.Envelope) error {
 	return nil
 }
 
-// all returns the chain that ends with the newest policy, oldest first. It reaches back as
-// far as the predecessors were seen.
+// all returns the chain that ends with the newest policy, oldest first. It first extends
+// the history in p.trust with the predecessors from p.seen, so the chain reaches back as
+// far as these were seen.
 func (p *policies) all() ([]*policy.Version, error) {
 	var err error
 	if p.trust, err = p.trust.WithHistory(p.seen); err != nil {
@@ -90,6 +91,8 @@ func (p *policies) followExport(dir string) error {
 	if err := p.follow(policiesOf(previous)); err != nil {
 		return err
 	}
+	// follow skips policies that are older than the trusted one. So check separately that
+	// the exported policy is not another policy with a known serial.
 	exported, _, err := previous.Pinned()
 	if err != nil {
 		return err

@@ -61,13 +61,15 @@ func (o Offer) owner() string {
 	return ""
 }
 
-// productsAt returns the products that users get from l. They are the sources for which the
-// suite has tag keys, the maintainers' keys that must have signed a Git tag.
+// productsAt returns the products that users get from the location l. They are the sources
+// for which the suite has tag keys, the maintainers' keys that must have signed a Git tag.
 //
-// l.Source, after which l is named, comes first, unless it has lost its tag keys and there
-// are other products. Another source is left out if an earlier location for the same
-// clients is named after it, because a new suite starts with a copy of the first suite's
-// tag keys.
+// l.Source is the source after which the downloads of l are named. It comes first, but is
+// left out if it has lost its tag keys and there are other products.
+//
+// Another source is left out if it is the Source of an earlier location of the same kind
+// (rpm or not). The reason is that a new suite starts with a copy of the first suite's tag
+// keys, and so names that suite's sources too.
 func (s *site) productsAt(l location, suite *policy.Suite) []string {
 	earlier := s.Locations[:slices.Index(s.Locations, l)]
 	var others []string
@@ -96,7 +98,8 @@ func namedSources(suite *policy.Suite) []string {
 	return sources
 }
 
-// offersSource reports whether one of the locations for the same clients is named after source.
+// offersSource reports whether source is the Source of one of the locations of a kind:
+// those for rpm if isRPM is true, and otherwise the others.
 func offersSource(locations []location, source string, isRPM bool) bool {
 	return slices.ContainsFunc(locations, func(l location) bool { return l.Source == source && l.IsRPM == isRPM })
 }

@@ -136,6 +136,9 @@ func (k *keys) render(o Options, m *manifest) (*Exported, error) {
 	k.addFiles(&c, o.LogURL, users)
 	k.addArchives(&c, o)
 	result := &Exported{Policy: k.policy, Users: users}
+	// Add the keyring packages and the installation page, unless [keys.packages] returns
+	// nil. The order matters: the packages contain files of p.offers, and the page's key
+	// file for rpm states p.version, which p.add sets.
 	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, m.Packages.Name), o.Warn); p != nil {
 		p.repositories = users.Repositories
 		p.offers = p.offersAt(&m.Site)
@@ -175,6 +178,8 @@ type keys struct {
 
 // collect finds the policies and their certificates.
 func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error) {
+	// Find the newest policy, in the evidence, on the server and on disk. The policies
+	// come first, because a certificate is imported only if one of them names it.
 	p := &policies{trust: trust}
 	bundle := &verify.Evidence{}
 	if o.Bundle != "" {
@@ -192,6 +197,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 			return nil, err
 		}
 		o.Warn("%v; there may be a newer policy than the exported policy, and the export may lack a revocation", err)
+		// Do not query the failed server for certificates or revocations below.
 		o.Dashboard = nil
 		o.Revocations = nil
 	}
@@ -199,6 +205,8 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err != nil {
 		return nil, err
 	}
+
+	// Import the certificates from all sources. Versions of one key are merged.
 	if err := k.readExported(o.Dir); err != nil {
 		return nil, err
 	}
@@ -218,6 +226,9 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.findSecureBoot(ctx, o); err != nil {
 		return nil, err
 	}
+
+	// Apply the revocations once all certificates are known. readOwnRPMKeys and the
+	// warnings depend on which keys are revoked.
 	revocations, err := fetchRevocations(ctx, o)
 	if err != nil {
 		return nil, err
@@ -233,7 +244,8 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 }
 
 // newKeys extends p with the policies that are on disk, and returns keys without
-// certificates.
+// certificates. It fails if the trust file of the previous export in o.Dir is unreadable
+// or contradicts p. With o.Force, it marks that export as foreign instead.
 func newKeys(p *policies, o Options) (*keys, error) {
 	saved := p.readSaved(o.Installation, ".")
 	foreignErr := p.followExport(o.Dir)
@@ -288,6 +300,7 @@ func (k *keys) addFiles(c *collection, logURL string, users enrol.Instructions) 
 		signer = cmp.Or(signer, name)
 	}
 	c.encode("tlog-policy", k.tlogPolicy(logURL).Marshal)
+	// addKeyrings adds all keyrings to c, and returns the name of one for the README.
 	k.addReadme(c, signer, k.addKeyrings(c), users)
 	k.addKeyFiles(c)
 	k.addPrimaryKeys(c)

@@ -66,6 +66,10 @@ func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input i
 	return verdicts, err
 }
 
+// checkIfEnabled is [Machine.Check] without recording the outcome. If the settings are
+// unreadable, or no repository of the manager is enabled, it returns the result of
+// [Machine.checkWithoutSettings]. If all enabled repositories are set to warn, any error
+// of the check wraps [ErrOnlyWarn].
 func (m *Machine) checkIfEnabled(ctx context.Context, manager policy.IndexFormat, input io.Reader) ([]Verdict, error) {
 	all, err := m.repositories()
 	if err != nil {
@@ -117,6 +121,9 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 	if len(refusals) > 0 {
 		return nil, errOfRefusals(t, refusals)
 	}
+
+	// No index was refused. Judge the packages, and then drop the failures of those that
+	// come from a source that is not checked.
 	sources := s.sources()
 	packages, err := s.packages(ctx, t, sources)
 	if err != nil {
@@ -124,6 +131,7 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 	}
 	verdicts := s.judge(ctx, packages)
 	verdicts = s.dropOtherSources(ctx, t, sources, verdicts)
+	// This only stores evidence for later installations, and changes no verdict.
 	s.prepareNewIndexes(ctx)
 	return verdicts, nil
 }
@@ -164,6 +172,9 @@ type listingVerdict struct {
 // judge returns one verdict for each package: the worst verdict among its listings, which
 // are its entries in the verified indexes.
 func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
+	// Both maps point to the same listings. x.judge sets the verdicts through byIndex, and
+	// worstVerdict reads them through byPackage. A package that the user has allowed needs
+	// no evidence, and so is not in byIndex.
 	byIndex := map[*Index][]*listingVerdict{}
 	byPackage := map[*Package][]*listingVerdict{}
 	for _, p := range packages {
@@ -263,6 +274,8 @@ func (s *survey) dropOtherSources(ctx context.Context, t Transaction, sources So
 	}
 	ctx, done := s.withManagerTimeout(ctx)
 	defer done()
+	// Reconsider deletes the packages of unchecked sources from reasons, and may add
+	// advice to the remaining errors.
 	t.Reconsider(ctx, sources, reasons)
 	var remaining []Verdict
 	for _, v := range verdicts {

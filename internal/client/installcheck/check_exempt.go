@@ -57,6 +57,8 @@ func (x *source) checkExempt(listing *listingVerdict, exemption repoevidence.Exe
 	if err != nil {
 		return r.adviseOfTheft(err)
 	}
+	// Accept if the user refuses no exemptions, or refuses only those by name and this one
+	// is by digest.
 	if r.RefuseExempt == "" || r.RefuseExempt == RefuseNames && !exemption.ByName {
 		return nil
 	}

@@ -45,6 +45,8 @@ func (x *source) judge(ctx context.Context, listings []*listingVerdict) {
 	// relations of every package, so an honest entry has the same relations as its file. A
 	// difference therefore makes the refusal final.
 	for _, listing := range listings {
+		// Skip a listing that has passed, and one whose package is refused regardless of
+		// its evidence.
 		if listing.Err == nil || listing.Package.Err != nil {
 			continue
 		}
@@ -77,6 +79,8 @@ func (x *source) judgeByEvidence(ctx context.Context, listings []*listingVerdict
 		}
 		return
 	}
+	// The callback gives the verdicts for a file whose evidence verifies. failures has all
+	// other files, which may still be exempt.
 	failures := r.obtainEvidence(ctx, x.Index, files, func(file attest.Digest, data []byte) error {
 		report, err := x.verifyPackageEvidence(file, data)
 		if err != nil {
@@ -100,6 +104,7 @@ func (x *source) judgeByEvidence(ctx context.Context, listings []*listingVerdict
 func (x *source) updateTrust(ctx context.Context, files []attest.Digest) error {
 	r := x.owner
 	updateCtx := ctx
+	// If no file needs evidence from the server, wait for it only briefly.
 	if !slices.ContainsFunc(files, x.needsServer) {
 		var cancel context.CancelFunc
 		updateCtx, cancel = context.WithTimeoutCause(ctx, offlineTimeout, errNoAnswer)
@@ -181,6 +186,7 @@ func (x *source) verifyPackageEvidence(file attest.Digest, data []byte) (*eviden
 		return nil, fmt.Errorf("its evidence is about another file, of %s %s", report.Request.Source, report.Request.Version)
 	}
 	want := verify.Expected{Suite: r.Suite, Operators: r.Operators, Witnessed: r.Witnessed}
+	// The index may also list the packages of the suites in Also.
 	if slices.Contains(x.rules.Also, report.Request.Suite) {
 		want.Suite = report.Request.Suite
 	}
@@ -284,6 +290,7 @@ func (x *source) adviseOnPackage(file attest.Digest, unverified error) error {
 		return failure.Advise(unverified, "update the package lists: the admins know of the theft, and may have published a replacement")
 	case !errors.Is(unverified, ErrMissing):
 		return r.adviseOfTheft(unverified)
+	// From here on, the evidence is missing.
 	case x.rules.Rule == attest.IndexAll:
 		return r.adviseOfTheft(failure.Advise(unverified, "a mirror that is being updated can cause this too; in that case, retry in a few minutes"))
 	}

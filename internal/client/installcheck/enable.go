@@ -19,10 +19,12 @@ import (
 // s may omit the suite if only one suite of that policy has an index for the package
 // manager.
 //
-// Enable fails before it stores any settings if the newest policy cannot meet them, or if it
-// cannot get the repository's trust file and notices (the withdrawals and exemptions of
-// files). With s.Warn, the latter is only a warning. Enable then ignores whether the policy
-// can meet the settings, unless the cause is that one of these files is missing.
+// Before it stores any settings, Enable downloads the repository's trust file and notices
+// (the withdrawals and exemptions of files). It fails in two cases:
+//
+//   - The newest policy cannot meet the settings. This is reported only if the
+//     download has succeeded, or has failed because a file is missing.
+//   - The download has failed. With s.Warn, this is only a warning.
 //
 // If the name is already enabled, Enable replaces its settings, including the allowed
 // files. The machine keeps the policies, notices and keys that it has, so passing an older
@@ -63,6 +65,8 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err := r.installSettingsAndHooks(ctx); err != nil {
 		return nil, err
 	}
+
+	// The check is now enabled. The remaining steps can only add warnings.
 	survey := newSurvey(store, r.withNeighbors(all))
 	defer survey.saveKeys()
 	if survey.clearAlarmsOf(r) {
@@ -196,6 +200,8 @@ func (r *repository) initTrust(enabled []*repository, given evidence.Trust) erro
 	if err := r.load(); err != nil {
 		return err
 	}
+	// advanceTrust never takes over the witnesses of another trust file. This file is the
+	// user's own, so its witnesses replace the stored ones.
 	r.trust.Witnesses = given.Witnesses
 	if err := r.advanceTrust(given); err != nil {
 		return failure.Advise(failure.Newf(failure.Unverified, "the trust file does not follow from the current trust file of %s: %w", r.name, err),
@@ -208,8 +214,9 @@ func (r *repository) sameLocation(other *repository) bool {
 	return r.Manager == other.Manager && r.Location == other.Location
 }
 
-// probe downloads the trust file and the notices, and checks the settings against the policy. So the user
-// learns of a mistake now, and not when the hook refuses every package.
+// probe downloads the trust file and the notices, applies them to r in memory, and checks
+// the settings against the newest policy. So the user learns of a mistake now, and not
+// when the hook refuses every package.
 func (r *repository) probe(ctx context.Context, store Store) (warnings []string, err error) {
 	mirror, err := store.Mirror(r.Location)
 	if err != nil {

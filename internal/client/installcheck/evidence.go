@@ -51,7 +51,7 @@ func (r *repository) storeEvidence(file attest.Digest, data []byte) error {
 // no longer verifies. It returns the reason for each file that is left without valid evidence.
 func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
 	var toDownload []attest.Digest
-	outdated := map[attest.Digest]error{}
+	outdated := map[attest.Digest]error{} // why stored evidence no longer verifies
 	for _, file := range files {
 		data, err := r.readEvidence(file)
 		if err != nil {
@@ -64,8 +64,9 @@ func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attes
 		}
 	}
 	failures := r.downloadEvidence(ctx, x, toDownload, verify)
-	// If a newer policy refuses the stored evidence, the user must see that reason, even if the download
-	// failed too.
+	// If a newer policy refuses the stored evidence, the user must see that reason, even
+	// if the download failed too. Stored evidence that is merely damaged (malformed) gives
+	// no such reason.
 	for file, why := range outdated {
 		if failure.StatusOf(failures[file]) == failure.Unavailable && !errors.Is(why, attest.ErrMalformed) {
 			failures[file] = fmt.Errorf("%w, and %s is unavailable", why, x.Location)
@@ -84,6 +85,7 @@ func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []att
 		return failures
 	}
 	atHome := r.downloadEvidenceFrom(ctx, r.home, slices.Collect(maps.Keys(failures)), verify)
+	// A file without an entry in atHome has verified there.
 	maps.DeleteFunc(failures, func(file attest.Digest, _ error) bool { return atHome[file] == nil })
 	return failures
 }

@@ -23,10 +23,14 @@ import (
 // and records them in s.strays.
 func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 	s.removeStrayListsOfOthers()
+
+	// Verify each index. reasons has the error of each, or nil.
 	reasons := map[*source]error{}
 	for _, x := range s.checked {
 		reasons[x] = s.verifyWithoutStrayLists(ctx, x)
 	}
+
+	// Settle the result of each index. A new version that verifies ends its source's alarm.
 	for _, x := range s.checked {
 		// Verifying a later index may have brought a newer policy, which applies to this
 		// one too.
@@ -44,6 +48,8 @@ func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 	if ctx.Err() != nil {
 		return []error{context.Cause(ctx)}
 	}
+
+	// Act on the failures.
 	for _, x := range s.checked {
 		reason := reasons[x]
 		switch {

@@ -127,6 +127,8 @@ func (x *source) findOwner(ctx context.Context, signed *signedIndex) (*repositor
 	if !errors.Is(reason, ErrMissing) {
 		return nil, nil, reason
 	}
+	// No candidate has evidence for the index. It may belong to a suite that is not
+	// enabled.
 	otherSuiteErr := x.candidates[0].checkOtherSuites(ctx, x.Index, signed)
 	if otherSuiteErr != nil {
 		return nil, nil, otherSuiteErr
@@ -151,6 +153,8 @@ func (r *repository) downloadIndexEvidence(ctx context.Context, x *Index, signed
 		return err
 	})
 	err := failures[signed.digest]
+	// A failed update matters only if the evidence fails too. A conflict about the trust
+	// file is then reported in place of the error about the evidence.
 	if err != nil && isConflict(updateErr) {
 		return nil, updateErr
 	}

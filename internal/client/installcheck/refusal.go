@@ -69,6 +69,8 @@ func (m *Machine) recordOutcome(manager policy.IndexFormat, verdicts []Verdict, 
 	}
 }
 
+// recordPassed sets NextPassed in the stored refusal, if there is one and the field is not
+// set yet.
 func (m *Machine) recordPassed() error {
 	last, err := m.LastRefusal()
 	if last == nil || last.NextPassed != 0 {

@@ -65,6 +65,8 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 		s.warnf("policy %d expired at %v, and the repository has served no later one; the mirror may be holding back updates", newest.Serial, newest.Expires)
 	}
 	for _, other := range enabled {
+		// Warn of another repository that is enabled at the same location with other
+		// requirements.
 		if other.name != r.name && other.sameLocation(r) && !slices.Equal(other.requirementFlags(), r.requirementFlags()) {
 			s.warnf("%s has the same location but other options, and the server chooses which suite it offers; --warn counts only if both have it", other.name)
 		}

@@ -43,6 +43,8 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 	}
 	began := time.Now()
 	fetchErr := r.fetchTrustAndNotices(ctx, location, mirror)
+	// A server that was unavailable only after a long wait is not asked for evidence
+	// either.
 	r.unresponsive[location] = failure.StatusOf(fetchErr) == failure.Unavailable && time.Since(began) > longWait
 	// The state is saved even after an error, so that a new policy applies even if the
 	// notices are unavailable. r.unstored records that the machine could not keep what it

@@ -62,6 +62,8 @@ func (s selector) matches(p Package) bool {
 		ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(name)) // a malformed pattern matches nothing
 		return ok || pattern == ""
 	}
+	// Each field must be empty or match. A package without a source is its own source, and
+	// the version may be given as in the database or as in the file name.
 	return matches(s.name, p.Name) && matches(s.source, cmp.Or(p.source, p.Name)) &&
 		slices.Contains([]string{"", packaging.Architecture(p.Architecture)}, packaging.Architecture(s.architecture)) &&
 		slices.Contains([]string{"", p.Version, p.fileVersion}, s.version) && slices.Contains([]string{"", p.kind}, s.kind)
@@ -110,6 +112,8 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	withoutRepository := u
 	withoutRepository.Repository = ""
 	switch doubt, err := withoutRepository.Check(system); {
+	// A mismatch is an error only if the system names its distribution. If the comparison
+	// is incomplete for any reason, warn.
 	case err != nil && system.Name != "":
 		return nil, failure.Advise(failure.Usagef("%v is not a package of this system, which is %s", u, cmp.Or(fields["PRETTY_NAME"], system.Name)),
 			"to look for a package of any vendor, pass only its name")

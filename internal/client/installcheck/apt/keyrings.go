@@ -106,6 +106,7 @@ func (r *keyringReader) readFile(path string) keyringFile {
 // certificates are returned.
 func groupByOwner(path string, certificates []issuer.Certificate, signedBy signedBy) []installcheck.Keyring {
 	hasFingerprints := len(signedBy.keys) > 0
+	// The usual case: the whole file has one owner.
 	if !hasFingerprints && filepath.Base(path) != aptKeyFile {
 		return []installcheck.Keyring{{Certificates: certificates, Chosen: len(signedBy.paths) > 0}}
 	}

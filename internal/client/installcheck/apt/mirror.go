@@ -46,6 +46,8 @@ type mirror struct {
 // too, the remaining large files are skipped.
 func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) {
 	var fatal error // once this is set, all remaining files fail with it
+	// fetch calls its own parameter "each" once for every path of group, even if
+	// fetchGroup fails as a whole.
 	fetch := func(group []string, limit int64, each func(string, []byte, error)) {
 		err := fatal
 		if err == nil {
@@ -58,6 +60,9 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 			}
 		}
 	}
+
+	// First pass: all files, with the small limit. A file that exceeds it gets no result
+	// yet.
 	var large []string
 	for group := range slices.Chunk(paths, maxFiles) {
 		fetch(group, min(limit, smallFileSize), func(path string, data []byte, err error) {
@@ -68,6 +73,8 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 			each(path, data, err)
 		})
 	}
+
+	// Second pass: the large files, one at a time, with the full limit.
 	for one := range slices.Chunk(large, 1) {
 		fetch(one, limit, func(path string, data []byte, err error) {
 			if errors.Is(err, installcheck.ErrTooLarge) {
@@ -127,6 +134,7 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		return fmt.Errorf("downloading from %s: %w", m.base, runErr)
 	}
 	for i, path := range paths {
+		// A file has two possible errors: err from reading it, and aptErr from apt-helper.
 		data, err := readDownload(filepath.Join(downloads, strconv.Itoa(i)), limit)
 		aptErr := failures[base.String()+path]
 		// If apt-helper ended early, it reported nothing about this file, and its own error is the reason.

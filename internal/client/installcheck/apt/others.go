@@ -23,8 +23,8 @@ var errAllFound = errors.New("all files are found")
 // need no evidence of a rebuild, such as the distribution's archive. A file that would be
 // refused for lack of evidence is acceptable if it comes from such a source.
 type search struct {
-	wanted map[string][]wantedFile // by the name of the package
-	found  func(*installcheck.Package)
+	wanted map[string][]wantedFile     // by the name of the package
+	found  func(*installcheck.Package) // called for a match, which is then deleted from wanted
 }
 
 // wantedFile is a file, with the name, version and architecture under which apt installs it.
@@ -41,6 +41,7 @@ type wantedFile struct {
 func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sources, refused map[*installcheck.Package]error) {
 	s := search{wanted: map[string][]wantedFile{}, found: func(p *installcheck.Package) { delete(refused, p) }}
 	for p := range refused {
+		// A refused removal is no file. It has no identity, and stays refused.
 		if id, isFile := t.identities[p]; isFile {
 			s.wanted[id.name] = append(s.wanted[id.name], wantedFile{p, id})
 		}

@@ -128,5 +128,6 @@ func (p *plan) removesUnasked(name string) bool {
 		}
 		afterRemoveCommand = afterRemoveCommand || slices.Contains([]string{"remove", "purge", "autoremove", "autopurge"}, word)
 	}
+	// The command line does not ask for the removal.
 	return slices.Contains(p.removals, name)
 }

@@ -62,6 +62,7 @@ func newMirror(servers []string, download downloader) *mirror {
 // files with a limit of at most smallFile each, and then retries the files that were too
 // large one by one.
 func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each receiver) {
+	// A single file needs no first pass with the small limit.
 	if len(paths) == 1 {
 		m.fetchFromServers(ctx, paths, limit, each)
 		return

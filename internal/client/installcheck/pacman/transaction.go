@@ -97,8 +97,10 @@ func readNames(input io.Reader) (map[string]bool, error) {
 		names[strings.TrimSuffix(line, "\n")] = true
 	}
 	switch {
+	// No line is a path, so the program stays installed.
 	case !slices.Contains(text, '/'):
 		return names, nil
+	// The program's path is the only line.
 	case len(names) == 1:
 		return nil, nil
 	}

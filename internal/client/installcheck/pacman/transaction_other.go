@@ -20,6 +20,8 @@ import (
 // takes that name from another repository, or if the package is a copy of a file that has
 // passed.
 func (t *transaction) Reconsider(ctx context.Context, _ installcheck.Sources, refused map[*installcheck.Package]error) {
+	// t.origins has every package that [transaction.Packages] has returned. Those that are
+	// not in refused count as passed.
 	passed := map[attest.Digest]bool{}
 	for p := range t.origins {
 		if refused[p] == nil {
@@ -52,6 +54,8 @@ func (t *transaction) Reconsider(ctx context.Context, _ installcheck.Sources, re
 // also choose an entry for its version, its group, or what it provides or replaces.
 func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Package, refusal error) error {
 	other, e := t.preferredRepository(origin, p.Name)
+	// Each of the three conclusions below requires a preferred repository whose file is in
+	// a cache.
 	if other == "" || len(t.cachedPaths(e.File)) == 0 {
 		return refusal
 	}
@@ -62,7 +66,8 @@ func (t *transaction) checkFromOtherRepository(origin string, p *installcheck.Pa
 		return nil
 	}
 	// Relations includes the file's SHA-256. If both entries have the same file and
-	// dependencies, it does not matter which one pacman has chosen.
+	// dependencies, it does not matter which one pacman has chosen. A package without Err
+	// has exactly one listing; see [transaction.findCachedFile].
 	if p.Err == nil && p.Listings[0].Entry.Relations == e.Relations {
 		return nil
 	}
