@@ -71,13 +71,13 @@ type cursor struct {
 	hasFailed bool
 }
 
-// between consumes the prefix before and everything through the next occurrence of after,
+// between consumes prefix and everything through the next occurrence of terminator,
 // and returns the text between the two. If either is missing, it sets c.hasFailed. The
 // result is a copy, so that keeping it does not keep the whole line in memory.
-func (c *cursor) between(before, after string) string {
-	rest, hasBefore := strings.CutPrefix(c.rest, before)
-	field, rest, hasAfter := strings.Cut(rest, after)
-	if !hasBefore || !hasAfter {
+func (c *cursor) between(prefix, terminator string) string {
+	rest, hasPrefix := strings.CutPrefix(c.rest, prefix)
+	field, rest, hasTerminator := strings.Cut(rest, terminator)
+	if !hasPrefix || !hasTerminator {
 		c.hasFailed = true
 		return ""
 	}

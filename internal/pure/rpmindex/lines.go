@@ -23,14 +23,14 @@ func (l Lines) ID() repoindex.TextID {
 	return blake2b.Sum256([]byte(strings.Join(l[:], "\n")))
 }
 
-// Lines returns the entries of p in the three lists, for a package stored at the path at.
+// Lines returns the entries of p in the three lists, for a package stored at location.
 // It returns an error if the lists cannot represent the package's header faithfully.
-func (p *Package) Lines(at rpmname.Path) (Lines, error) {
+func (p *Package) Lines(location rpmname.Path) (Lines, error) {
 	if err := p.checkIdentity(); err != nil {
 		return Lines{}, err
 	}
-	if !rpmname.IsFileName(at.FileName) {
-		return Lines{}, fmt.Errorf("%.300q cannot be the name of a package in a repository", at.FileName)
+	if !rpmname.IsFileName(location.FileName) {
+		return Lines{}, fmt.Errorf("%.300q cannot be the name of a package in a repository", location.FileName)
 	}
 	var primary, filelists, other line
 	// Write filelists first. Many files can share one long directory name, so the paths may
@@ -40,7 +40,7 @@ func (p *Package) Lines(at rpmname.Path) (Lines, error) {
 	if filelists.err != nil {
 		return Lines{}, filelists.err
 	}
-	p.writePrimary(&primary, at)
+	p.writePrimary(&primary, location)
 
 	// The list "other" is meant for change logs, which are left out.
 	p.writePackageStart(&other)
@@ -73,11 +73,11 @@ func (p *Package) checkIdentity() error {
 
 // writePrimary writes p's line of the primary list. The line begins with the fields that
 // [Lines.Entry] reads.
-func (p *Package) writePrimary(l *line, at rpmname.Path) {
+func (p *Package) writePrimary(l *line, location rpmname.Path) {
 	l.markup(`<package type="rpm"><name>`, p.Name, "</name><arch>", p.Architecture, "</arch>")
 	p.writeVersion(l)
 	l.markup(`<checksum type="sha256" pkgid="YES">`, p.SHA256.String(), "</checksum>")
-	l.markup(`<location href="`, at.String(), `"/>`)
+	l.markup(`<location href="`, location.String(), `"/>`)
 	l.markupf(`<size package="%d" installed="%d"/>`, p.Size, p.InstalledSize)
 	// The time of the file is the time of the build, so that the line follows from the package alone.
 	l.markupf(`<time file="%d" build="%[1]d"/>`, p.BuildTime)

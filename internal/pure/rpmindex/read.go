@@ -20,11 +20,11 @@ import (
 const MaxPackages = 250_000
 
 // Read calls open for the three package lists that repomd.xml names (primary, filelists and
-// other), calls each for every package, and stops at the first error. Every list has one
+// other), calls visit for every package, and stops at the first error. Every list has one
 // line per package, in the same order, so Read reads them in lockstep. It verifies their
 // digests only at the end, so the caller must not rely on the packages until Read has
 // returned nil.
-func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each func(repoindex.Entry, Lines) error) error {
+func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), visit func(repoindex.Entry, Lines) error) error {
 	var readers [len(lists)]*listReader
 	for i, l := range r.Lists {
 		file, err := open(l.File)
@@ -40,7 +40,7 @@ func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each fun
 			return malformed(errors.New("the lists have different numbers of packages"))
 		}
 	}
-	if err := readPackages(readers, each); err != nil {
+	if err := readPackages(readers, visit); err != nil {
 		return err
 	}
 	for _, reader := range readers {
@@ -51,7 +51,7 @@ func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each fun
 	return nil
 }
 
-func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Lines) error) error {
+func readPackages(readers [len(lists)]*listReader, visit func(repoindex.Entry, Lines) error) error {
 	// The zero entry sorts before every package.
 	var previous repoindex.Entry
 	for number := range readers[0].packages {
@@ -71,7 +71,7 @@ func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Li
 		if err := checkOrder(previous, entry); err != nil {
 			return malformed(err)
 		}
-		if err := each(entry, lines); err != nil {
+		if err := visit(entry, lines); err != nil {
 			return err
 		}
 		previous = entry

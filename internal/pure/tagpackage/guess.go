@@ -15,19 +15,19 @@ var nativeArchitectures = map[string]map[string]string{
 }
 
 // Guess returns the name, version and architecture that the packaging tool nfpm gives a
-// package by default, judging by its file name. kind is the kind of package, and tagged the
-// version of the Git tag. Guess returns false unless file has that version and a known
-// architecture, in the form described at [Package.FitsName].
-func Guess(file, kind, tagged string) (Package, bool) {
+// package by default, judging by its file name. kind is the kind of package, and tagVersion
+// is the version of the Git tag. Guess returns false unless file has that version and a
+// known architecture, in the form described at [Package.FitsName].
+func Guess(file, kind, tagVersion string) (Package, bool) {
 	stem, _ := cutLastPart(strings.TrimSuffix(file, "."+kind), "hardfloat", "softfloat")
 	rest, known := cutLastPart(stem, append(slices.Concat(architectures...), "riscv64", "s390x")...)
-	versions := spellingsOf(kind, tagged)
+	versions := spellingsOf(kind, tagVersion)
 	if !known || versions == nil || nativeArchitectures[kind] == nil {
 		return Package{}, false
 	}
 	architecture := strings.ToLower(stem[len(rest)+1:])
 	rest, _ = cutLastPart(rest, "linux")
-	name, ok := cutLastPart(rest, tagged, "v"+tagged)
+	name, ok := cutLastPart(rest, tagVersion, "v"+tagVersion)
 	p := Package{
 		Kind: kind,
 		Name: name,

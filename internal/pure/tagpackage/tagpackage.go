@@ -46,8 +46,8 @@ func (p Package) IsOfSource(source string) bool {
 }
 
 // IsOfVersion reports whether the package was built from the version that a tag names.
-func (p Package) IsOfVersion(tagged string) bool {
-	return isSpellingOf(p.Kind, p.SourceVersion, tagged)
+func (p Package) IsOfVersion(tagVersion string) bool {
+	return isSpellingOf(p.Kind, p.SourceVersion, tagVersion)
 }
 
 var (
@@ -60,26 +60,26 @@ var (
 )
 
 // isSpellingOf reports whether version, the version of a package of the given kind, is one
-// of the ways to write the tag's version tagged. The package may add an epoch, metadata and
+// of the ways to write tagVersion. The package may add an epoch, metadata and
 // a revision.
-func isSpellingOf(kind, version, tagged string) bool {
+func isSpellingOf(kind, version, tagVersion string) bool {
 	version = epoch.ReplaceAllString(version, "")
-	return slices.ContainsFunc(spellingsOf(kind, tagged), func(s string) bool {
+	return slices.ContainsFunc(spellingsOf(kind, tagVersion), func(s string) bool {
 		rest, ok := strings.CutPrefix(version, s)
 		return ok && additions.MatchString(rest)
 	})
 }
 
-// spellingsOf returns the ways to write the tag's version tagged in a package of the given
+// spellingsOf returns the ways to write tagVersion in a package of the given
 // kind, or nil if there is none. In each of them, the package manager sorts a pre-release
 // before its release. For example, 1.2.0-rc1 becomes 1.2.0~rc1 in a deb.
-func spellingsOf(kind, tagged string) []string {
+func spellingsOf(kind, tagVersion string) []string {
 	// The appended "+" makes end the length of a version that has neither a pre-release nor
 	// metadata.
-	end := strings.IndexAny(tagged+"+", "-+")
-	release := tagged[:end]
-	suffixes := []string{tagged[end:]}
-	if pre, ok := strings.CutPrefix(tagged[end:], "-"); ok {
+	end := strings.IndexAny(tagVersion+"+", "-+")
+	release := tagVersion[:end]
+	suffixes := []string{tagVersion[end:]}
+	if pre, ok := strings.CutPrefix(tagVersion[end:], "-"); ok {
 		underscored := strings.ReplaceAll(pre, "-", "_")
 		switch {
 		case kind != pacman:
@@ -102,12 +102,11 @@ func spellingsOf(kind, tagged string) []string {
 	return all
 }
 
-// FromTag returns the tag's version tagged as a package of the given kind writes it,
-// without an epoch or a revision. It returns tagged itself if the kind cannot express that
-// version.
-func FromTag(kind, tagged string) string {
-	if all := spellingsOf(kind, tagged); all != nil {
+// FromTag returns tagVersion as a package of the given kind writes it, without an epoch or
+// a revision. It returns tagVersion itself if the kind cannot express that version.
+func FromTag(kind, tagVersion string) string {
+	if all := spellingsOf(kind, tagVersion); all != nil {
 		return all[0]
 	}
-	return tagged
+	return tagVersion
 }

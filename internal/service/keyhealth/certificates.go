@@ -64,9 +64,9 @@ func Unusable(file string, why error) health.Finding {
 // certificates among the tag keys, which are the keys that the policy accepts on signed Git
 // tags.
 func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Finding {
-	holds := map[string]Held{}
+	heldByFingerprint := map[string]Held{}
 	for _, h := range held {
-		holds[h.Fingerprint()] = h
+		heldByFingerprint[h.Fingerprint()] = h
 	}
 	suites := map[string][]string{} // by fingerprint
 	for i := range p.Suites {
@@ -74,13 +74,13 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 			suites[c.Fingerprint] = slices.Compact(append(suites[c.Fingerprint], p.Suites[i].Name))
 		}
 	}
-	found := map[string]health.Finding{}
+	findingByFingerprint := map[string]health.Finding{}
 	for fingerprint, names := range suites {
-		found[fingerprint] = ofCertificate(p, holds, fingerprint, "suite "+strings.Join(names, ", "), now)
+		findingByFingerprint[fingerprint] = ofCertificate(p, heldByFingerprint, fingerprint, "suite "+strings.Join(names, ", "), now)
 	}
-	someSuiteSigns := slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return canSign(&s, holds, found) })
+	someSuiteSigns := slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return canSign(&s, heldByFingerprint, findingByFingerprint) })
 	var findings []health.Finding
-	for _, f := range found {
+	for _, f := range findingByFingerprint {
 		if f.Level == health.Problem && !someSuiteSigns {
 			f.Level = health.Stopped
 		}
@@ -93,30 +93,31 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 	return health.Merge(findings)
 }
 
-// canSign reports whether the signer can sign the files and all indexes of s. holds and
-// found have the signer's certificates and their findings, by fingerprint.
+// canSign reports whether the signer can sign the files and all indexes of s.
+// heldByFingerprint has the signer's certificates, and findingByFingerprint has the result
+// of [ofCertificate] for each certificate of the policy.
 //
 // Files need all their certificates. An index uses the first of its certificates that is
 // neither expired nor revoked. The index cannot be signed if the signer lacks that
 // certificate or an earlier one, or cannot use the key of one of them. Certificates for
 // approvals, which sign files that nobody rebuilt, do not matter.
-func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
-	hasSigner := map[string]bool{} // by index
+func canSign(s *policy.Suite, heldByFingerprint map[string]Held, findingByFingerprint map[string]health.Finding) bool {
+	hasUsableCertificate := map[string]bool{} // by index
 	for _, c := range s.Certificates {
-		usable := found[c.Fingerprint].Level != health.Problem
-		h := holds[c.Fingerprint]
+		usable := findingByFingerprint[c.Fingerprint].Level != health.Problem
+		h := heldByFingerprint[c.Fingerprint]
 		hasKey := h.Certificate != nil && h.KeyFault == nil
 		switch {
-		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !hasKey && !hasSigner[c.Index]:
+		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !hasKey && !hasUsableCertificate[c.Index]:
 			return false
 		case c.Use == policy.UseIndex && usable:
-			hasSigner[c.Index] = true
+			hasUsableCertificate[c.Index] = true
 		}
 	}
 	// The suite needs a certificate that is not for approvals, and each index needs a
 	// usable one.
 	return len(s.Certificates) > len(s.ApprovedCertificates()) && !slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
-		return c.Use == policy.UseIndex && !hasSigner[c.Index]
+		return c.Use == policy.UseIndex && !hasUsableCertificate[c.Index]
 	})
 }
 
@@ -127,20 +128,20 @@ func fileName(file, fingerprint string) string {
 }
 
 // ofCertificate returns the finding about the certificate of p with the given fingerprint.
-// users names the suites that use it, and holds has the signer's certificates by
-// fingerprint.
-func ofCertificate(p *policy.Policy, holds map[string]Held, fingerprint, users string, now time.Time) health.Finding {
-	h := holds[fingerprint]
+// suiteNames names the suites that use it, and heldByFingerprint has the signer's
+// certificates.
+func ofCertificate(p *policy.Policy, heldByFingerprint map[string]Held, fingerprint, suiteNames string, now time.Time) health.Finding {
+	h := heldByFingerprint[fingerprint]
 	f := health.Finding{Level: health.Problem, Topic: health.Certificate, Name: fingerprint}
 	if h.Certificate == nil {
-		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
+		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, suiteNames)
 		f.Advice = "if its file was deleted or damaged, copy the file back; " +
 			"if another signer has it, run `reprosign invite signer` there, and `reprosign join` again on this signer (docs/operate/signers.md); " +
 			"otherwise it needs a table [[certificate]] in the signer's configuration, and its key in the device; only if no device has the key, " + signingkey.AfterLoss(fingerprint)
 		return f
 	}
 	file := fileName(h.File, fingerprint)
-	what := fmt.Sprintf("certificate %s of %s", file, users)
+	what := fmt.Sprintf("certificate %s of %s", file, suiteNames)
 	if h.KeyFault != nil {
 		f.Text = "the signing device cannot sign with the key of " + what
 		f.Detail = h.KeyFault.Error()
@@ -170,7 +171,7 @@ func ofCertificate(p *policy.Policy, holds map[string]Held, fingerprint, users s
 	}
 	// Extending a certificate does not help the users of dnf, so advise a new key instead.
 	if key, found := FindDNFKey(p, fingerprint); found {
-		expiry = h.adviseRotation(expiry, p, key, holds, now)
+		expiry = h.adviseRotation(expiry, p, key, heldByFingerprint, now)
 	}
 	f = expiry.At(now)
 	if f.Level != health.OK {

@@ -81,9 +81,8 @@ type Catalog interface {
 	Find(name, version string) (Available, bool)
 	// Builds returns the builds that produce the published packages of s. Some formats
 	// build architecture-dependent and architecture-independent packages separately. For
-	// those, if the parameter only is [Dependent] or [Independent], the other build is left
-	// out.
-	Builds(s Available, only Packages) []Packages
+	// those, if onlyKind is [Dependent] or [Independent], the other build is left out.
+	Builds(s Available, onlyKind Packages) []Packages
 	// Resolve checks the parts of t's package URL other than name and version, such as the
 	// vendor, and returns the target to plan. Its errors are usage errors.
 	Resolve(t Target) (Target, error)

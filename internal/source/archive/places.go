@@ -23,9 +23,9 @@ var snapshotDelays = []time.Duration{0, 6 * time.Hour, 24 * time.Hour, 4 * 24 * 
 
 // Places returns the URLs at which a file of the archive a may be found: first on the
 // mirrors, and then in the snapshots, in case the archive has removed it. file is its path
-// below the archive's URL. seen are times at which the mirrors had it; zero times are
+// below the archive's URL. seenAt has times at which the mirrors had it; zero times are
 // ignored. architecture, such as x86_64, matters only for pacman's snapshots.
-func Places(a policy.Archive, architecture, file string, seen ...time.Time) []string {
+func Places(a policy.Archive, architecture, file string, seenAt ...time.Time) []string {
 	urls := fetch.URLs(a.URLs, file)
 	if a.Snapshots == "" {
 		return urls
@@ -37,7 +37,7 @@ func Places(a policy.Archive, architecture, file string, seen ...time.Time) []st
 			dirs = append(dirs, PacmanPool(a, m[1]))
 		}
 	}
-	for _, at := range seen {
+	for _, at := range seenAt {
 		switch {
 		case at.IsZero():
 		case a.Format == policy.IndexPacman:
@@ -92,17 +92,17 @@ func inArchArchive(a policy.Archive, names ...string) string {
 // WithSnapshots returns a copy of sources with fallback URLs: a source that is in one of
 // archives also gets its other [Places], after its own URLs. Archives without snapshots add
 // nothing.
-func WithSnapshots(sources []attest.Source, archives []policy.Archive, architecture string, seen time.Time) []attest.Source {
+func WithSnapshots(sources []attest.Source, archives []policy.Archive, architecture string, seenAt time.Time) []attest.Source {
 	sources = slices.Clone(sources)
 	for i, s := range sources {
 		urls := slices.Clone(s.URLs)
 		for _, a := range archives {
-			for _, from := range s.URLs {
-				file, ok := PathBelow(a, from)
+			for _, fileURL := range s.URLs {
+				file, ok := PathBelow(a, fileURL)
 				if !ok || a.Snapshots == "" {
 					continue
 				}
-				urls = appendNew(urls, Places(a, architecture, file, seen))
+				urls = appendNew(urls, Places(a, architecture, file, seenAt))
 			}
 		}
 		sources[i].URLs = urls
@@ -110,16 +110,16 @@ func WithSnapshots(sources []attest.Source, archives []policy.Archive, architect
 	return sources
 }
 
-// PathBelow returns the path of the URL from relative to one of a's mirrors or dated
-// snapshots. It returns false if from is below none of them, or if the path is invalid.
-func PathBelow(a policy.Archive, from string) (string, bool) {
+// PathBelow returns the path of fileURL relative to one of a's mirrors or dated
+// snapshots. It returns false if fileURL is below none of them, or if the path is invalid.
+func PathBelow(a policy.Archive, fileURL string) (string, bool) {
 	bases := slices.Clone(a.URLs)
-	if rest, ok := strings.CutPrefix(from, a.Snapshots+"/"); ok && a.Snapshots != "" {
+	if rest, ok := strings.CutPrefix(fileURL, a.Snapshots+"/"); ok && a.Snapshots != "" {
 		snapshot, _, _ := strings.Cut(rest, "/")
 		bases = append(bases, a.Snapshots+"/"+snapshot)
 	}
 	for _, base := range bases {
-		if escaped, ok := strings.CutPrefix(from, base+"/"); ok {
+		if escaped, ok := strings.CutPrefix(fileURL, base+"/"); ok {
 			file, err := url.PathUnescape(escaped)
 			return file, err == nil && fs.ValidPath(file)
 		}

@@ -69,17 +69,17 @@ func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) 
 	if h.pack, err = readPack(ctx, path, want.commit, b); err != nil {
 		return err
 	}
-	own := want.historyOf
-	own.history = h
-	ancestors, err := h.useAncestors(own)
+	commitPack := want.historyOf
+	commitPack.history = h
+	ancestors, err := h.useAncestors(commitPack)
 	if err != nil {
 		return err
 	}
-	needTrees := own.parents()
+	needTrees := commitPack.parents()
 	if h.full {
 		needTrees = ancestors
 	}
-	if err := h.useTrees(own, needTrees); err != nil {
+	if err := h.useTrees(commitPack, needTrees); err != nil {
 		return err
 	}
 	if err := l.readTags(h, newTagRules(want, l.tree.Tag, ancestors)); err != nil {
@@ -92,11 +92,11 @@ func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) 
 	return nil
 }
 
-// useAncestors marks every ancestor of own's commit as used, and returns their IDs. own is
-// the commit's own pack. It fails if the history pack lacks an ancestor.
-func (h *history) useAncestors(own *pack) ([]string, error) {
+// useAncestors marks every ancestor of the commit in commitPack as used, and returns their
+// IDs. It fails if the history pack lacks an ancestor.
+func (h *history) useAncestors(commitPack *pack) ([]string, error) {
 	var ancestors []string
-	for queue := own.parents(); len(queue) > 0; queue = queue[1:] {
+	for queue := commitPack.parents(); len(queue) > 0; queue = queue[1:] {
 		if h.pack.uses(queue[0], kindCommit) {
 			continue
 		}
@@ -112,11 +112,12 @@ func (h *history) useAncestors(own *pack) ([]string, error) {
 }
 
 // useTrees marks the tree objects of ancestors as used, and in a full history also their
-// files. It skips objects that own has, and fails if the history pack lacks any other.
+// files. It skips objects that commitPack has, and fails if the history pack lacks any
+// other.
 //
 // Every history needs the trees of the parents, because builds often get the date from git
 // show --no-patch, which compares the trees although it prints no diff.
-func (h *history) useTrees(own *pack, ancestors []string) error {
+func (h *history) useTrees(commitPack *pack, ancestors []string) error {
 	advice := adviceNoHistory
 	if h.full {
 		advice = adviceNoFullHistory
@@ -127,7 +128,7 @@ func (h *history) useTrees(own *pack, ancestors []string) error {
 		queue = append(queue, tree)
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
-		if own.uses(queue[0], kindTree) || h.pack.uses(queue[0], kindTree) {
+		if commitPack.uses(queue[0], kindTree) || h.pack.uses(queue[0], kindTree) {
 			continue
 		}
 		tree, err := h.pack.use(queue[0], kindTree)
@@ -145,7 +146,7 @@ func (h *history) useTrees(own *pack, ancestors []string) error {
 			case e.gitlink:
 			case e.mode.IsDir():
 				queue = append(queue, e.id)
-			case h.full && !own.uses(e.id, kindBlob):
+			case h.full && !commitPack.uses(e.id, kindBlob):
 				if _, err := h.pack.use(e.id, kindBlob); err != nil {
 					return err
 				}

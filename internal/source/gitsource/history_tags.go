@@ -155,13 +155,13 @@ func (t earlierTag) blanked(headers string) earlierTag {
 // pick up arbitrary unsigned text from them:
 //
 //   - A tag that one of keys has signed is kept, without its signature block.
-//   - Any other tag is hidden, unless harmless accepts its name.
+//   - Any other tag is hidden, unless isHarmless accepts its name.
 //   - An accepted tag is blanked if it is annotated: it loses its tagger and message.
 //
 // The original tag objects stay in the packs, but the checkout's refs no longer lead to
 // them. RestrictTags returns the sorted names of the hidden and the blanked tags. It must
 // not run concurrently with other uses of t.
-func (t *Tree) RestrictTags(ctx context.Context, keys []policy.TagKey, harmless func(name string) bool) (hidden, blanked []string, err error) {
+func (t *Tree) RestrictTags(ctx context.Context, keys []policy.TagKey, isHarmless func(name string) bool) (hidden, blanked []string, err error) {
 	for _, p := range t.packs {
 		if p.history == nil {
 			continue
@@ -175,7 +175,7 @@ func (t *Tree) RestrictTags(ctx context.Context, keys []policy.TagKey, harmless 
 				// The armor has room for comments, which the signature does not cover.
 				text, _ := SplitTag(tag.object.data)
 				tag.object = newObject(formatOf(tag.commit), kindTag, text)
-			case !harmless(tag.name):
+			case !isHarmless(tag.name):
 				hidden = append(hidden, tag.name)
 				continue
 			case tag.object != nil:

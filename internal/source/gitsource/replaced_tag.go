@@ -11,36 +11,36 @@ import (
 )
 
 // originalTagObject recovers an annotated tag that the checkout r has replaced by the
-// lightweight tag local. It downloads the tag from r's origin, lets r read it, and returns
+// lightweight localTag. It downloads the tag from r's origin, lets r read it, and returns
 // the id of the tag object. It returns "" if the tag is to stay lightweight.
 //
 // CI services fetch a commit by its id, and store it under the tag's name. The tag then has
 // no signature, and git describe passes over it, so a build would get the wrong version.
-func (f *fetcher) originalTagObject(ctx context.Context, r *repository, local resolvedTag) (string, error) {
-	f.announce("the id of tag "+local.tag, r.url)
+func (f *fetcher) originalTagObject(ctx context.Context, r *repository, localTag resolvedTag) (string, error) {
+	f.announce("the id of tag "+localTag.tag, r.url)
 	// ls-remote lists TAG^{} only for an annotated tag, with the id of its commit. It runs
 	// in the checkout, where git has the credentials of a CI job.
-	line, err := r.output(ctx, "ls-remote", "--tags", "--", r.url, "refs/tags/"+local.tag+"^{}")
+	line, err := r.output(ctx, "ls-remote", "--tags", "--", r.url, "refs/tags/"+localTag.tag+"^{}")
 	if err != nil {
-		return "", f.checkTagOffline(ctx, r, local)
+		return "", f.checkTagOffline(ctx, r, localTag)
 	}
 	if line == "" {
 		return "", nil
 	}
-	if !strings.HasPrefix(line, local.commit) {
-		f.warnf("tag %s is lightweight, and the origin has an annotated tag of this name for another commit; the checkout's tag is used", local.tag)
+	if !strings.HasPrefix(line, localTag.commit) {
+		f.warnf("tag %s is lightweight, and the origin has an annotated tag of this name for another commit; the checkout's tag is used", localTag.tag)
 		return "", nil
 	}
-	download, err := f.downloadTag(ctx, r.url, local.tag)
+	download, err := f.downloadTag(ctx, r.url, localTag.tag)
 	if err != nil {
-		return "", r.adviseOnReplacedTag(ctx, fmt.Errorf("%w: %w", replacedTagError(local.tag), err))
+		return "", r.adviseOnReplacedTag(ctx, fmt.Errorf("%w: %w", replacedTagError(localTag.tag), err))
 	}
 	tags := map[string]earlierTag{}
 	if err := download.listTags(ctx, tags); err != nil {
 		return "", err
 	}
-	original := tags[local.tag]
-	if !local.replaces(original) {
+	original := tags[localTag.tag]
+	if !localTag.replaces(original) {
 		return "", nil
 	}
 	r.alternate = filepath.Join(download.dir, "objects")
@@ -59,13 +59,13 @@ func (t resolvedTag) replaces(other earlierTag) bool {
 // error if it finds the object of an annotated tag with this name and commit, which remains
 // in a checkout that fetched all tags first. Otherwise it warns, and fails only if ctx is
 // done, because a real lightweight tag must work offline.
-func (f *fetcher) checkTagOffline(ctx context.Context, r *repository, local resolvedTag) error {
-	if id := r.findTagObject(ctx, local); id != "" {
+func (f *fetcher) checkTagOffline(ctx context.Context, r *repository, localTag resolvedTag) error {
+	if id := r.findTagObject(ctx, localTag); id != "" {
 		// The user decides, because the object may also be left from a tag that was deleted on purpose.
-		return failure.Advise(replacedTagError(local.tag), "the origin does not answer; to restore the annotated tag, run: %s",
-			words.Shell("git", "-C", r.dir, "update-ref", "refs/tags/"+local.tag, id))
+		return failure.Advise(replacedTagError(localTag.tag), "the origin does not answer; to restore the annotated tag, run: %s",
+			words.Shell("git", "-C", r.dir, "update-ref", "refs/tags/"+localTag.tag, id))
 	}
-	f.warnf("tag %s is lightweight, and the origin does not answer; if the tag is annotated there, first run: %s", local.tag, r.completingCommand(ctx))
+	f.warnf("tag %s is lightweight, and the origin does not answer; if the tag is annotated there, first run: %s", localTag.tag, r.completingCommand(ctx))
 	return context.Cause(ctx)
 }
 

@@ -47,12 +47,12 @@ func gorootKey(m module.Version) string { return "unpacked " + m.String() }
 func zipDigestKey(f File) string { return "digest " + f.Name() + " " + f.Sum }
 
 // installToolchain creates goroot with the verified files of the toolchain name. If it
-// needs the zip file, it saves that temporarily below the directory proxy.
-func (d Downloader) installToolchain(ctx context.Context, name, goroot, proxy string) (stored Stored, err error) {
+// needs the zip file, it saves that temporarily below proxyDir.
+func (d Downloader) installToolchain(ctx context.Context, name, goroot, proxyDir string) (stored Stored, err error) {
 	f := File{Module: toolchainModule(name), Zip: true}
 	f.Sum, err = d.sumOf(ctx, f.Module)
 	if err == nil {
-		stored, err = d.reuseOrUnpack(ctx, f, goroot, filepath.Join(proxy, f.Name()))
+		stored, err = d.reuseOrUnpack(ctx, f, goroot, filepath.Join(proxyDir, f.Name()))
 	}
 	if fetch.All(err, fetch.ErrNotFound) {
 		return Stored{}, &MissingError{fmt.Sprintf("there is no toolchain %s for linux/%s: name a release of Go in go.mod", name, runtime.GOARCH), err}

@@ -28,13 +28,13 @@ type Locks struct {
 	files                          []File
 }
 
-// ModFile returns the path of the go.mod, go.work or NAME.mod file that belongs to the
-// checksum file sums.
-func ModFile(sums string) string {
-	if path.Base(sums) == "go.work.sum" {
-		return strings.TrimSuffix(sums, ".sum")
+// ModFile returns the path of the go.mod, go.work or NAME.mod file that belongs to
+// sumFile, a checksum file such as go.sum.
+func ModFile(sumFile string) string {
+	if path.Base(sumFile) == "go.work.sum" {
+		return strings.TrimSuffix(sumFile, ".sum")
 	}
-	return strings.TrimSuffix(sums, ".sum") + ".mod"
+	return strings.TrimSuffix(sumFile, ".sum") + ".mod"
 }
 
 // ReadLocks reads one or more checksum files: go.sum, go.work.sum, or NAME.sum next to
@@ -85,22 +85,22 @@ func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 	return l, nil
 }
 
-// workspaceOf returns the workspace or single module for which the go command uses the
-// checksum file sums.
-func workspaceOf(tree fs.FS, sums string) (*workspace, error) {
+// workspaceOf returns the workspace or single module for which the go command uses
+// sumFile.
+func workspaceOf(tree fs.FS, sumFile string) (*workspace, error) {
 	sizeLimit := modBudget()
-	dir := path.Dir(sums)
+	dir := path.Dir(sumFile)
 	w := &workspace{modules: map[string]*modfile.File{}}
-	if path.Base(sums) == "go.work.sum" {
-		return w, w.readWork(tree, ModFile(sums), sizeLimit)
+	if path.Base(sumFile) == "go.work.sum" {
+		return w, w.readWork(tree, ModFile(sumFile), sizeLimit)
 	}
 	// A go.sum belongs to the nearest go.work if that uses its module.
-	if work, found := findWork(tree, dir); found && path.Base(sums) == "go.sum" {
+	if work, found := findWork(tree, dir); found && path.Base(sumFile) == "go.sum" {
 		if err := w.readWork(tree, work, sizeLimit); err != nil || w.modules[dir] != nil {
 			return w, err
 		}
 	}
-	return readModule(tree, ModFile(sums), sizeLimit)
+	return readModule(tree, ModFile(sumFile), sizeLimit)
 }
 
 // findWork returns the nearest go.work in or above a directory.

@@ -190,10 +190,10 @@ func (f *filter) filterWhiteout(name string) error {
 	return f.write(&tar.Header{Name: name, Typeflag: tar.TypeReg})
 }
 
-// resolveHardLink checks that to is another file of the image, and sets the target, mode
-// and time of link from it.
-func (f *filter) resolveHardLink(link *tar.Header, to string) error {
-	target, err := localPath(strings.TrimPrefix(to, "/")) // kaniko writes a leading slash
+// resolveHardLink checks that linkname is another file of the image, and sets the target,
+// mode and time of link from it.
+func (f *filter) resolveHardLink(link *tar.Header, linkname string) error {
+	target, err := localPath(strings.TrimPrefix(linkname, "/")) // kaniko writes a leading slash
 	if err != nil {
 		return refuse("the target of hard link %.100q %w", link.Name, err)
 	}
@@ -205,7 +205,7 @@ func (f *filter) resolveHardLink(link *tar.Header, to string) error {
 	info, err := f.lstat(target)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) || err == nil && (info.IsDir() || target == link.Name):
-		return refuse("hard link %.100q leads to %.100q, which is not another file of the image", link.Name, to)
+		return refuse("hard link %.100q leads to %.100q, which is not another file of the image", link.Name, linkname)
 	case err != nil:
 		return err
 	}

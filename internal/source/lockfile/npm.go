@@ -198,12 +198,12 @@ func (r npmReader) members(read func(name string) error) error {
 	}
 }
 
-// records reads a JSON object and appends its members to all. If nested is true, it also
+// records reads a JSON object and appends its members to list. If nested is true, it also
 // appends their "dependencies", recursively.
-func (r npmReader) records(all *[]npmRecord, nested bool) error {
+func (r npmReader) records(list *[]npmRecord, nested bool) error {
 	return r.members(func(key string) error {
 		n := npmRecord{place: r.place(), key: key}
-		if len(*all) > MaxFiles { // one record is the project itself
+		if len(*list) > MaxFiles { // one record is the project itself
 			return n.place.tooMany()
 		}
 		fields := map[string]any{
@@ -213,13 +213,13 @@ func (r npmReader) records(all *[]npmRecord, nested bool) error {
 		err := r.members(func(name string) error {
 			switch {
 			case nested && name == "dependencies":
-				return r.records(all, nested)
+				return r.records(list, nested)
 			case fields[name] == nil || r.json.PeekKind() == 'f': // npm 6 wrote "resolved": false
 				return r.json.SkipValue()
 			}
 			return json.UnmarshalDecode(r.json, fields[name])
 		})
-		*all = append(*all, n)
+		*list = append(*list, n)
 		return err
 	})
 }
@@ -244,8 +244,8 @@ func (l npmPlatforms) allow(name string) bool {
 
 // npmFor returns the npm packages of s, without the optional packages that npm does not
 // install on the given platform.
-func (s *Set) npmFor(on platform) []npmPackage {
-	return slices.DeleteFunc(slices.Clone(s.npm), func(p npmPackage) bool { return !p.os.allow("linux") || !p.cpu.allow(on.node) })
+func (s *Set) npmFor(target platform) []npmPackage {
+	return slices.DeleteFunc(slices.Clone(s.npm), func(p npmPackage) bool { return !p.os.allow("linux") || !p.cpu.allow(target.node) })
 }
 
 func (r *downloadRun) npmFiles(packages []npmPackage) []file {

@@ -152,9 +152,9 @@ func (p PythonPackage) owns(filename string) bool {
 }
 
 // suits reports whether the file is an sdist, or a wheel for any platform or for Linux on
-// the architecture on. It ignores the versions of Python and of the C library, because only
-// the build knows them.
-func (f pythonFile) suits(on platform) bool {
+// the architecture of target. It ignores the versions of Python and of the C library,
+// because only the build knows them.
+func (f pythonFile) suits(target platform) bool {
 	tags, isWheel := strings.CutSuffix(f.filename, ".whl")
 	if !isWheel {
 		return sdistEnding.MatchString(f.filename)
@@ -162,6 +162,6 @@ func (f pythonFile) suits(on platform) bool {
 	// A wheel's name ends in its platform tags, which are separated by dots.
 	return slices.ContainsFunc(strings.Split(tags[strings.LastIndexByte(tags, '-')+1:], "."), func(tag string) bool {
 		m := linuxTag.FindStringSubmatch(tag)
-		return tag == "any" || m != nil && m[1] == on.python
+		return tag == "any" || m != nil && m[1] == target.python
 	})
 }

@@ -20,8 +20,8 @@ import (
 
 // The URLs of PyPI, the public Python package index, and of its files.
 const (
-	pythonIndex = "https://pypi.org/simple"
-	pythonFiles = "https://files.pythonhosted.org/"
+	pythonIndex    = "https://pypi.org/simple"
+	pythonFilesURL = "https://files.pythonhosted.org/"
 )
 
 // maxIndexPage bounds the page of one project in an index, in bytes.
@@ -60,7 +60,7 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 		files = append(files, file{f.entry, pythonDir + "/" + f.filename, func(ctx context.Context) (string, error) {
 			// A mirror has its own layout, so the URL of a public file must be looked up in
 			// its index.
-			if f.url == "" || r.Mirrors.Python != "" && strings.HasPrefix(f.url, pythonFiles) {
+			if f.url == "" || r.Mirrors.Python != "" && strings.HasPrefix(f.url, pythonFilesURL) {
 				return l.urlOf(ctx, f.digest)
 			}
 			return f.url, nil

@@ -183,12 +183,12 @@ func (a *Catalog) Find(name, version string) (archive.Available, bool) {
 }
 
 // Builds implements [archive.Catalog].
-func (*Catalog) Builds(s archive.Available, only archive.Packages) []archive.Packages {
+func (*Catalog) Builds(s archive.Available, onlyKind archive.Packages) []archive.Packages {
 	var builds []archive.Packages
-	if s.Dependent && only != archive.Independent {
+	if s.Dependent && onlyKind != archive.Independent {
 		builds = append(builds, archive.Dependent)
 	}
-	if s.Independent && only != archive.Dependent {
+	if s.Independent && onlyKind != archive.Dependent {
 		builds = append(builds, archive.Independent)
 	}
 	return builds

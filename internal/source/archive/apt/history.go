@@ -33,11 +33,11 @@ type history struct {
 	// published file.
 	foundComplete bool
 
-	// read has the findings of each index that was searched.
-	read       []*findings
-	probeCount int   // snapshots probed so far
-	bytes      int64 // total size of the snapshots' lists that were requested
-	skipped    error // why a snapshot could not be used; nil if none failed
+	// searched has the findings of each index that was searched.
+	searched    []*findings
+	probeCount  int   // snapshots probed so far
+	bytes       int64 // total size of the snapshots' lists that were requested
+	snapshotErr error // why a snapshot could not be used; nil if none failed
 }
 
 // Keys for the things that are searched for besides installed packages. They cannot collide
@@ -84,7 +84,7 @@ func (h *history) search(ctx context.Context) error {
 // missing returns the keys of the things that are not found yet, in a fixed order.
 func (h *history) missing() []string {
 	all := slices.Sorted(maps.Keys(h.wanted))
-	if h.unpublished() != "" {
+	if h.missingPublished() != "" {
 		all = append(all, publishedKey)
 	}
 	if h.source == nil {
@@ -93,11 +93,11 @@ func (h *history) missing() []string {
 	return all
 }
 
-// unpublished describes the built files that have not been found in an archive yet, or
+// missingPublished describes the built files that have not been found in an archive yet, or
 // returns "" if the search for them is complete. Not every built file is published. But an
 // archive may also keep one package of a build and replace the others, so finding one file
 // is not enough.
-func (h *history) unpublished() string {
+func (h *history) missingPublished() string {
 	for _, f := range h.info.Files {
 		name, _, _ := strings.Cut(f.Name, "_")
 		if h.outdated[name] && !slices.ContainsFunc(h.published, func(b *binary) bool { return b.name == name }) {
@@ -119,18 +119,18 @@ func (h *history) needsList(l *list) bool {
 	case ofSources:
 		return h.source == nil
 	case ofInstaller:
-		return h.unpublished() != ""
+		return h.missingPublished() != ""
 	default:
 		return true
 	}
 }
 
 // collectFrom searches the loaded lists of x for missing things, and adds them to h. It
-// returns the findings, which it also appends to h.read. It fails if the published packages
+// returns the findings, which it also appends to h.searched. It fails if the published packages
 // contradict the .buildinfo.
 func (h *history) collectFrom(x *index) (*findings, error) {
 	f := &findings{release: x.release.SHA256, versions: map[string]int{}}
-	h.read = append(h.read, f)
+	h.searched = append(h.searched, f)
 	var listed []*binary
 	for _, l := range x.lists {
 		for _, s := range l.sources {
@@ -255,8 +255,8 @@ func (h *history) notFound(what string) error {
 	switch {
 	case !h.catalog.hasSnapshots():
 		return fmt.Errorf("%s the policy names no snapshots: %s", notFound, addServices)
-	case h.skipped != nil:
-		return fmt.Errorf("%s %w", notFound, h.skipped)
+	case h.snapshotErr != nil:
+		return fmt.Errorf("%s %w", notFound, h.snapshotErr)
 	case h.exhausted():
 		return fmt.Errorf("%s it is not in any of the %d snapshots that were read", notFound, h.probeCount)
 	default:

@@ -203,10 +203,10 @@ func (a *Catalog) find(name, version string) (*source, error) {
 // preferredOf returns the source that [newestOf] picks from the releases that apt ranks
 // highest. For example, a stable release wins over backports; see [demotion].
 func preferredOf(sources []*source) *source {
-	least := slices.MinFunc(sources, func(x, y *source) int {
+	best := slices.MinFunc(sources, func(x, y *source) int {
 		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
 	})
-	return newestOf(slices.DeleteFunc(slices.Clone(sources), func(s *source) bool { return s.list.index.demotion != least.list.index.demotion }))
+	return newestOf(slices.DeleteFunc(slices.Clone(sources), func(s *source) bool { return s.list.index.demotion != best.list.index.demotion }))
 }
 
 // newestOf returns the source with the highest version. Sources that are marked

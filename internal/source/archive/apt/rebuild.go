@@ -80,15 +80,15 @@ func (h *history) checkComplete() error {
 		return h.notFound("source " + h.info.Source + " " + h.info.Version)
 	case len(h.wanted) > 0:
 		return h.notFound(h.wantedNames())
-	case h.unpublished() != "" && (h.published != nil || h.replaced()):
-		return fmt.Errorf("%w: %w", archive.ErrReplaced, h.notFound(h.unpublished()))
+	case h.missingPublished() != "" && (h.published != nil || h.seemsReplaced()):
+		return fmt.Errorf("%w: %w", archive.ErrReplaced, h.notFound(h.missingPublished()))
 	}
 	return nil
 }
 
-// replaced reports whether there are signs that a later version has replaced the build, so
-// that the archives may once have had its files.
-func (h *history) replaced() bool {
+// seemsReplaced reports whether there are signs that a later version has replaced the
+// build, so that the archives may once have had its files.
+func (h *history) seemsReplaced() bool {
 	return h.source.extraSourceOnly || h.source.list.index.snapshot != "" || len(h.outdated) > 0 ||
 		slices.ContainsFunc(h.catalog.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 })
 }
@@ -110,7 +110,7 @@ func (h *history) fakeroot() []*binary {
 		return nil
 	}
 	bestFirst := func(a, b *findings) int { return cmp.Or(archive.TrueFirst(a.used, b.used), b.recorded-a.recorded) }
-	for _, f := range slices.SortedStableFunc(slices.Values(h.read), bestFirst) {
+	for _, f := range slices.SortedStableFunc(slices.Values(h.searched), bestFirst) {
 		added := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
 		// Use a pool of just these packages to check that they satisfy fakeroot's
 		// dependencies.

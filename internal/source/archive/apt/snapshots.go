@@ -128,10 +128,10 @@ func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) 
 //
 // If a probe found a newer version than the wanted one, next bisects the gap before the
 // earliest such probe, or goes further back if that is the first probe. Otherwise it goes
-// forward, and then back if no probe found an older version either. The distance from built
-// grows with each step, up to horizon and not beyond now.
-func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
-	nextDistance := func(p probe) time.Duration { return max(archiveCycle, 4*p.at.Sub(built).Abs()) }
+// forward, and then back if no probe found an older version either. The distance from
+// buildTime grows with each step, up to horizon and not beyond now.
+func (t *timeline) next(missing []string, buildTime time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
+	nextDistance := func(p probe) time.Duration { return max(archiveCycle, 4*p.at.Sub(buildTime).Abs()) }
 	oldest := t.probes[0]
 	newest := t.probes[len(t.probes)-1]
 	for _, key := range missing {
@@ -146,28 +146,28 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 				return before.Add(gap / 2), true
 			}
 		case firstNewer < 0 && nextDistance(newest) <= horizon && newest.at.Before(now):
-			return built.Add(min(nextDistance(newest), now.Sub(built))), true
+			return buildTime.Add(min(nextDistance(newest), now.Sub(buildTime))), true
 		case key == publishedKey: // the files cannot have been published before the build
 		case (firstNewer == 0 || !sawOlder) && nextDistance(oldest) <= horizon: // if no snapshot has any version, the package may have been removed
-			return built.Add(-nextDistance(oldest)), true
+			return buildTime.Add(-nextDistance(oldest)), true
 		}
 	}
 	return time.Time{}, false
 }
 
 // probeSnapshot searches the snapshot of line for the time at, and adds a probe to line. An
-// unusable snapshot does not end the search. The reason is kept in h.skipped, unless that
+// unusable snapshot does not end the search. The reason is kept in h.snapshotErr, unless that
 // already reports an outage. probeSnapshot fails if ctx is done or the snapshot contradicts
 // the .buildinfo.
 func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Time) error {
 	h.probeCount++
 	found := &findings{}
 	x, err := h.catalog.readSnapshot(ctx, line, at)
-	known := -1
+	searchedPos := -1
 	if err == nil {
-		known = slices.IndexFunc(h.read, func(f *findings) bool { return f.release == x.release.SHA256 })
+		searchedPos = slices.IndexFunc(h.searched, func(f *findings) bool { return f.release == x.release.SHA256 })
 	}
-	if err == nil && known < 0 {
+	if err == nil && searchedPos < 0 {
 		err = h.readLists(ctx, x)
 	}
 	switch {
@@ -175,11 +175,11 @@ func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Tim
 		return context.Cause(ctx)
 	case errors.Is(err, errNoSnapshot):
 	case err != nil:
-		if !errors.Is(h.skipped, ErrUnavailable) {
-			h.skipped = err
+		if !errors.Is(h.snapshotErr, ErrUnavailable) {
+			h.snapshotErr = err
 		}
-	case known >= 0: // this index was searched before
-		found = h.read[known]
+	case searchedPos >= 0: // this index was searched before
+		found = h.searched[searchedPos]
 	default:
 		if found, err = h.collectFrom(x); err != nil {
 			return err
