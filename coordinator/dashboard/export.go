@@ -27,8 +27,8 @@ const (
 	exportPart = 2000
 	// exportMemory is about how many bytes an export holds while it is sent.
 	exportMemory = 8 << 20
-	// exportForm is part of the ETag. Change it when the format of the responses changes.
-	exportForm = "4"
+	// exportFormat is part of the ETag. Change it when the format of the responses changes.
+	exportFormat = "4"
 )
 
 // noValue is the fillFunc of a route whose writeFunc streams the response itself.
@@ -140,7 +140,7 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	if err != nil {
 		return err
 	}
-	tag := fmt.Sprintf(`"%s-%d"`, exportForm, last)
+	tag := fmt.Sprintf(`"%s-%d"`, exportFormat, last)
 	h := w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("Cache-Control", response.CacheCheck)

@@ -218,10 +218,10 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 }
 
 // dissentNotices returns up to mostNotices notices for recent releases in o that were
-// accepted although some rebuilders built other files. It leaves out the releases in
-// recorded, which have a notice already. recorded can be incomplete, because older
-// coordinators record only late votes as dissent.
-func dissentNotices(o *overview, recorded lateDissent, now attest.Time) []Notice {
+// accepted although some rebuilders built other files. It leaves out the releases that
+// storedDissent mentions, because they have a notice already. storedDissent can be
+// incomplete, because older coordinators record only late votes as dissent.
+func dissentNotices(o *overview, storedDissent lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {
 		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticeWindow) <= now {
@@ -239,7 +239,7 @@ func dissentNotices(o *overview, recorded lateDissent, now attest.Time) []Notice
 				dissenters = append(dissenters, machine)
 			}
 		}
-		if len(dissenters) > 0 && !recorded.mentions(r.Release) && len(notices) < mostNotices {
+		if len(dissenters) > 0 && !storedDissent.mentions(r.Release) && len(notices) < mostNotices {
 			text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files.", r.Source, r.Version, r.Architecture, strings.Join(dissenters, ", "))
 			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
 		}

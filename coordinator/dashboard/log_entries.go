@@ -31,12 +31,12 @@ type LogLine struct {
 	approval   attest.Digest // the admins' approval that the entry records, or zero
 }
 
-// newestEntries describes up to entriesOfPage entries below the index before, newest first.
-func (b *Board) newestEntries(ctx context.Context, before int64) ([]LogLine, error) {
+// newestEntries describes up to entriesOfPage entries below beforeIndex, newest first.
+func (b *Board) newestEntries(ctx context.Context, beforeIndex int64) ([]LogLine, error) {
 	lines := []LogLine{}
 	// Walk back through the tiles of entries. n is a tile's number, and first is the index
 	// of its first entry.
-	for end := before; end > 0 && len(lines) < entriesOfPage; {
+	for end := beforeIndex; end > 0 && len(lines) < entriesOfPage; {
 		n := (end - 1) >> translog.TileHeight
 		first := n << translog.TileHeight
 		bundle, err := b.reader.Tile(ctx, tlog.Tile{H: translog.TileHeight, L: translog.EntriesLevel, N: n, W: int(end - first)})
@@ -231,23 +231,23 @@ func (b *Board) chartOfLog(ctx context.Context) (Chart, error) {
 	const days = 30
 	// "near" is the series' color, a class of the style sheet.
 	c := Chart{Title: "New entries by day", Series: []ChartSeries{{"entries", "near"}}}
-	last, err := b.reader.LastOfDays(ctx, days+1) // newest first
+	lastOfDays, err := b.reader.LastOfDays(ctx, days+1) // newest first
 	if err != nil {
 		return c, err
 	}
 	today := time.Now().UTC()
 	for i := days - 1; i >= 0; i-- {
-		c.Columns = append(c.Columns, ChartColumn{today.AddDate(0, 0, -i).Format(time.DateOnly), []int{int(logSizeAt(last, i) - logSizeAt(last, i+1))}})
+		c.Columns = append(c.Columns, ChartColumn{today.AddDate(0, 0, -i).Format(time.DateOnly), []int{int(logSizeAt(lastOfDays, i) - logSizeAt(lastOfDays, i+1))}})
 	}
 	return c, nil
 }
 
-// logSizeAt returns the size of the log at the end of the day that was daysAgo days before
-// today. last has the last checkpoint of each day, starting with today. The result is 0 if
-// last does not reach back that far.
-func logSizeAt(last []coordinator.CheckpointView, daysAgo int) int64 {
-	if daysAgo < len(last) {
-		return last[daysAgo].Size
+// logSizeAt returns the size of the log at the end of the day that was daysAgo days
+// before today. lastOfDays has the last checkpoint of each day, starting with today. The
+// result is 0 if lastOfDays does not reach back that far.
+func logSizeAt(lastOfDays []coordinator.CheckpointView, daysAgo int) int64 {
+	if daysAgo < len(lastOfDays) {
+		return lastOfDays[daysAgo].Size
 	}
 	return 0
 }

@@ -83,26 +83,26 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if err := checkWord(p.Name); err != nil {
 		return nil, err
 	}
-	releases, err := b.reader.Listing(r.Context(), coordinator.Filter{Source: p.Name}, packageReleases+1)
+	sourceReleases, err := b.reader.Listing(r.Context(), coordinator.Filter{Source: p.Name}, packageReleases+1)
 	if err != nil {
 		return nil, err
 	}
-	parts, err := b.reader.Parts(r.Context(), idsOf(releases))
+	parts, err := b.reader.Parts(r.Context(), idsOf(sourceReleases))
 	if err != nil {
 		return nil, err
 	}
-	compared, err := b.rates.Reproductions(r.Context(), idsOf(releases))
+	compared, err := b.rates.Reproductions(r.Context(), idsOf(sourceReleases))
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range releases {
+	for _, l := range sourceReleases {
 		insecure, err := b.marks.insecure(r.Context(), l.Policy)
 		if err != nil {
 			return nil, err
 		}
 		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release], insecure, compared[l.Release].Comparison})
 	}
-	files, err := b.filesOf(r.Context(), p.Name, len(releases) > 0)
+	files, err := b.filesOf(r.Context(), p.Name, len(sourceReleases) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 		return nil, err
 	}
 	for i, f := range files {
-		if len(releases) > 0 {
+		if len(sourceReleases) > 0 {
 			p.Binaries = append(p.Binaries, f.Name)
 			continue
 		}
@@ -171,10 +171,10 @@ func (b *Board) filesOf(ctx context.Context, name string, isSource bool) ([]coor
 func (p PackagePage) newestBuilds() []PackageBuild {
 	var newest []PackageBuild
 	for _, build := range p.Releases {
-		// An entry l of newest replaces build if l has a higher version, or is a later
-		// release of the same part.
-		replaces := func(l PackageBuild) bool {
-			return l.Suite == build.Suite && l.Architecture == build.Architecture && (l.Version != build.Version || l.Part == build.Part)
+		// Because of the sort order, a build that was kept earlier replaces this one if
+		// it has another (so higher) version, or is a (later) release of the same part.
+		replaces := func(kept PackageBuild) bool {
+			return kept.Suite == build.Suite && kept.Architecture == build.Architecture && (kept.Version != build.Version || kept.Part == build.Part)
 		}
 		if !slices.ContainsFunc(newest, replaces) {
 			newest = append(newest, build)

@@ -15,8 +15,8 @@ import (
 const (
 	// rebuilderReleases is how many releases the page of a rebuilder looks at.
 	rebuilderReleases = 100
-	// rebuilderAnswers limits the lists [Rebuilder].Apart and [Rebuilder].Newest.
-	rebuilderAnswers = 30
+	// maxListedAnswers limits the lists [Rebuilder].Apart and [Rebuilder].Newest.
+	maxListedAnswers = 30
 )
 
 // Rebuilders holds the contents of the page about all rebuilders.
@@ -183,12 +183,12 @@ func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.D
 				p.Open = append(p.Open, a)
 			}
 		case policy.ViewDiffers, policy.ViewEquivocated, policy.ViewBuildFailed, policy.ViewInfraError:
-			if len(p.Apart) < rebuilderAnswers {
+			if len(p.Apart) < maxListedAnswers {
 				p.Apart = append(p.Apart, a)
 			}
 		default: // nothing that its operator must look at
 		}
-		if len(p.Newest) < rebuilderAnswers {
+		if len(p.Newest) < maxListedAnswers {
 			p.Newest = append(p.Newest, a)
 		}
 		for _, v := range votes[r.Release] {

@@ -308,15 +308,14 @@ func differsOrFailed(v coordinator.VoteView) bool {
 	return v.View != policy.ViewAgrees && v.View != policy.ViewPending
 }
 
-// asPublished returns the names of the agreed files that equal those of a public claim, in
-// which the publisher names files that it has already published. published holds the
-// claim's files.
-func asPublished(v *coordinator.View, published attest.Artifacts) []string {
+// asPublished returns the names of the agreed files that equal those of a public claim.
+// In such a claim, the publisher names files that it has already published.
+func asPublished(v *coordinator.View, claimFiles attest.Artifacts) []string {
 	var names []string
-	claimed := digests(published)
+	claimed := digests(claimFiles)
 	for _, a := range v.Artifacts {
 		// A public claim without a list of files is about the whole set.
-		if v.Claimed && !v.Blind && (len(published) == 0 || claimed[a.Name] == a.SHA256) {
+		if v.Claimed && !v.Blind && (len(claimFiles) == 0 || claimed[a.Name] == a.SHA256) {
 			names = append(names, a.Name)
 		}
 	}

@@ -178,10 +178,10 @@ type AskedFile struct {
 }
 
 // askedFile returns the file that the parameter "file" of r names. sets holds the
-// rebuilders' files by set digest, and published the publisher's. It returns nil if the
-// parameter is absent, the release's digests are still secret, or the release has no such
-// file.
-func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (*AskedFile, error) {
+// rebuilders' files by set digest, and claimFiles holds the files of the publisher's
+// claim. It returns nil if the parameter is absent, the release's digests are still
+// secret, or the release has no such file.
+func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts, claimFiles attest.Artifacts) (*AskedFile, error) {
 	text := r.URL.Query().Get("file")
 	if text == "" || !v.Disclosed {
 		return nil, nil //nolint:nilnil // nobody asked
@@ -210,7 +210,7 @@ func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]atte
 	if asked != nil {
 		return asked, nil
 	}
-	for _, a := range published {
+	for _, a := range claimFiles {
 		if a.SHA256 == digest {
 			return &AskedFile{Name: a.Name, SHA256: digest, OnlyPublished: true}, nil
 		}

@@ -28,28 +28,28 @@ const (
 	viewBuilt policy.View = "built"
 )
 
-// voteMatrix returns the table of who built what: one row for each vote of v, and the file
-// names of its columns. more is the number of files beyond maxMatrixFiles that it leaves
-// out.
+// voteMatrix returns the table of who built what: one row for each vote of v, and the
+// file names of its columns. more is the number of files beyond maxMatrixFiles that it
+// leaves out.
 //
-// sets holds the files of each distinct build, by the digest of the set, and published
+// sets holds the files of each distinct build, by the digest of the set, and claimFiles
 // holds the files of the publisher's claim. While a release's digests are secret, sets is
 // empty, and the rows have no cells.
-func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published ...attest.Artifact) (votes []Vote, files []string, more int) {
+func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, claimFiles ...attest.Artifact) (votes []Vote, files []string, more int) {
 	votes = []Vote{}
 	// Each cell compares a build with the reference: the files of a build that agrees, or
-	// else the published files. If the reference is complete, a file that it lacks counts
+	// else those of the claim. If the reference is complete, a file that it lacks counts
 	// as differing.
-	reference := digests(published)
+	reference := digests(claimFiles)
 	referenceIsComplete := false
 	var builds []map[string]attest.Digest
-	for _, from := range v.Votes {
+	for _, vote := range v.Votes {
 		votes = append(votes, Vote{
-			Rebuilder: from.Rebuilder, Operator: from.Operator, View: from.View, At: from.At, Statement: from.Statement, Set: from.Set, Cause: from.Cause,
+			Rebuilder: vote.Rebuilder, Operator: vote.Operator, View: vote.View, At: vote.At, Statement: vote.Statement, Set: vote.Set, Cause: vote.Cause,
 		})
-		if built := digests(sets[from.Set]); len(built) > 0 {
+		if built := digests(sets[vote.Set]); len(built) > 0 {
 			builds = append(builds, built)
-			if from.View == policy.ViewAgrees {
+			if vote.View == policy.ViewAgrees {
 				reference, referenceIsComplete = built, true
 			}
 		}
@@ -57,7 +57,7 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 	if len(builds) == 0 {
 		return votes, nil, 0
 	}
-	same, differing := splitByAgreement(builds, digests(published))
+	same, differing := splitByAgreement(builds, digests(claimFiles))
 	// Without an agreeing build or a claim, the reference is the files that all builds
 	// share.
 	if !referenceIsComplete && !v.Claimed {
@@ -81,13 +81,13 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 	return votes, files, more
 }
 
-// splitByAgreement divides the file names of builds and published into two sorted lists. A
-// name is in same if every build has it with identical content, which also equals any
-// published file of that name.
-func splitByAgreement(builds []map[string]attest.Digest, published map[string]attest.Digest) (same, differing []string) {
+// splitByAgreement divides the file names in builds and in claimed into two sorted lists.
+// A name is in same if every build has it with identical content, and the claim does not
+// give it another digest.
+func splitByAgreement(builds []map[string]attest.Digest, claimed map[string]attest.Digest) (same, differing []string) {
 	// contents counts, by file name and digest, the builds that have each file.
 	contents := map[string]map[attest.Digest]int{}
-	for name, digest := range published {
+	for name, digest := range claimed {
 		contents[name] = map[attest.Digest]int{digest: 0}
 	}
 	for _, built := range builds {

@@ -75,11 +75,11 @@ func (b *Board) withShortIDs(next http.Handler) http.Handler {
 	})
 }
 
-// expandShortID returns the path before + ID + after, with the full ID of the release that
-// begins with prefix. If several do, it returns the URL of the search for an HTML page, and
-// an error for any other route.
-func (b *Board) expandShortID(r *http.Request, before, prefix, after string) (link, error) {
-	found, err := b.match(r.Context(), search.Query{Prefix: prefix})
+// expandShortID returns pathStart + ID + pathEnd, where ID is the full ID of the release
+// that begins with idPrefix. If several do, it returns the URL of the search for an HTML
+// page, and an error for any other route.
+func (b *Board) expandShortID(r *http.Request, pathStart, idPrefix, pathEnd string) (link, error) {
+	found, err := b.match(r.Context(), search.Query{Prefix: idPrefix})
 	if err != nil {
 		return "", err
 	}
@@ -89,9 +89,9 @@ func (b *Board) expandShortID(r *http.Request, before, prefix, after string) (li
 		return "", coordinator.ErrNotFound
 	case len(releases) == 1:
 		query := url.URL{RawQuery: r.URL.RawQuery}
-		return link(before + releases[0].Release.String() + after + query.String()), nil
+		return link(pathStart + releases[0].Release.String() + pathEnd + query.String()), nil
 	case kindOf(r.URL.Path) == kindPage:
-		return link("/search?q=" + prefix), nil
+		return link("/search?q=" + idPrefix), nil
 	}
-	return "", badRequest("The ids of %d releases begin with %s. /api/v1/search?q=%[2]s lists them.", len(releases), prefix)
+	return "", badRequest("The ids of %d releases begin with %s. /api/v1/search?q=%[2]s lists them.", len(releases), idPrefix)
 }

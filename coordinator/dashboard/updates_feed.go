@@ -64,7 +64,7 @@ type feedEvent struct {
 
 // suiteFeed serves the feed of the releases of a suite that were recently signed or ended.
 func (b *Board) suiteFeed(r *http.Request) (any, error) {
-	suite, err := feedOf(r)
+	suite, err := feedNameIn(r)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func (b *Board) suiteFeed(r *http.Request) (any, error) {
 
 // packageFeed serves the feed of the releases of a source, or of a binary package's source.
 func (b *Board) packageFeed(r *http.Request) (any, error) {
-	name, err := feedOf(r)
+	name, err := feedNameIn(r)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func outcomes(found []*coordinator.View) []feedEvent {
 // rebuilderFeed serves the feed of a rebuilder's builds that failed or differ, for its
 // operator.
 func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
-	name, err := feedOf(r)
+	name, err := feedNameIn(r)
 	if err != nil {
 		return nil, err
 	}
@@ -165,8 +165,8 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 	return b.feed(r, "Builds of "+name+" that failed or differ", all)
 }
 
-// feedOf returns the name in the path of a feed, without the required extension .atom.
-func feedOf(r *http.Request) (string, error) {
+// feedNameIn returns the name in the path of a feed, without the required extension .atom.
+func feedNameIn(r *http.Request) (string, error) {
 	name, ok := strings.CutSuffix(r.PathValue("file"), ".atom")
 	if !ok {
 		return "", errNoPage

@@ -106,24 +106,24 @@ func (a *API) inventory(ctx context.Context) (*inventory, error) {
 // newInventory converts packages to rebuilderd's records. The keys of insecure are digests
 // of policies, and those of reproductions are release IDs.
 func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, reproductions map[attest.Digest]standing.Compared, changed time.Time) *inventory {
-	in := &inventory{changed: changed, lists: map[string]response.File{}}
+	inv := &inventory{changed: changed, lists: map[string]response.File{}}
 	builds := map[int32]*rebuild{}
 	for _, p := range packages {
 		distribution := distributionOf(p.Kind)
 		status := statusOf(p)
 		// rebuilderd has separate IDs for artifacts, attestations and diffoscope's reports.
 		// The package's ID serves as all three, and nil means that there is none.
-		var attested, compared *int32
+		var attestationID, comparisonID *int32
 		if p.HasLink && status == statusGood {
-			attested = new(p.ID)
+			attestationID = new(p.ID)
 		}
 		if p.Comparison != 0 {
-			compared = new(p.ID)
+			comparisonID = new(p.ID)
 		}
-		in.packages = append(in.packages, binaryPackage{
+		inv.packages = append(inv.packages, binaryPackage{
 			numbered: numbered{p.ID}, Name: p.Name, SourceName: p.Source, Version: p.Version, Distribution: distribution, Release: p.Suite,
 			Architecture: p.Architecture, URL: "/releases/" + p.Release.String(), Status: status, BuildID: p.Build, LastSeen: naiveTime(p.Opened),
-			ArtifactID: attested, AttestationLogID: attested, DiffoscopeLogID: compared, SeenInLastSync: true, Insecure: insecure[p.Policy],
+			ArtifactID: attestationID, AttestationLogID: attestationID, DiffoscopeLogID: comparisonID, SeenInLastSync: true, Insecure: insecure[p.Policy],
 			builtAt: naiveTime(p.Built), releaseID: p.Release, comparison: p.Comparison, Reproduction: reproductions[p.Release].Comparison,
 		})
 		build := builds[p.Build]
@@ -140,11 +140,11 @@ func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]boo
 		}
 	}
 	for _, build := range builds {
-		in.builds = append(in.builds, *build)
+		inv.builds = append(inv.builds, *build)
 	}
-	slices.SortFunc(in.builds, func(a, b rebuild) int { return int(a.ID) - int(b.ID) })
-	assignComparisonIDs(in.packages)
-	return in
+	slices.SortFunc(inv.builds, func(a, b rebuild) int { return int(a.ID) - int(b.ID) })
+	assignComparisonIDs(inv.packages)
+	return inv
 }
 
 // assignComparisonIDs gives an artifact ID to the packages that have a comparison (a report

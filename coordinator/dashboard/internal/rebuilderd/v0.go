@@ -18,9 +18,9 @@ const (
 	// V0 is the path prefix of version 0 of rebuilderd's API. rebuilderd is another
 	// project's rebuilder, whose API the dashboard imitates.
 	V0 = "/api/v0/"
-	// maxLists limits the size of the responses that an inventory caches, in bytes. It
+	// maxCachedBytes limits the size of the responses that an inventory caches, in bytes. It
 	// allows for all of Debian in both encodings, and some filtered lists.
-	maxLists = 128 << 20
+	maxCachedBytes = 128 << 20
 	// maxBody bounds the body of a request, in bytes.
 	maxBody = 1024
 	// maxActive bounds the active builds that [API.countPackages] lists.
@@ -39,8 +39,8 @@ func (a *API) routesV0(serve func(string, Handler)) {
 
 // buildV0 finds the package that a path names. In version 0 a build has one attestation and
 // one output of diffoscope, so each package is a build of its own.
-func buildV0(in *inventory, r *http.Request) (binaryPackage, error) {
-	return findByPathID(in.packages, r, "id")
+func buildV0(inv *inventory, r *http.Request) (binaryPackage, error) {
+	return findByPathID(inv.packages, r, "id")
 }
 
 // packageV0 is a binaryPackage in version 0.
@@ -64,7 +64,7 @@ type packageV0 struct {
 
 // packageList serves the packages that match the query's filters.
 func (a *API) packageList(r *http.Request) (any, error) {
-	in, err := a.inventory(r.Context())
+	inv, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -78,20 +78,20 @@ func (a *API) packageList(r *http.Request) (any, error) {
 			wanted.Set(column, q.Get(name))
 		}
 	}
-	return in.list(r, wanted)
+	return inv.list(r, wanted)
 }
 
 // list returns the response with the packages that match wanted, from the inventory's cache
 // if possible.
-func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, error) {
+func (inv *inventory) list(r *http.Request, wanted url.Values) (response.File, error) {
 	key := fmt.Sprintf("%t %s", response.AcceptsGzip(r.Header.Get("Accept-Encoding")), wanted.Encode())
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if f, ok := in.lists[key]; ok {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	if f, ok := inv.lists[key]; ok {
 		return f, nil
 	}
 	packages := []packageV0{}
-	for _, p := range filter(in.packages, wanted) {
+	for _, p := range filter(inv.packages, wanted) {
 		packages = append(packages, packageV0{
 			Name: p.Name, Version: p.Version, Status: p.Status, Distro: p.Distribution, Suite: p.Release, Architecture: p.Architecture,
 			ArtifactURL: p.URL, BuildID: p.ID, BuiltAt: p.builtAt, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil,
@@ -102,16 +102,16 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, er
 	if err != nil {
 		return response.File{}, err
 	}
-	f, err := response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck, Modified: in.changed}.Compressed(r)
+	f, err := response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck, Modified: inv.changed}.Compressed(r)
 	if err != nil {
 		return response.File{}, err
 	}
 	f.ETag = f.Tag()
 	// Do not cache lookups by name or empty results, because clients can make any number of
 	// those.
-	if in.size+len(f.Data) <= maxLists && !wanted.Has("name") && len(packages) > 0 {
-		in.size += len(f.Data)
-		in.lists[key] = f
+	if inv.size+len(f.Data) <= maxCachedBytes && !wanted.Has("name") && len(packages) > 0 {
+		inv.size += len(f.Data)
+		inv.lists[key] = f
 	}
 	return f, nil
 }
@@ -119,7 +119,7 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, er
 // countPackages serves rebuilderd's dashboard: the packages of each suite counted by
 // status, and the queue.
 func (a *API) countPackages(r *http.Request) (any, error) {
-	in, err := a.inventory(r.Context())
+	inv, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func (a *API) countPackages(r *http.Request) (any, error) {
 		Bad     int `json:"bad"`
 	}
 	suites := map[string]*suite{}
-	for _, p := range in.packages {
+	for _, p := range inv.packages {
 		s := suites[p.Release]
 		if s == nil {
 			s = &suite{}

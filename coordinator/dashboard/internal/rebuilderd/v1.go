@@ -128,8 +128,8 @@ type countedBuilds struct {
 
 func (a *API) routesV1(serve func(string, Handler)) {
 	const v1 = "/api/v1/"
-	packages := func(in *inventory) []binaryPackage { return in.packages }
-	builds := func(in *inventory) []rebuild { return in.builds }
+	packages := func(inv *inventory) []binaryPackage { return inv.packages }
+	builds := func(inv *inventory) []rebuild { return inv.builds }
 	serve(v1+"packages/binary", listOf(fromInventory(a, packages)))
 	serve(v1+"packages/binary/{id}", oneOf(fromInventory(a, packages)))
 	serve(v1+"packages/source", listOf(fromInventory(a, sourcesOf)))
@@ -157,11 +157,11 @@ func (a *API) routesV1(serve func(string, Handler)) {
 // fromInventory returns a function that calls list with the current inventory.
 func fromInventory[T record](a *API, list func(*inventory) []T) func(context.Context) ([]T, error) {
 	return func(ctx context.Context) ([]T, error) {
-		in, err := a.inventory(ctx)
+		inv, err := a.inventory(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return list(in), nil
+		return list(inv), nil
 	}
 }
 
@@ -203,9 +203,9 @@ func findByPathID[T record](all []T, r *http.Request, wildcard string) (T, error
 }
 
 // sourcesOf lists the sources of all builds. Each build has one.
-func sourcesOf(in *inventory) []sourcePackage {
-	sources := make([]sourcePackage, len(in.builds))
-	for i, b := range in.builds {
+func sourcesOf(inv *inventory) []sourcePackage {
+	sources := make([]sourcePackage, len(inv.builds))
+	for i, b := range inv.builds {
 		sources[i] = sourcePackage{
 			numbered: b.numbered, Name: b.Name, Version: b.Version, Distribution: b.Distribution, Release: b.Release, Status: b.Status,
 			BuildID: b.ID, LastSeen: b.StartedAt, SeenInLastSync: true, Insecure: b.Insecure,
@@ -215,22 +215,22 @@ func sourcesOf(in *inventory) []sourcePackage {
 }
 
 // buildV1 finds one of the packages of the build that a path names.
-func buildV1(in *inventory, r *http.Request) (binaryPackage, error) {
+func buildV1(inv *inventory, r *http.Request) (binaryPackage, error) {
 	id, err := numberIn(r, "id")
-	i := slices.IndexFunc(in.packages, func(p binaryPackage) bool { return p.BuildID == id })
+	i := slices.IndexFunc(inv.packages, func(p binaryPackage) bool { return p.BuildID == id })
 	if err != nil || i < 0 {
 		return binaryPackage{}, ErrNotFound
 	}
-	return in.packages[i], nil
+	return inv.packages[i], nil
 }
 
 // artifactV1 finds the package that a path names as an artifact of a build.
-func artifactV1(in *inventory, r *http.Request) (binaryPackage, error) {
+func artifactV1(inv *inventory, r *http.Request) (binaryPackage, error) {
 	id, err := numberIn(r, "id")
 	if err != nil {
 		return binaryPackage{}, err
 	}
-	p, err := findByPathID(in.packages, r, "artifact")
+	p, err := findByPathID(inv.packages, r, "artifact")
 	if err != nil || p.BuildID != id {
 		return binaryPackage{}, ErrNotFound
 	}
@@ -242,12 +242,12 @@ func (a *API) artifactsOfBuild(r *http.Request) ([]rebuildArtifact, error) {
 	if err != nil {
 		return nil, err
 	}
-	in, err := a.inventory(r.Context())
+	inv, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	var artifacts []rebuildArtifact
-	for _, p := range in.packages {
+	for _, p := range inv.packages {
 		if p.BuildID == id {
 			artifacts = append(artifacts, rebuildArtifact{
 				numbered: p.numbered, Name: p.Name, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil, Status: p.Status, Insecure: p.Insecure,
@@ -271,7 +271,7 @@ func (a *API) buildArtifact(r *http.Request) (any, error) {
 }
 
 func (a *API) countBuilds(r *http.Request) (any, error) {
-	in, err := a.inventory(r.Context())
+	inv, err := a.inventory(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -280,7 +280,7 @@ func (a *API) countBuilds(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var c countedBuilds
-	for _, build := range filter(in.builds, r.URL.Query()) {
+	for _, build := range filter(inv.builds, r.URL.Query()) {
 		switch build.Status {
 		case statusGood:
 			c.Rebuilds.Good++
@@ -298,12 +298,12 @@ func (a *API) countBuilds(r *http.Request) (any, error) {
 // considers only the packages of the distribution and the release that the path names.
 func (a *API) distinct(value func(binaryPackage) string) Handler {
 	return func(r *http.Request) (any, error) {
-		in, err := a.inventory(r.Context())
+		inv, err := a.inventory(r.Context())
 		if err != nil {
 			return nil, err
 		}
 		values := map[string]bool{}
-		for _, p := range in.packages {
+		for _, p := range inv.packages {
 			distribution := r.PathValue("distribution")
 			release := r.PathValue("release")
 			if (distribution == "" || distribution == p.Distribution) && (release == "" || release == p.Release) {
