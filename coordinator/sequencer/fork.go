@@ -44,14 +44,14 @@ func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	}
 	// A witness responds to this checkpoint with the size that it cosigned last. Signing
 	// the empty tree is safe, because every history continues it.
-	empty, err := translog.Checkpoint{Origin: r.key.Name(), Root: tlog.Hash(attest.SHA256(nil))}.Sign(r.key)
+	emptyNote, err := translog.Checkpoint{Origin: r.key.Name(), Root: tlog.Hash(attest.SHA256(nil))}.Sign(r.key)
 	if err != nil {
 		return err
 	}
-	const what = "waiting for witnesses to confirm the size of the log before anything is signed"
+	const errPrefix = "waiting for witnesses to confirm the size of the log before anything is signed"
 	needed := witnesscount.ToVouch(len(r.set.Keys), r.set.Quorum)
-	_, err = s.round(ctx, r, what, needed, func(ctx context.Context, w *witness) exchangeResult {
-		return exchangeResult{err: s.checkWitnessSize(ctx, w, empty)}
+	_, err = s.round(ctx, r, errPrefix, needed, func(ctx context.Context, w *witness) exchangeResult {
+		return exchangeResult{err: s.checkWitnessSize(ctx, w, emptyNote)}
 	})
 	s.sizeConfirmed = err == nil
 	return err
@@ -67,11 +67,11 @@ func (s *Sequencer) forgetConfirmedSize() {
 }
 
 // checkWitnessSize returns a [contradiction] if w has cosigned a larger tree than the
-// database has. empty is the signed checkpoint of the empty tree. The database is read
-// after w has responded, so that it includes any tree that another replica has published
-// meanwhile.
-func (s *Sequencer) checkWitnessSize(ctx context.Context, w *witness, empty []byte) error {
-	size, err := w.size(ctx, empty)
+// database has. emptyNote is the signed checkpoint of the empty tree. The database is
+// read after w has responded, so that it includes any tree that another replica has
+// published meanwhile.
+func (s *Sequencer) checkWitnessSize(ctx context.Context, w *witness, emptyNote []byte) error {
+	size, err := w.size(ctx, emptyNote)
 	if err != nil {
 		return err
 	}

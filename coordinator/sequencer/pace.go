@@ -90,7 +90,7 @@ func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int,
 // a checkpoint interval and it is too early to retry. Otherwise it returns nil.
 func (s *Sequencer) recentFailure(r rule) error {
 	if r.interval > 0 && time.Since(s.lastRoundEnd) < r.interval+headStart {
-		return s.failure
+		return s.lastRoundErr
 	}
 	return nil
 }
@@ -112,7 +112,7 @@ func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 		return err
 	}
 	if wait > 0 {
-		return cmp.Or[error](s.failure, &earlyError{r.interval, wait})
+		return cmp.Or[error](s.lastRoundErr, &earlyError{r.interval, wait})
 	}
 	// Another replica may have run the last round. Assume that the witnesses cosigned its
 	// checkpoint, which saves asking each witness which tree size it last cosigned.

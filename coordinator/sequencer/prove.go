@@ -12,17 +12,17 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Proof returns an inclusion proof for the entry at index. The proof's checkpoint satisfies
-// under, the verifier's policy: it is signed with that policy's log key and cosigned by a
-// quorum of its witnesses. If under is nil, any checkpoint will do.
+// Proof returns an inclusion proof for the entry at index. The proof's checkpoint
+// satisfies verifierPolicy: it is signed with that policy's log key and cosigned by a
+// quorum of its witnesses. If verifierPolicy is nil, any checkpoint will do.
 //
 // Proof prefers the smallest published checkpoint that covers the entry (and has
-// cosignatures, if the policy needs them), because it has the earliest time. If the policy
-// does not accept that checkpoint, for example because the entry is older than the policy's
-// log key or witnesses, Proof uses the newest checkpoint. The error wraps
+// cosignatures, if the policy needs them), because it has the earliest time. If the
+// policy does not accept that checkpoint, for example because the entry is older than the
+// policy's log key or witnesses, Proof uses the newest checkpoint. The error wraps
 // [coordinator.ErrNotFound] if neither covers the entry and satisfies the policy.
-func (s *Sequencer) Proof(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error) {
-	tree, note, err := s.covering(ctx, index, under)
+func (s *Sequencer) Proof(ctx context.Context, index int64, verifierPolicy *policy.Version) (translog.Proof, error) {
+	tree, note, err := s.covering(ctx, index, verifierPolicy)
 	if err != nil {
 		return translog.Proof{}, err
 	}
@@ -34,10 +34,10 @@ func (s *Sequencer) Proof(ctx context.Context, index int64, under *policy.Versio
 }
 
 // covering returns the tree and the signed checkpoint that [Sequencer.Proof] uses.
-func (s *Sequencer) covering(ctx context.Context, index int64, under *policy.Version) (coordinator.Tree, []byte, error) {
-	needCosigned := under != nil && !under.Witnesses.IsZero()
+func (s *Sequencer) covering(ctx context.Context, index int64, verifierPolicy *policy.Version) (coordinator.Tree, []byte, error) {
+	needCosigned := verifierPolicy != nil && !verifierPolicy.Witnesses.IsZero()
 	tree, note, err := s.store.Covering(ctx, index, needCosigned)
-	if under == nil || err == nil && accepted(note, under) {
+	if verifierPolicy == nil || err == nil && accepted(note, verifierPolicy) {
 		return tree, note, err
 	}
 	if err != nil && !errors.Is(err, coordinator.ErrNotFound) {
@@ -46,22 +46,22 @@ func (s *Sequencer) covering(ctx context.Context, index int64, under *policy.Ver
 	if tree, note, err = s.store.Checkpoint(ctx); err != nil {
 		return coordinator.Tree{}, nil, err
 	}
-	if index >= tree.Size || !accepted(note, under) {
-		return coordinator.Tree{}, nil, fmt.Errorf("no checkpoint over entry %d that policy %d accepts: %w", index, under.Serial, coordinator.ErrNotFound)
+	if index >= tree.Size || !accepted(note, verifierPolicy) {
+		return coordinator.Tree{}, nil, fmt.Errorf("no checkpoint over entry %d that policy %d accepts: %w", index, verifierPolicy.Serial, coordinator.ErrNotFound)
 	}
 	return tree, note, nil
 }
 
 // accepted reports whether the checkpoint note has the log signature and the cosignatures
-// that the policy under requires.
-func accepted(note []byte, under *policy.Version) bool {
-	if _, err := translog.OpenCheckpoint(note, under.Log.Key); err != nil {
+// that the policy p requires.
+func accepted(note []byte, p *policy.Version) bool {
+	if _, err := translog.OpenCheckpoint(note, p.Log.Key); err != nil {
 		return false
 	}
-	if under.Witnesses.IsZero() {
+	if p.Witnesses.IsZero() {
 		return true
 	}
-	_, _, err := translog.WitnessesOf(under.Witnesses).Time(note)
+	_, _, err := translog.WitnessesOf(p.Witnesses).Time(note)
 	return err == nil
 }
 
@@ -71,7 +71,7 @@ func (s *Sequencer) Prove(ctx context.Context, index, size int64) ([]tlog.Hash, 
 	if index < 0 || index >= size {
 		return nil, fmt.Errorf("entry %d in the log of size %d: %w", index, size, coordinator.ErrNotFound)
 	}
-	hashes, err := tlog.ProveRecord(size, index, newTileHashes(s.proofs.reader(size, s.tiles(ctx))))
+	hashes, err := tlog.ProveRecord(size, index, newTileHashes(s.proofTiles.reader(size, s.tiles(ctx))))
 	if err != nil {
 		return nil, fmt.Errorf("proving entry %d in the log of size %d: %w", index, size, err)
 	}

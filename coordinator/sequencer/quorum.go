@@ -74,72 +74,72 @@ func (s *Sequencer) witnessesOf(r rule) []*witness {
 // Each exchange has its own timeout and the channel is buffered, so the caller need not
 // wait for the results.
 func (s *Sequencer) startExchanges(ctx context.Context, origin string, all []*witness, exchange func(context.Context, *witness) exchangeResult) (<-chan exchangeResult, int) {
-	answers := make(chan exchangeResult, len(all))
-	asked := 0
+	results := make(chan exchangeResult, len(all))
+	started := 0
 	for _, w := range all {
 		if !w.queue(time.Now()) {
 			continue
 		}
-		asked++
+		started++
 		s.inFlight.Go(func() {
 			if err := w.begin(ctx); err != nil {
-				answers <- exchangeResult{from: w, err: err}
+				results <- exchangeResult{from: w, err: err}
 				return
 			}
 			ctx, cancel := context.WithTimeout(ctx, s.timeout)
 			defer cancel()
-			a := exchange(ctx, w)
-			a.from = w
-			if errors.As(a.err, new(localError)) {
+			result := exchange(ctx, w)
+			result.from = w
+			if errors.As(result.err, new(localError)) {
 				w.end(time.Now(), nil)
-				s.log.DebugContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", a.err))
-				answers <- a
+				s.log.DebugContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", result.err))
+				results <- result
 				return
 			}
 			var c *contradiction
-			if errors.As(a.err, &c) {
+			if errors.As(result.err, &c) {
 				c.note = w.fetchCheckpoint(ctx, origin)
 			}
-			w.end(time.Now(), a.err)
-			s.shareLimit(ctx, w, a.err)
-			s.metrics.recordExchange(ctx, w, a.err)
-			if a.err != nil {
-				s.log.WarnContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", a.err))
+			w.end(time.Now(), result.err)
+			s.shareLimit(ctx, w, result.err)
+			s.metrics.recordExchange(ctx, w, result.err)
+			if result.err != nil {
+				s.log.WarnContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", result.err))
 			}
-			answers <- a
+			results <- result
 		})
 	}
-	return answers, asked
+	return results, started
 }
 
-// collect receives up to pending results from answers, and returns the lines of the
-// successful exchanges. Once enough exchanges have succeeded, it waits at most gracePeriod
-// for the rest. If too few succeed, it returns the cause of the last [localError], or a nil
-// error if there was none.
-func collect(ctx context.Context, answers <-chan exchangeResult, pending, enough int) (map[*witness][]byte, error) {
+// collect receives the results of the running exchanges, whose number is pending. It
+// returns the lines of the successful exchanges. Once the needed number has succeeded, it
+// waits at most gracePeriod for the rest. If too few succeed, it returns the cause of the
+// last [localError], or a nil error if there was none.
+func collect(ctx context.Context, results <-chan exchangeResult, pending, needed int) (map[*witness][]byte, error) {
 	lines := map[*witness][]byte{}
 	var graceOver <-chan time.Time
 	var local localError
 	for ; pending > 0; pending-- {
 		select {
-		case a := <-answers:
-			if a.err == nil {
-				lines[a.from] = a.line
+		case result := <-results:
+			if result.err == nil {
+				lines[result.from] = result.line
 			}
 			// Remember the error if it is a localError.
-			errors.As(a.err, &local)
+			errors.As(result.err, &local)
 		case <-graceOver:
 			return lines, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if len(lines) >= enough && graceOver == nil {
+		if len(lines) >= needed && graceOver == nil {
 			timer := time.NewTimer(gracePeriod)
 			defer timer.Stop()
 			graceOver = timer.C
 		}
 	}
-	if len(lines) < enough {
+	if len(lines) < needed {
 		return lines, local.error
 	}
 	return lines, nil
@@ -148,9 +148,10 @@ func collect(ctx context.Context, answers <-chan exchangeResult, pending, enough
 // round runs exchange with the witnesses of r, and returns the lines of at least needed
 // witnesses. It sends no request if too many witnesses are rate-limited for the round to
 // succeed. If too few exchanges succeed and one of them had a [localError], round returns
-// its cause at once. Otherwise the error is a [fork] if the witnesses show that the log has
-// forked, or else a [missingError] whose text begins with what if too few succeed.
-func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, exchange func(context.Context, *witness) exchangeResult) (map[*witness][]byte, error) {
+// its cause at once. Otherwise the error is a [fork] if the witnesses show that the log
+// has forked, or else a [missingError] whose text begins with errPrefix if too few
+// succeed.
+func (s *Sequencer) round(ctx context.Context, r rule, errPrefix string, needed int, exchange func(context.Context, *witness) exchangeResult) (map[*witness][]byte, error) {
 	all := s.witnessesOf(r)
 	unpaused, err := s.applySharedPauses(ctx, all)
 	if err != nil {
@@ -158,51 +159,51 @@ func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, 
 	}
 	var lines map[*witness][]byte
 	if unpaused >= needed {
-		answers, asked := s.startExchanges(ctx, r.key.Name(), all, exchange)
-		if lines, err = collect(ctx, answers, asked, needed); err != nil {
+		results, started := s.startExchanges(ctx, r.key.Name(), all, exchange)
+		if lines, err = collect(ctx, results, started, needed); err != nil {
 			return nil, err
 		}
 	}
 	err = s.checkUndisputed(ctx, r, all)
 	if err == nil && len(lines) < needed {
-		err = newMissingError(what, needed, all, lines)
+		err = newMissingError(errPrefix, needed, all, lines)
 	}
-	s.failure = err
+	s.lastRoundErr = err
 	s.lastRoundEnd = time.Now()
 	return lines, err
 }
 
-// collectCosignatures obtains a quorum of cosignatures for signed, the checkpoint of tree.
-// It returns the checkpoint with the cosignature lines appended, and the time at which the
-// quorum had cosigned.
-func (s *Sequencer) collectCosignatures(ctx context.Context, r rule, tree coordinator.Tree, signed []byte) ([]byte, attest.Time, error) {
+// collectCosignatures obtains a quorum of cosignatures for signedNote, the checkpoint of
+// tree. It returns the checkpoint with the cosignature lines appended, and the time at
+// which the quorum had cosigned.
+func (s *Sequencer) collectCosignatures(ctx context.Context, r rule, tree coordinator.Tree, signedNote []byte) ([]byte, attest.Time, error) {
 	if err := s.takeTurn(ctx, r); err != nil {
 		return nil, 0, err
 	}
 	// The signature leaves this process now, so the tree counts as signed even if it is
 	// never published.
 	s.signed = tree
-	lines, err := s.round(ctx, r, "waiting for cosignatures", r.set.Quorum, s.cosignExchange(r, tree, signed))
+	lines, err := s.round(ctx, r, "waiting for cosignatures", r.set.Quorum, s.cosignExchange(r, tree, signedNote))
 	if err != nil {
 		return nil, 0, err
 	}
-	note := signed
+	note := signedNote
 	for _, w := range s.witnessesOf(r) {
-		// Limit the capacity, so that append copies and does not write into signed, which
-		// slow exchanges may still be reading.
+		// Limit the capacity, so that append copies and does not write into signedNote,
+		// which slow exchanges may still be reading.
 		note = append(note[:len(note):len(note)], lines[w]...)
 	}
 	at, _, err := r.set.Time(note)
 	return note, at, err
 }
 
-// cosignExchange returns an exchange that requests a cosignature for signed, the checkpoint
-// of tree. If the witness has cosigned a larger size that the database has reached too, the
-// exchange fails with errOvertaken instead of a contradiction.
-func (s *Sequencer) cosignExchange(r rule, tree coordinator.Tree, signed []byte) func(context.Context, *witness) exchangeResult {
+// cosignExchange returns an exchange that requests a cosignature for signedNote, the
+// checkpoint of tree. If the witness has cosigned a larger size that the database has
+// reached too, the exchange fails with errOvertaken instead of a contradiction.
+func (s *Sequencer) cosignExchange(r rule, tree coordinator.Tree, signedNote []byte) func(context.Context, *witness) exchangeResult {
 	c := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}
 	return func(ctx context.Context, w *witness) exchangeResult {
-		line, err := w.cosign(ctx, c, signed, s.consistency)
+		line, err := w.cosign(ctx, c, signedNote, s.consistency)
 		if ahead, ok := errors.AsType[*contradiction](err); ok && ahead.size > 0 {
 			if newest, _, err := s.store.Committed(ctx); err == nil && ahead.size <= newest.Size {
 				return exchangeResult{err: localError{errOvertaken}}
@@ -216,7 +217,7 @@ func (s *Sequencer) cosignExchange(r rule, tree coordinator.Tree, signed []byte)
 // failed and whose backoff is over, so that an idle replica detects their recovery. It does
 // not wait for the responses, and does nothing if the policy has a checkpoint interval.
 func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coordinator.Tree) error {
-	failed := slices.DeleteFunc(s.witnessesOf(r), func(w *witness) bool { return !w.failing() })
+	failed := slices.DeleteFunc(s.witnessesOf(r), func(w *witness) bool { return !w.failedAndIdle() })
 	if len(failed) == 0 || r.interval > 0 { // with an interval, the next checkpoint serves as the probe
 		return nil
 	}
@@ -273,9 +274,9 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 
 // newMissingError returns a [missingError] that lists each witness without an entry in
 // lines, with the reason. The text appears on the pages of releases.
-func newMissingError(what string, want int, all []*witness, lines map[*witness][]byte) error {
+func newMissingError(errPrefix string, needed int, all []*witness, lines map[*witness][]byte) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s: %d of %d witnesses", what, len(lines), want)
+	fmt.Fprintf(&text, "%s: %d of %d witnesses", errPrefix, len(lines), needed)
 	missing := slices.DeleteFunc(slices.Clone(all), func(w *witness) bool {
 		_, answered := lines[w]
 		return answered
@@ -294,7 +295,7 @@ func removable(missing []*witness) []string {
 		if w.contradicts() != nil {
 			return nil
 		}
-		if w.failed() {
+		if w.failedOrNoAddress() {
 			names = append(names, w.key.Name())
 		}
 	}

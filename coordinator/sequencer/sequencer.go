@@ -80,21 +80,21 @@ type Config struct {
 // Sequencer adds entries to the log's tree (it integrates them), signs checkpoints, and makes proofs. Any
 // number of sequencers may use one store, if they have the same log key. It is safe for concurrent use.
 type Sequencer struct {
-	store     Store
-	trust     *policy.Chain
-	keyOf     func(attest.VerifierKey) (attest.SigningKey, error)
-	endpoints map[string]string // URLs of witnesses, by name
-	timeout   time.Duration
-	http      *http.Client
-	log       *slog.Logger
-	metrics   *metrics
-	rounds    observe.Rounds
-	inFlight  sync.WaitGroup // running exchanges with witnesses
-	proofs    tileCache
-	delay     atomic.Value                     // the string that Delay returns
-	forked    atomic.Bool                      // the value that Halted returns
-	findings  atomic.Pointer[[]health.Finding] // health findings of the last round
-	disproof  atomic.Pointer[disproof]         // a checkpoint from another party that contradicts the database; set by Compare
+	store      Store
+	trust      *policy.Chain
+	keyOf      func(attest.VerifierKey) (attest.SigningKey, error)
+	endpoints  map[string]string // URLs of witnesses, by name
+	timeout    time.Duration
+	http       *http.Client
+	log        *slog.Logger
+	metrics    *metrics
+	rounds     observe.Rounds
+	inFlight   sync.WaitGroup // running exchanges with witnesses
+	proofTiles tileCache
+	delay      atomic.Value                     // the string that Delay returns
+	forked     atomic.Bool                      // the value that Halted returns
+	findings   atomic.Pointer[[]health.Finding] // health findings of the last round
+	disproof   atomic.Pointer[disproof]         // a checkpoint from another party that contradicts the database; set by Compare
 
 	mu  sync.Mutex // held while the sequencer reads the committed tree, signs it, and stores the checkpoint
 	key attest.SigningKey
@@ -102,12 +102,12 @@ type Sequencer struct {
 	lastRule rule
 	// signed is the newest tree that this process knows to be signed, by any replica.
 	signed         coordinator.Tree
-	loaded         bool                // loadLastSigned has initialized signed
+	signedLoaded   bool                // loadLastSigned has initialized signed
 	sizeConfirmed  bool                // the witnesses have confirmed that they know no larger tree than the database's
 	disproofLoaded bool                // the sequencer has checked for a stored disproof
 	witnesses      map[string]*witness // by verifier key
 	lastRoundEnd   time.Time           // when the last round of requests to the witnesses ended
-	failure        error               // why that round failed; cleared when any replica has published
+	lastRoundErr   error               // why that round failed; cleared when any replica has published
 }
 
 // New returns a sequencer for a log that has no policy and no witnesses.
@@ -315,7 +315,7 @@ func (s *Sequencer) publish(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		s.failure = nil
+		s.lastRoundErr = nil
 		s.delay.Store("")
 		s.forked.Store(false)
 		return nil
@@ -393,14 +393,14 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 
 // loadLastSigned reads and verifies the newest stored checkpoint, once after the start.
 func (s *Sequencer) loadLastSigned(ctx context.Context) error {
-	if s.loaded {
+	if s.signedLoaded {
 		return nil
 	}
 	stored, note, err := s.store.Checkpoint(ctx)
 	if errors.Is(err, coordinator.ErrNotFound) {
 		// The log has no checkpoint yet, so start from the empty tree.
 		s.signed = coordinator.Tree{Root: tlog.Hash(attest.SHA256(nil))}
-		s.loaded = true
+		s.signedLoaded = true
 		return nil
 	}
 	if err != nil {
@@ -414,7 +414,7 @@ func (s *Sequencer) loadLastSigned(ctx context.Context) error {
 		return fmt.Errorf("%w: checkpoint of size %d is stored under size %d", coordinator.ErrForked, c.Size, stored.Size)
 	}
 	s.signed = stored
-	s.loaded = true
+	s.signedLoaded = true
 	return nil
 }
 

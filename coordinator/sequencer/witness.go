@@ -159,15 +159,16 @@ func (w *witness) setCosignedSize(size int64) {
 	w.cosignedSize = size
 }
 
-// failing reports whether the last exchange has failed, and no other is running.
-func (w *witness) failing() bool {
+// failedAndIdle reports whether the last exchange has failed, and no other is running.
+func (w *witness) failedAndIdle() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.fault != nil && !w.busy
 }
 
-// failed reports whether the last exchange has failed, or none is possible for lack of an address.
-func (w *witness) failed() bool {
+// failedOrNoAddress reports whether the last exchange has failed, or the witness has no
+// address.
+func (w *witness) failedOrNoAddress() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.fault != nil || w.url == ""
@@ -201,11 +202,11 @@ func (w *witness) describeFault() string {
 // size.
 type prover func(ctx context.Context, size, old int64) ([]tlog.Hash, error)
 
-// cosign requests a cosignature for the checkpoint c, whose signed note is signed, and
-// returns the cosignature line. If the witness responds with 409 Conflict and the size that
-// it cosigned last, cosign retries with a proof from that size, or returns a
-// [contradiction] if that size is above c.Size.
-func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []byte, prove prover) ([]byte, error) {
+// cosign requests a cosignature for the checkpoint c, and returns the cosignature line.
+// signedNote is c with the log's signature. If the witness responds with 409 Conflict and
+// the size that it cosigned last, cosign retries with a proof from that size, or returns
+// a [contradiction] if that size is above c.Size.
+func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signedNote []byte, prove prover) ([]byte, error) {
 	w.mu.Lock()
 	old := w.cosignedSize
 	w.mu.Unlock()
@@ -219,13 +220,13 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 		if err != nil {
 			return nil, localError{err}
 		}
-		status, body, err := w.post(ctx, translog.AddCheckpoint{Old: old, Proof: proof, Checkpoint: signed})
+		status, body, err := w.post(ctx, translog.AddCheckpoint{Old: old, Proof: proof, Checkpoint: signedNote})
 		if err != nil {
 			return nil, err
 		}
 		switch status {
 		case http.StatusOK:
-			return w.accept(c, signed, body)
+			return w.accept(c, signedNote, body)
 		case http.StatusConflict:
 			size, err := parseSize(body)
 			if err != nil {
@@ -261,8 +262,8 @@ func statusError(status int) error {
 
 // accept verifies the cosignature in the response body and its timestamp, records the
 // cosigned size, and returns the cosignature line.
-func (w *witness) accept(c translog.Checkpoint, signed, body []byte) ([]byte, error) {
-	line, cosignature, err := translog.FindCosignature(signed, body, w.key)
+func (w *witness) accept(c translog.Checkpoint, signedNote, body []byte) ([]byte, error) {
+	line, cosignature, err := translog.FindCosignature(signedNote, body, w.key)
 	if err != nil {
 		return nil, fmt.Errorf("answers without a valid cosignature")
 	}
@@ -276,10 +277,10 @@ func (w *witness) accept(c translog.Checkpoint, signed, body []byte) ([]byte, er
 }
 
 // size returns the tree size that the witness cosigned last. To learn it, size submits
-// empty, the signed checkpoint of the empty tree. Every history continues the empty tree,
-// so this signature is safe even if the database is an old copy.
-func (w *witness) size(ctx context.Context, empty []byte) (int64, error) {
-	status, body, err := w.post(ctx, translog.AddCheckpoint{Checkpoint: empty})
+// emptyNote, the signed checkpoint of the empty tree. Every history continues the empty
+// tree, so this signature is safe even if the database is an old copy.
+func (w *witness) size(ctx context.Context, emptyNote []byte) (int64, error) {
+	status, body, err := w.post(ctx, translog.AddCheckpoint{Checkpoint: emptyNote})
 	if err != nil {
 		return 0, err
 	}
