@@ -35,13 +35,13 @@ func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.Pub
 	if t != Ed25519 && !isRSA {
 		return nil, fmt.Errorf("%w: key type %q, expected %s, %s or %s", key.ErrMisconfigured, t, Ed25519, RSA2048, RSA4096)
 	}
-	return d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
+	return d.ensure(ctx, id, func(ctx context.Context, s *session, labelAndID template) error {
 		generate := func(mechanism, kind uint, parameters ...cryptoki.Attribute) error {
 			doing := fmt.Sprintf("generating the %s key %q", t, id)
 			request := cryptoki.Request{
 				Call: cryptoki.Generate, Mechanism: mechanism,
-				Public:   slices.Concat(publicTemplate(kind), name, parameters),
-				Template: slices.Concat(privateTemplate(kind), otherUses, name),
+				Public:   slices.Concat(publicTemplate(kind), labelAndID, parameters),
+				Template: slices.Concat(privateTemplate(kind), otherUses, labelAndID),
 			}
 			_, err := s.call(ctx, doing, request)
 			if hasCode(err, ckrAttributeTypeInvalid) {
@@ -65,8 +65,8 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 	if err := key.CheckPublic(private.Public()); err != nil {
 		return err
 	}
-	held, err := d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
-		return s.importKey(ctx, fmt.Sprintf("importing key %q", id), name, private)
+	held, err := d.ensure(ctx, id, func(ctx context.Context, s *session, labelAndID template) error {
+		return s.importKey(ctx, fmt.Sprintf("importing key %q", id), labelAndID, private)
 	})
 	if err == nil && !key.SamePublic(held, private.Public()) {
 		return fmt.Errorf("%w: the token has another key with the label %q; choose another id", key.ErrMisconfigured, d.config.URI.label(id))
@@ -127,9 +127,9 @@ func (s *session) unusedID(ctx context.Context) (cryptoki.Attribute, error) {
 	return cryptoki.Attribute{}, fmt.Errorf("%w: the token has no unused CKA_ID", key.ErrMisconfigured)
 }
 
-func (s *session) importKey(ctx context.Context, doing string, name template, private crypto.Signer) error {
+func (s *session) importKey(ctx context.Context, doing string, labelAndID template, private crypto.Signer) error {
 	create := func(parts ...template) error {
-		_, err := s.call(ctx, doing, cryptoki.Request{Call: cryptoki.Create, Template: slices.Concat(append(parts, name)...)})
+		_, err := s.call(ctx, doing, cryptoki.Request{Call: cryptoki.Create, Template: slices.Concat(append(parts, labelAndID)...)})
 		return err
 	}
 	createPrivate := func(kind uint, values template) error {

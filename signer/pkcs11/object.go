@@ -107,16 +107,16 @@ func (s *session) findKey(ctx context.Context, label string) (object, error) {
 // for such an object by label and CKA_ID, because other modules return an Ed25519 point
 // only there.
 func (s *session) findPublic(ctx context.Context, handle uint, private attributes) (crypto.PublicKey, error) {
-	var parts []uint
+	var publicTypes []uint
 	switch kind := private[ckaKeyType]; {
 	case bytes.Equal(kind, ulong(ckkRSA)):
-		parts = []uint{ckaModulus, ckaPublicExponent, ckaPublicKeyInfo}
+		publicTypes = []uint{ckaModulus, ckaPublicExponent, ckaPublicKeyInfo}
 	case bytes.Equal(kind, ulong(ckkECEdwards)):
-		parts = []uint{ckaECParams, ckaECPoint, ckaPublicKeyInfo}
+		publicTypes = []uint{ckaECParams, ckaECPoint, ckaPublicKeyInfo}
 	default:
 		return nil, fmt.Errorf("%w: neither an Ed25519 nor an RSA key; ECDSA is not supported", key.ErrMisconfigured)
 	}
-	values, err := s.read(ctx, handle, parts...)
+	values, err := s.read(ctx, handle, publicTypes...)
 	if err != nil {
 		return nil, err
 	}
@@ -124,16 +124,16 @@ func (s *session) findPublic(ctx context.Context, handle uint, private attribute
 		return public, err
 	}
 	label, id := data(ckaLabel, private[ckaLabel]), data(ckaID, private[ckaID])
-	for _, like := range []template{{label, id}, {id}, {label}} {
-		if slices.ContainsFunc(like, func(a cryptoki.Attribute) bool { return len(a.Value) == 0 }) {
+	for _, wanted := range []template{{label, id}, {id}, {label}} {
+		if slices.ContainsFunc(wanted, func(a cryptoki.Attribute) bool { return len(a.Value) == 0 }) {
 			continue
 		}
-		found, err := s.find(ctx, ckoPublicKey, like...)
+		found, err := s.find(ctx, ckoPublicKey, wanted...)
 		if err != nil {
 			return nil, err
 		}
 		if len(found) == 1 {
-			if values, err = s.read(ctx, found[0], parts...); err != nil {
+			if values, err = s.read(ctx, found[0], publicTypes...); err != nil {
 				return nil, err
 			}
 			return parsePublic(values)
@@ -166,9 +166,9 @@ func contains(list [][]byte, value []byte) bool {
 	return slices.ContainsFunc(list, func(v []byte) bool { return bytes.Equal(v, value) })
 }
 
-// find returns the handles of objects of class that have the attributes in like.
-func (s *session) find(ctx context.Context, class uint, like ...cryptoki.Attribute) ([]uint, error) {
-	a, err := s.call(ctx, "searching for a key", cryptoki.Request{Call: cryptoki.Find, Template: append(template{number(ckaClass, class)}, like...)})
+// find returns the handles of objects of class that have the wanted attributes.
+func (s *session) find(ctx context.Context, class uint, wanted ...cryptoki.Attribute) ([]uint, error) {
+	a, err := s.call(ctx, "searching for a key", cryptoki.Request{Call: cryptoki.Find, Template: append(template{number(ckaClass, class)}, wanted...)})
 	return a.Objects, err
 }
 

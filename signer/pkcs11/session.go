@@ -135,9 +135,11 @@ func (d *Device) usablePIN(ctx context.Context, guard *pin.Guard) ([]byte, error
 	return secret, nil
 }
 
-// login logs in to the session as user, and records the outcome with guard. It is the only
-// function that sends a PIN. It sends none if the token is locked or has only one try left.
-func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Guard) error {
+// login logs in to the session, and records the outcome with guard. userType is ckuUser
+// for the session itself, or ckuContextSpecific for a single signature. login is the only
+// function that sends a PIN. It sends none if the token is locked or has only one try
+// left.
+func (d *Device) login(ctx context.Context, s *session, userType uint, guard *pin.Guard) error {
 	secret, err := d.readPIN()
 	if err != nil {
 		return err
@@ -149,7 +151,7 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 		return fmt.Errorf("%w: one more wrong PIN locks token %q, so none is sent; log in once with the vendor's tool or pkcs11-tool --login", key.ErrLocked, s.token.Label)
 	case len(secret) == 0:
 		return fmt.Errorf("%w: token %q requires a PIN; specify the file that contains it", key.ErrLocked, s.token.Label)
-	case flags&ckfUserPINCountLow != 0 && user == ckuUser:
+	case flags&ckfUserPINCountLow != 0 && userType == ckuUser:
 		d.config.Logger.WarnContext(ctx, "the token has seen a wrong PIN since its last login", slog.String("token", s.token.Label))
 	}
 	// The guard takes the number of tries left. A token reports only whether it has counted
@@ -164,7 +166,7 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	}
 	// Closing the device does not cancel the login: with an unknown outcome, the guard
 	// could withhold the PIN until a person intervenes.
-	_, err = s.call(context.WithoutCancel(ctx), "logging in", cryptoki.Request{Call: cryptoki.Login, User: user, Data: secret})
+	_, err = s.call(context.WithoutCancel(ctx), "logging in", cryptoki.Request{Call: cryptoki.Login, User: userType, Data: secret})
 	// End returns an error if the guard withholds the PIN from now on, or cannot update its
 	// record.
 	withheldErr := try.End(outcome(err))

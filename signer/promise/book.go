@@ -260,34 +260,34 @@ func (b *Book) promiseLastDecision(certificate string, sha512 attest.Digest512) 
 	b.promised[signatureKey{[32]byte(sha512[:32]), number}] = uint32(len(b.decisions) - 1)
 }
 
-// write returns when the batch joined is on disk, or could not be written. The first caller
-// writes it, and later callers get the same result.
-func (b *Book) write(joined *batch) error {
+// write returns when the pending batch is on disk, or could not be written. The first
+// caller writes it, and later callers get the same result.
+func (b *Book) write(pending *batch) error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
-	if joined.written {
-		return joined.err
+	if pending.written {
+		return pending.err
 	}
 	b.mu.Lock()
 	b.open = &batch{} // later promises go into the next write
-	joined.err = b.fault
+	pending.err = b.fault
 	b.mu.Unlock()
-	joined.written = true
-	if joined.err != nil {
-		return joined.err
+	pending.written = true
+	if pending.err != nil {
+		return pending.err
 	}
-	if joined.size == 0 {
+	if pending.size == 0 {
 		return nil
 	}
-	if err := b.file.append(joined.entries); err != nil {
-		joined.err = fmt.Errorf("%w: %w", ErrBroken, err)
+	if err := b.file.append(pending.entries); err != nil {
+		pending.err = fmt.Errorf("%w: %w", ErrBroken, err)
 		b.mu.Lock()
-		b.fault = joined.err
+		b.fault = pending.err
 		b.mu.Unlock()
 		close(b.broken)
-		return joined.err
+		return pending.err
 	}
-	b.count.Add(float64(joined.size))
+	b.count.Add(float64(pending.size))
 	return nil
 }
 

@@ -43,18 +43,18 @@ type entry struct {
 }
 
 // sum returns the SHA-256 of the previous checksum and of the promises in canonical JSON.
-func sum(before attest.Digest, promises []entry) (attest.Digest, error) {
+func sum(previousSum attest.Digest, promises []entry) (attest.Digest, error) {
 	data, err := attest.MarshalCanonical(promises)
 	if err != nil {
 		return attest.Digest{}, err
 	}
-	return attest.SHA256(append(before[:], data...)), nil
+	return attest.SHA256(append(previousSum[:], data...)), nil
 }
 
-// encode returns the line for promises, with its line feed, and its checksum. before is the
-// previous line's checksum.
-func encode(before attest.Digest, promises []entry) (data []byte, checksum attest.Digest, err error) {
-	checksum, err = sum(before, promises)
+// encode returns the line for promises, with its line feed, and its checksum. previousSum
+// is the previous line's checksum.
+func encode(previousSum attest.Digest, promises []entry) (data []byte, checksum attest.Digest, err error) {
+	checksum, err = sum(previousSum, promises)
 	if err != nil {
 		return nil, checksum, err
 	}
@@ -68,14 +68,15 @@ func encode(before attest.Digest, promises []entry) (data []byte, checksum attes
 	return append(data, '\n'), checksum, nil
 }
 
-// parse parses a line without its line feed, and verifies its checksum. before is the
-// previous line's checksum. It refuses a line without promises, or with an incomplete one.
-func parse(before attest.Digest, data []byte) (line, error) {
+// parse parses a line without its line feed, and verifies its checksum. previousSum is
+// the previous line's checksum. It refuses a line without promises, or with an incomplete
+// one.
+func parse(previousSum attest.Digest, data []byte) (line, error) {
 	var l line
 	if err := attest.UnmarshalStrict(data, maxLine, &l); err != nil {
 		return line{}, err
 	}
-	want, err := sum(before, l.Promises)
+	want, err := sum(previousSum, l.Promises)
 	if err != nil {
 		return line{}, err
 	}

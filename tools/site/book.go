@@ -16,23 +16,22 @@ const commandsPage = "docs/reference/commands.md"
 // A book collects the input for mdBook, which renders the manual as a website: the pages,
 // and the navigation in SUMMARY.md.
 type book struct {
-	tree    fs.FS   // the repository
-	source  string  // the URL of the repository's files
-	entries []entry // the navigation
+	repository fs.FS
+	sourceURL  string  // the URL of the repository's files
+	entries    []entry // the navigation
 
 	files   map[string]string // by their path in the book
 	summary strings.Builder   // the navigation, in mdBook's format
 }
 
-// prepare returns the files that mdBook reads, by their paths. tree is the repository,
-// manuals has the manual page of each program, and source is the URL of the repository's
-// files.
-func prepare(tree, manuals fs.FS, source string) (map[string]string, error) {
-	contents, err := fs.ReadFile(tree, contentsPage)
+// prepare returns the files that mdBook reads, by their paths. manuals has the manual
+// page of each program, and sourceURL is the URL of the repository's files.
+func prepare(repository, manuals fs.FS, sourceURL string) (map[string]string, error) {
+	contents, err := fs.ReadFile(repository, contentsPage)
 	if err != nil {
 		return nil, err
 	}
-	b := &book{tree: tree, source: source, entries: parseContents(string(contents)), files: map[string]string{}}
+	b := &book{repository: repository, sourceURL: sourceURL, entries: parseContents(string(contents)), files: map[string]string{}}
 	b.summary.WriteString("# Summary\n\n")
 	if err := b.addPage("", contentsPage); err != nil {
 		return nil, err
@@ -72,7 +71,7 @@ func (b *book) addEntry(e entry, manuals fs.FS) error {
 // bullet, the list marker with its indentation. A file that is not Markdown, such as an
 // example of settings, becomes a page with one block of code.
 func (b *book) addPage(bullet, file string) error {
-	data, err := fs.ReadFile(b.tree, file)
+	data, err := fs.ReadFile(b.repository, file)
 	if err != nil {
 		return err
 	}
@@ -130,7 +129,7 @@ var codeOrLink = regexp.MustCompile("(?ms)^ *```.*?^ *```|`[^`]*`" + `|\]\([^)#:
 // rewriteLinks makes the links of a page work in the book.
 func (b *book) rewriteLinks(file, text string) (string, error) {
 	var rewritten strings.Builder
-	done := 0
+	copiedUpTo := 0
 	for _, match := range codeOrLink.FindAllStringIndex(text, -1) {
 		if text[match[0]] != ']' {
 			continue
@@ -141,10 +140,10 @@ func (b *book) rewriteLinks(file, text string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", file, err)
 		}
-		rewritten.WriteString(text[done:start] + target)
-		done = end
+		rewritten.WriteString(text[copiedUpTo:start] + target)
+		copiedUpTo = end
 	}
-	return rewritten.String() + text[done:], nil
+	return rewritten.String() + text[copiedUpTo:], nil
 }
 
 // linkTo returns the URL by which a page reaches a file of the repository. It copies a picture into
@@ -157,9 +156,9 @@ func (b *book) linkTo(from, target string) (string, error) {
 	}
 	if ext := path.Ext(target); ext == ".png" || ext == ".svg" {
 		name := strings.TrimPrefix(target, "docs/")
-		picture, err := fs.ReadFile(b.tree, target)
+		picture, err := fs.ReadFile(b.repository, target)
 		b.files[name] = string(picture)
 		return root + name, err
 	}
-	return b.source + "/" + target, nil
+	return b.sourceURL + "/" + target, nil
 }

@@ -30,33 +30,33 @@ func decode(body []byte, value any) *reply {
 // normalise converts the superset of JSON that the device accepts to standard JSON: it
 // quotes bare member names and removes comments. Standard JSON is returned unchanged. Most
 // invalid input is left for the strict parser to reject.
-func normalise(in []byte) ([]byte, error) {
-	out := make([]byte, 0, len(in))
-	for len(in) > 0 {
-		switch c := in[0]; {
+func normalise(input []byte) ([]byte, error) {
+	out := make([]byte, 0, len(input))
+	for len(input) > 0 {
+		switch c := input[0]; {
 		case c == '"':
-			n, err := stringLength(in)
+			n, err := stringLength(input)
 			if err != nil {
 				return nil, err
 			}
-			out, in = append(out, in[:n]...), in[n:]
+			out, input = append(out, input[:n]...), input[n:]
 		case c == '/':
-			n, err := commentLength(in)
+			n, err := commentLength(input)
 			if err != nil {
 				return nil, err
 			}
-			out, in = append(out, ' '), in[n:]
+			out, input = append(out, ' '), input[n:]
 		case isNameByte(c) || c == '-' || c == '.' || c == '+':
-			n := wordLength(in)
-			word := in[:n]
-			in = in[n:]
-			if isName(word) && isFieldName(in) {
+			n := wordLength(input)
+			word := input[:n]
+			input = input[n:]
+			if isName(word) && isFieldName(input) {
 				out = append(append(append(out, '"'), word...), '"')
 			} else {
 				out = append(out, word...)
 			}
 		default:
-			out, in = append(out, c), in[1:]
+			out, input = append(out, c), input[1:]
 		}
 	}
 	return out, nil
@@ -68,10 +68,10 @@ var (
 	errSlash       = errors.New("slash outside a string or comment")
 )
 
-// stringLength returns the length of the string that in begins with, quotes included.
-func stringLength(in []byte) (int, error) {
-	for i := 1; i < len(in); i++ {
-		switch in[i] {
+// stringLength returns the length of the string that input begins with, quotes included.
+func stringLength(input []byte) (int, error) {
+	for i := 1; i < len(input); i++ {
+		switch input[i] {
 		case '\\':
 			i++
 		case '"':
@@ -81,10 +81,10 @@ func stringLength(in []byte) (int, error) {
 	return 0, errOpenString
 }
 
-// commentLength returns the length of the comment at the start of in. A line comment ends
+// commentLength returns the length of the comment at the start of input. A line comment ends
 // before its newline.
-func commentLength(in []byte) (int, error) {
-	text := string(in)
+func commentLength(input []byte) (int, error) {
+	text := string(input)
 	switch {
 	case strings.HasPrefix(text, "//"):
 		if n := strings.IndexByte(text, '\n'); n >= 0 {
@@ -100,14 +100,14 @@ func commentLength(in []byte) (int, error) {
 	return 0, errSlash
 }
 
-// wordLength returns the length of the name, literal or number that in begins with.
-func wordLength(in []byte) int {
-	for i, c := range in {
+// wordLength returns the length of the name, literal or number that input begins with.
+func wordLength(input []byte) int {
+	for i, c := range input {
 		if !isNameByte(c) && c != '-' && c != '.' && c != '+' {
 			return i
 		}
 	}
-	return len(in)
+	return len(input)
 }
 
 func isNameByte(c byte) bool {

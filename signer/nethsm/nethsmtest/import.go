@@ -67,8 +67,8 @@ func importKey(c *call) reply {
 	if err != nil {
 		return message(http.StatusBadRequest, "Invalid key: %v", err)
 	}
-	if fault := mechanismsFault(request.Type, request.Mechanisms); fault != "" {
-		return message(http.StatusBadRequest, "%s", fault)
+	if problem := mechanismsProblem(request.Type, request.Mechanisms); problem != "" {
+		return message(http.StatusBadRequest, "%s", problem)
 	}
 	id, given := c.arguments["key"]
 	if !given {

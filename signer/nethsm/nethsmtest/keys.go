@@ -64,8 +64,8 @@ func generateKey(c *call) reply {
 	if refusal := c.decode(&request); refusal != nil {
 		return *refusal
 	}
-	if fault := mechanismsFault(request.Type, request.Mechanisms); fault != "" {
-		return message(http.StatusBadRequest, "%s", fault)
+	if problem := mechanismsProblem(request.Type, request.Mechanisms); problem != "" {
+		return message(http.StatusBadRequest, "%s", problem)
 	}
 	id := request.ID
 	if id == "" {

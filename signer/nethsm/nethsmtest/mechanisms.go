@@ -51,9 +51,9 @@ func mechanismsOf(keyType string) []string {
 	return nil
 }
 
-// mechanismsFault returns an error message if keyType is unknown or mechanisms are not
+// mechanismsProblem returns an error message if keyType is unknown or mechanisms are not
 // valid for it, and otherwise "".
-func mechanismsFault(keyType string, mechanisms []string) string {
+func mechanismsProblem(keyType string, mechanisms []string) string {
 	known := mechanismsOf(keyType)
 	if known == nil {
 		return "Invalid data for JSON schema: unknown key type"

@@ -92,11 +92,13 @@ func (c *call) restoreParts() (arguments, file []byte, refusal *reply) {
 	return arguments, file, nil
 }
 
-// store adds entries to the device's contents. before holds the keys from before the
-// restore. A real device stores signature counts only now and then. So if such a key has
-// signatures that are counted only in memory, and a higher count than the backup, it keeps
-// its count.
-func (c *call) store(entries []entry, before map[string]map[string]*key) {
+// store adds entries to the device's contents. keysBefore holds the keys from before the
+// restore.
+//
+// A real device stores signature counts only now and then. So a key in keysBefore keeps
+// its own count if that is higher than the backup's, and some of its signatures are
+// counted only in memory.
+func (c *call) store(entries []entry, keysBefore map[string]map[string]*key) {
 	for _, e := range entries {
 		c.changed = true
 		switch {
@@ -109,7 +111,7 @@ func (c *call) store(entries []entry, before map[string]map[string]*key) {
 		case e.User != nil:
 			c.contents.Users[e.Name] = e.User
 		case e.Key != nil:
-			if live := before[e.Namespace][e.Name]; live != nil && live.unwritten > 0 && live.Operations > e.Key.Operations {
+			if live := keysBefore[e.Namespace][e.Name]; live != nil && live.unwritten > 0 && live.Operations > e.Key.Operations {
 				e.Key.Operations, e.Key.unwritten = live.Operations, live.Operations-e.Key.Operations
 			}
 			c.namespaceKeys(e.Namespace)[e.Name] = e.Key
@@ -146,9 +148,9 @@ func (r *backupReader) refuse(format string, arguments ...any) {
 }
 
 // header parses the start of the backup, sets up decryption, and returns the backup's
-// unlock passphrase. given is the backup passphrase from the request. If it is nil, the
-// device's own is used.
-func (r *backupReader) header(s *Server, given *string) (unlock passphrase) {
+// unlock passphrase. backupPassphrase comes from the request. If it is nil, the device's
+// own is used.
+func (r *backupReader) header(s *Server, backupPassphrase *string) (unlock passphrase) {
 	start := r.take(len(backupMagic) + 1)
 	if !bytes.HasPrefix(start, []byte(backupMagic)) {
 		r.refuse("Not a NetHSM backup file")
@@ -163,8 +165,8 @@ func (r *backupReader) header(s *Server, given *string) (unlock passphrase) {
 		r.refuse("Version mismatch on restore, provided backup version is %d, server expects %s", r.version, expected)
 	}
 	salt, secret := r.field(), s.contents.Backup.Hash
-	if given != nil {
-		secret = passphraseHash(salt, *given)
+	if backupPassphrase != nil {
+		secret = passphraseHash(salt, *backupPassphrase)
 	} else if !bytes.Equal(salt, s.contents.Backup.Salt) {
 		secret = nil
 	}

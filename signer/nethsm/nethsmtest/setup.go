@@ -86,8 +86,8 @@ func (s *Server) setUpKey(wanted Key) error {
 	if mechanisms == nil {
 		mechanisms = mechanismsOf(keyType)
 	}
-	if fault := mechanismsFault(keyType, mechanisms); fault != "" {
-		return fmt.Errorf("%s", fault)
+	if problem := mechanismsProblem(keyType, mechanisms); problem != "" {
+		return fmt.Errorf("%s", problem)
 	}
 	k := &key{Type: keyType, Mechanisms: mechanisms, Tags: wanted.Tags, Secret: secret}
 	keys[wanted.ID] = k
