@@ -45,6 +45,7 @@ func faultsInEnding(text string, last deb822.Field) []Fault {
 	switch {
 	case !hasLineFeed || hasLineOfBlanks:
 		return []Fault{{Client: "dpkg", Field: last.Name, Value: last.Value, Rule: "end the control file with one line feed"}}
+	// The last field is empty, and the file ends directly after its line.
 	case last.Value == "\n" && rest == "":
 		return []Fault{{Client: "dpkg", Field: last.Name, Rule: "leave the empty field out"}}
 	}
@@ -274,6 +275,8 @@ func faultsInArchiveFields(fields deb822.Paragraph) []Fault {
 		}
 		value := valueOf(fields, name)
 		words := len(strings.FieldsFunc(value, blanks.has))
+		// The field is empty, or has another number of words than an earlier one of these
+		// fields.
 		if words == 0 || parts != 0 && words != parts {
 			return []Fault{{Client: "dpkg", Field: name, Value: value, Rule: "leave the field out, because it belongs in the index"}}
 		}

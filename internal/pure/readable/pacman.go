@@ -52,6 +52,8 @@ func (p *pacmanPackage) addField(field, value string) {
 // Such a difference arises because pacman skips a line without " = " and keeps all other
 // blanks, while the entry has the blanks normalized.
 func (p *pacmanPackage) checkLine(line, field, listed string) {
+	// parsed is the value as pacman reads it from the package. isParsed is false if pacman
+	// skips the line, and isListed is false if the database has no value for it.
 	parsed, isParsed := strings.CutPrefix(line, field+" = ")
 	if !isParsed {
 		parsed = ""

@@ -77,6 +77,7 @@ func refersToItself(p *rpmindex.Package, r relation) bool {
 	if r.operator != "=" || strings.TrimSuffix(name, ")") != p.Name {
 		return false
 	}
+	// Accept p's version with or without its release, and ignore the epoch.
 	withoutEpoch := r.version[strings.IndexByte(r.version, ':')+1:]
 	rest, found := strings.CutPrefix(withoutEpoch, p.Version)
 	return found && (rest == "" || strings.TrimPrefix(rest, "-") == p.Release)
@@ -120,6 +121,8 @@ func (k rpmKind) check(r relation) *Fault {
 	if text == r.name && isGeneratedName(r.name) && k.checkName(r.name) == nil {
 		return nil
 	}
+	// Parse the text as rpmbuild would. A rejection takes precedence over a doubt about how
+	// the text is split, and that over the parser's doubt about a name or a version.
 	spec := specParser{kind: k, rest: text}
 	if fault := spec.parseList(); fault != nil {
 		return fault
@@ -134,6 +137,7 @@ func (k rpmKind) check(r relation) *Fault {
 // for the interpreter of a script and the owner of a file without parsing them, so they may contain blanks.
 func isGeneratedName(name string) bool {
 	if strings.HasPrefix(name, "/") {
+		// A second path, an operator or a list separator shows that an author wrote the text.
 		isOnePath := !strings.Contains(name, " /") && !debianPunctuation.occursIn(name)
 		return isOnePath && blanks.trimRight(name) == name
 	}
@@ -200,6 +204,7 @@ func (k rpmKind) checkName(name string) *Fault {
 	switch {
 	case strings.Contains(name, "${"):
 		return rpmDoubt("it has an unexpanded variable", variableRule)
+	// The name contains a list or a version condition, as in a|b, a>=1.0 or a(>=1.0).
 	case debianPunctuation.occursIn(outside), operatorCharacters.matchesFirst(blanks.trimLeft(arguments)):
 		return rpmDoubt(oneNameDoubt, k.listRule())
 	case endsWithArchitecture(outside):

@@ -43,6 +43,7 @@ func (l Lines) parse() (repoindex.Entry, error) {
 	// Skip the descriptive fields.
 	c.between(" installed=", "<format>")
 	p.SourceRPM = c.between("<rpm:sourcerpm>", "<")
+	// Reject the line if a field is missing or invalid, or if the package file is empty.
 	if c.hasFailed || size == 0 || errors.Join(errEpoch, errDigest, errSize, p.checkIdentity()) != nil {
 		return repoindex.Entry{}, errNonCanonicalEntry
 	}

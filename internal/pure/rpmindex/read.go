@@ -138,6 +138,8 @@ func newListReader(file io.Reader, l List, form listForm) (*listReader, error) {
 	r.lines.Buffer(make([]byte, bufio.MaxScanTokenSize), MaxLine+len("\n"))
 	r.lines.Split(splitAfterLine)
 
+	// Read as many lines as a head has, extract the number of packages, and require exactly
+	// the head that the writer produces for that number.
 	var head strings.Builder
 	for range strings.Count(form.head(0), "\n") {
 		line, err := r.nextLine()
@@ -196,6 +198,7 @@ func (r *listReader) finish() error {
 	if err != nil {
 		return err
 	}
+	// The closing tag is wrong, or a further line follows it.
 	if tail != r.form.tail() || r.lines.Scan() {
 		return errNonCanonicalList
 	}

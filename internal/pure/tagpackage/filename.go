@@ -26,6 +26,8 @@ var architectures = [][]string{
 // or a dot, and hardfloat or softfloat may follow the architecture. The name may contain
 // nothing else, because the signer and users of gpg see only the name.
 func (p Package) FitsName(file string) (fits, hasVersion bool) {
+	// Remove the package's name from the front, and the known parts from the back. Only the
+	// version may remain: hello_1.0_linux_amd64.deb leaves "_1.0".
 	rest, begins := strings.CutPrefix(file, p.Name)
 	rest, ends := strings.CutSuffix(rest, "."+p.Kind)
 	if !begins || !ends || p.Name == "" {

@@ -84,6 +84,7 @@ func spellingsOf(kind, tagVersion string) []string {
 		switch {
 		case kind != pacman:
 			suffixes = []string{"~" + pre, "~" + underscored}
+		// For pacman, a pre-release that begins with a letter follows directly: 1.2.0rc1.
 		case strings.IndexFunc(pre, unicode.IsLetter) == 0:
 			suffixes = []string{underscored}
 		default:

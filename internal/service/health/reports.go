@@ -91,6 +91,7 @@ func (rs Reports) OfReplicas(role Role, names []string) []Finding {
 	current := rs.Current(role, names...)
 	for _, name := range names {
 		reports := rs.Of(role, name)
+		// If the reports could not be read, a missing report says nothing about the party.
 		if len(reports) == 0 && !rs.Unknown {
 			findings = append(findings, rs.Excuse(Finding{
 				Level: Warning, Topic: Topic(role), Name: name, Role: role, Party: name, Text: fmt.Sprintf("%s %s has never reported", role, name),
@@ -98,6 +99,7 @@ func (rs Reports) OfReplicas(role Role, names []string) []Finding {
 			}))
 		}
 		for _, r := range reports {
+			// Several reports under one name come from processes that share this name.
 			if p := newReplica(r, len(reports) > 1); r.Silent() {
 				findings = append(findings, rs.Excuse(p.missing()))
 			} else {
@@ -105,6 +107,7 @@ func (rs Reports) OfReplicas(role Role, names []string) []Finding {
 			}
 		}
 	}
+	// One working process is enough, so downgrade the role's Stopped findings to Problem.
 	if ReplicaWorks(findings, role) {
 		Tolerate(findings, role)
 	}

@@ -48,8 +48,8 @@ func switchStep(from string) string {
 // signers have different settings, it returns a copy in which one warning replaces these
 // results. Otherwise it returns findings unchanged.
 func CompareRPMSignatures(findings []Finding) []Finding {
-	var times []string
-	isUnset := false
+	var times []string // the switch times of the signers that have set one
+	isUnset := false   // some signer has not set one
 	for _, f := range findings {
 		if f.Topic != RPM {
 			continue
@@ -64,6 +64,7 @@ func CompareRPMSignatures(findings []Finding) []Finding {
 		return findings
 	}
 	earliest := slices.Min(times)
+	// All signers have set the same time.
 	if !isUnset && earliest == slices.Max(times) {
 		return findings
 	}

@@ -125,6 +125,8 @@ func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
 // OfPrivateDatabase is [OfDatabase] for the PostgreSQL that a coordinator runs itself. That server
 // is reached through a local socket, so no network and no certificate can be at fault.
 func OfPrivateDatabase(servers []Server, coordinator string, now time.Time) []Finding {
+	// Only a single server that does not respond gets the special finding. A server that
+	// merely lacks the database is reported as usual.
 	if len(servers) != 1 || servers[0].Works() || servers[0].Empty {
 		return OfDatabase(servers, coordinator, now)
 	}
@@ -140,7 +142,9 @@ func PrivateDatabaseDown(why string) Finding {
 	}
 }
 
-// unreachable returns the findings for a coordinator that can use none of servers.
+// unreachable returns the findings for a coordinator that can use none of servers. With
+// one server, they report both the failed connection and that server's own findings. With
+// several, a single finding names the coordinator as the party at fault.
 func unreachable(role Role, servers []Server, coordinator string, now time.Time) []Finding {
 	f := Finding{
 		Level: Stopped, Topic: Topic(role), Name: "connection", Role: RoleCoordinator, Text: "the coordinator cannot connect to the " + string(role),

@@ -115,8 +115,11 @@ func FindGaps(suite *policy.Suite, listed map[policy.IndexFormat][]Package) []Ga
 			gap := Gap{Product: product, suite: suite.Name, format: format, hasKeyring: hasKeyring[product], isUsed: len(offered) > 0}
 			p, hasPackage := offered[product]
 			switch {
+			// The product is missing from this format.
 			case isReleased[product] && !hasPackage:
 				gaps = append(gaps, gap)
+			// Another format has a later release. This is not checked for a pattern, which
+			// can cover several sources.
 			case hasPackage && !isPattern(product) && newest[product].isNewerThan(p):
 				gap.offered = p.Version
 				gap.newest = newest[product].Version

@@ -104,10 +104,14 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 func canSign(s *policy.Suite, heldByFingerprint map[string]Held, findingByFingerprint map[string]health.Finding) bool {
 	hasUsableCertificate := map[string]bool{} // by index
 	for _, c := range s.Certificates {
+		// A certificate that has expired or is revoked is not usable, but hasKey can still
+		// be true for it.
 		usable := findingByFingerprint[c.Fingerprint].Level != health.Problem
 		h := heldByFingerprint[c.Fingerprint]
 		hasKey := h.Certificate != nil && h.KeyFault == nil
 		switch {
+		// A certificate for files is unusable, or the signer cannot use the key of an index
+		// certificate that comes before the index's first usable one.
 		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !hasKey && !hasUsableCertificate[c.Index]:
 			return false
 		case c.Use == policy.UseIndex && usable:
@@ -197,6 +201,7 @@ func (h Held) tagKeyFindings(p *policy.Policy, now time.Time) []health.Finding {
 				Level: health.Problem, Topic: health.Certificate, Name: name, Advice: advice, Detail: h.File,
 				Text: what + " lacks its revocation, so rebuilders still accept its tags",
 			})
+		// h was extended, or no longer expires, but the copy still has the earlier expiry.
 		case !h.Revoked && copyExpires && (!expires || copyEnds.Before(ends)):
 			findings = append(findings, health.Expiry{
 				Topic: health.Certificate, Name: name, What: what, Ends: attest.At(copyEnds), Notice: health.Notice, After: health.Problem, Advice: advice,

@@ -86,13 +86,16 @@ func (h Held) adviseRotation(e health.Expiry, p *policy.Policy, key DNFKey, held
 	)
 	old := h.Fingerprint()
 	switch {
+	// The rotation has begun, and only the removal of the old key is left.
 	case h.hasSuccessor(p, key, heldByFingerprint):
 		e.Advice = fmt.Sprintf("the policy has the next key; when your customers have upgraded the keyring package, and before that date, "+
 			"run `reprosign policy edit --remove-certificate %s --key KEY`; %s (%s)", old, deliver, RotationPage)
+	// The old key is still valid, so a new key can be added beside it.
 	case now.Before(e.Ends.Time()):
 		e.Notice = rotationNotice
 		e.Advice = fmt.Sprintf("%srun `%s`, and pass the FILE that it names to `reprosign policy edit --add-certificate FILE --beside %s --key KEY`; %s (%s)",
 			reason, h.addKeyCommand(key, now), old, deliver, RotationPage)
+	// The old key has expired, so it must be replaced in one step.
 	default:
 		e.Advice = fmt.Sprintf("%srun `%s`, and pass the FILE that it names to `%s`; %s; customers must then repeat the page's lines (%s)",
 			reason, h.addKeyCommand(key, now), signingkey.ReplaceCommand("FILE", old), deliver, RotationPage)

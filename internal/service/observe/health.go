@@ -135,6 +135,8 @@ func reply(w http.ResponseWriter, r *http.Request, results []result, findings []
 		}
 	}
 	for _, f := range findings {
+		// A Stopped finding is always listed. A warning or a problem is listed only if
+		// verbose is set, and the other levels never are.
 		if f.Level == health.Stopped {
 			status = http.StatusServiceUnavailable
 		} else if !verbose || !f.Level.AtLeast(health.Warning) {

@@ -44,9 +44,9 @@ type checkResult struct {
 	Error string `json:"error,omitzero"`
 }
 
-// Report records the result of the check called what: found if err is nil, and err
-// otherwise. It prints the result at once, unless the output is JSON. It returns whether
-// err is nil.
+// Report records the result of one check, and returns whether err is nil. The parameter
+// "what" names the check. The parameter "found" describes the result, and is shown only if
+// err is nil. Report prints the result at once, unless the output is JSON.
 func (c *Checkup) Report(what, found string, err error) bool {
 	result := checkResult{What: what, OK: err == nil, Found: found}
 	if err != nil {
