@@ -32,6 +32,7 @@ func Places(a policy.Archive, architecture, file string, seenAt ...time.Time) []
 	}
 	var dirs []string
 	if a.Format == policy.IndexPacman {
+		// In pacman's snapshots, the file is directly in each directory that is tried.
 		file = path.Base(file)
 		if m := pacmanFile.FindStringSubmatch(file); m != nil {
 			dirs = append(dirs, PacmanPool(a, m[1]))

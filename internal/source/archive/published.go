@@ -107,6 +107,8 @@ const maxUploadDelay = 2 * 365 * 24 * time.Hour
 func (f PublishedFile) aptSnapshots(a policy.Archive) []string {
 	dirs := []string{snapshotAt(a, f.Requested)}
 	since := f.Made
+	// A URL of the .dsc in a snapshot has that snapshot's time as its first directory. For
+	// other URLs, parsing the time fails.
 	for _, u := range f.sourceURLs() {
 		rest, _ := strings.CutPrefix(u, a.Snapshots+"/")
 		dir, _, _ := strings.Cut(rest, "/")
@@ -114,7 +116,8 @@ func (f PublishedFile) aptSnapshots(a policy.Archive) []string {
 			since = at
 		}
 	}
-	// The offsets are 0, 1, 2, 4, … days.
+	// The offsets are 0, 1, 2, 4, … days. They stop at maxUploadDelay or at the request's
+	// time, and there are none if the starting time is unknown.
 	for later := time.Duration(0); !since.IsZero() && later < maxUploadDelay && since.Add(later).Before(f.Requested); later = max(2*later, 24*time.Hour) {
 		dirs = append(dirs, snapshotAt(a, since.Add(later)))
 	}

@@ -20,7 +20,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Catalog is the [archive.Catalog] of archives for apt.
+// Catalog is the [archive.Catalog] of archives for apt. In this package, an index is an
+// archive's signed InRelease file, and a list is one of the Packages or Sources files that
+// the index names.
 type Catalog struct {
 	config archive.Config
 	keys   keyrings
@@ -143,6 +145,8 @@ func (a *Catalog) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 			}
 		}
 	}
+	// The base system of a pool depends on whether it imitates Debian's own builders, so
+	// that is part of the cache key.
 	likeDebian := x != nil && x.isDebians()
 	key := fmt.Sprint(names, likeDebian)
 	if a.pools[key] == nil {

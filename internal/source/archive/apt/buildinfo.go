@@ -65,6 +65,8 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 	if host := p.Get("Host-Architecture"); host != "" && host != b.Architecture {
 		return nil, fmt.Errorf("this .buildinfo describes a cross build for %.20q, which cannot be repeated", host)
 	}
+	// If the source has another version than the build, the field Source gives it in
+	// parentheses, as in "hello (1.0-1)" for the build 1.0-1+b1.
 	name, version, versioned := strings.Cut(p.Get("Source"), " (")
 	b.Source = name
 	if versioned {
@@ -134,6 +136,7 @@ func (b *BuildInfo) readVariables(environment string) error {
 			b.profiles = strings.Join(words, " ")
 		}
 	}
+	// LC_ALL overrides LANG. An invalid locale, or one such as C.UTF-8, is not recorded.
 	if locale := cmp.Or(locales["LC_ALL"], locales["LANG"]); localeName.MatchString(locale) && !strings.HasPrefix(locale, "C.") {
 		b.locale = locale
 	}
@@ -189,6 +192,7 @@ func (b *BuildInfo) restrictTo(kind archive.Packages) {
 	b.Packages = kind
 	b.Files = slices.DeleteFunc(b.Files, func(f attest.Source) bool {
 		// The names of architecture-independent packages end in _all before the extension.
+		// Delete the other files if kind is Independent, and these files otherwise.
 		return strings.HasSuffix(strings.TrimSuffix(f.Name, path.Ext(f.Name)), "_"+packaging.Independent) != (kind == archive.Independent)
 	})
 }

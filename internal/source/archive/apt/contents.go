@@ -54,6 +54,7 @@ type Provision struct {
 // Provide finds the packages that must be added to packages so that the build environment
 // meets needs. It looks the files up in the archives' Contents files.
 func Provide(ctx context.Context, c archive.Config, packages []string, needs []Need) (*Provision, error) {
+	// No source package is built, so skip the lists of sources.
 	a, err := open(ctx, c, true)
 	if err != nil {
 		return nil, err
@@ -89,9 +90,12 @@ nextNeed:
 		if len(candidates) == 0 && len(result.Unread) > 0 {
 			candidates = guess().of(n)
 		}
+		// A package that is installed anyway meets the need.
 		if slices.ContainsFunc(installed, func(b *binary) bool { return slices.Contains(candidates, b.name) }) {
 			continue
 		}
+		// Add the first candidate that can be installed together with the packages chosen
+		// so far. A candidate that cannot is skipped.
 		for _, name := range candidates {
 			if with, err := p.forSource(metapackage(slices.Concat(packages, result.Packages, []string{name}))); err == nil {
 				installed = with

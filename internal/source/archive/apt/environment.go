@@ -56,6 +56,7 @@ func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environme
 	if err != nil {
 		return nil, err
 	}
+	// from stays nil, which selects all archives, if no archive has this .dsc.
 	var from *index
 	if s, err := a.find(described.Name, described.Version); err == nil {
 		files, err := a.filesOf(s)
@@ -100,6 +101,7 @@ func (a *Catalog) environmentOf(packages []*binary) (*Environment, error) {
 	var files []archive.File
 	for _, b := range packages {
 		x := b.list.index
+		// Add the package's index and its list to the environment when they first occur.
 		position := slices.Index(indexes, x)
 		if position < 0 {
 			position = len(indexes)

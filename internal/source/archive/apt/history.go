@@ -16,6 +16,9 @@ import (
 // history holds the state of the search for everything that a .buildinfo refers to: the
 // source, the exact versions of the installed packages, and the published results of the
 // build. Archives drop old versions, so the search continues in their snapshots.
+//
+// Call [newHistory], then [history.search], and then [history.checkComplete], because a
+// search that finds too little does not fail.
 type history struct {
 	catalog *Catalog
 	info    *BuildInfo
@@ -98,6 +101,8 @@ func (h *history) missing() []string {
 // archive may also keep one package of a build and replace the others, so finding one file
 // is not enough.
 func (h *history) missingPublished() string {
+	// A package of which an archive has a later version counts as published, so the
+	// recorded version must be found.
 	for _, f := range h.info.Files {
 		name, _, _ := strings.Cut(f.Name, "_")
 		if h.outdated[name] && !slices.ContainsFunc(h.published, func(b *binary) bool { return b.name == name }) {
@@ -131,7 +136,7 @@ func (h *history) needsList(l *list) bool {
 func (h *history) collectFrom(x *index) (*findings, error) {
 	f := &findings{release: x.release.SHA256, versions: map[string]int{}}
 	h.searched = append(h.searched, f)
-	var listed []*binary
+	var listed []*binary // the index's packages of the build's source, in any version
 	for _, l := range x.lists {
 		for _, s := range l.sources {
 			if h.source != nil || s.name != h.info.Source {
@@ -209,6 +214,8 @@ func (h *history) collectPublished(b *binary, f *findings) error {
 	switch {
 	case !ok && h.info.covers(b): // b belongs to the recorded build, so a rebuild would produce it, and it would be signed without a comparison
 		return fmt.Errorf("%s has also published %s: the .buildinfo describes a build that was not published", b.list.index, path.Base(b.path))
+	// b comes from another build. Its version tells whether this index is too old or too
+	// new to have the recorded build.
 	case !ok:
 		order := h.comparePublished(b)
 		if order != 0 {
@@ -219,6 +226,7 @@ func (h *history) collectPublished(b *binary, f *findings) error {
 		}
 	case file.SHA256 != b.sha256:
 		return fmt.Errorf("%s has published a different %s: the .buildinfo describes a build that was not published", b.list.index, file.Name)
+	// b is a file of the recorded build, and has not been found before.
 	case !slices.ContainsFunc(h.published, func(other *binary) bool { return path.Base(other.path) == file.Name }):
 		h.published = append(h.published, b)
 	}

@@ -17,6 +17,7 @@ func readKeyrings(c archive.Config) (keyrings, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading keyring: %w", err)
 	}
+	// Reject a keyring that cannot be parsed only if the user has named its file.
 	if _, err := openpgp.Fingerprints(data); err != nil && c.Keyring != "" {
 		return nil, fmt.Errorf("%s: %w", c.Keyring, err)
 	}

@@ -110,15 +110,20 @@ func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.B
 // packages. For [archive.Usual], the default, plan prefers the recorded environment and
 // falls back to the newest packages.
 func (a *Catalog) plan(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
+	// These two ways use the newest packages.
 	if try.Way == archive.WithoutUpdates || try.Way == archive.WithTests {
 		return a.planNewest(ctx, s, published, try)
 	}
 	p, recordedErr := a.planRecorded(ctx, s, published, try)
+	// Do not fall back after a success or a cancellation, or if try explicitly requests
+	// the recorded environment.
 	if recordedErr == nil || try.Way != archive.Usual || ctx.Err() != nil {
 		return p, recordedErr
 	}
 	p, err := a.planNewest(ctx, s, published, try)
 	if err != nil {
+		// Also report the first failure if a service was unavailable, or if only the
+		// recorded environment could have worked because the packages were replaced.
 		if errors.Is(recordedErr, ErrUnavailable) || errors.Is(err, archive.ErrReplaced) {
 			err = fmt.Errorf("%w; its recorded environment is unknown: %w", err, recordedErr)
 		}
@@ -181,10 +186,12 @@ func (a *Catalog) planIn(e *Environment, s *source, kind archive.Packages, optio
 // package called name. A version that is not empty must be that of the source or of one of
 // its binary packages.
 func (a *Catalog) find(name, version string) (*source, error) {
-	var known []*source
+	var known []*source // all versions that have the name, for the error message
 	for _, find := range []func(string) []*source{a.sourcesNamed, a.sourcesOf} {
 		named := find(name)
 		known = append(known, named...)
+		// If a version is given, drop the sources that neither have it themselves nor have
+		// published a package with it.
 		matching := slices.DeleteFunc(slices.Clone(named), func(s *source) bool {
 			return version != "" && s.version != version &&
 				!slices.ContainsFunc(a.publishedFrom(s), func(b *binary) bool { return b.version == version })
@@ -222,7 +229,8 @@ func newestOf(sources []*source) *source {
 
 func (a *Catalog) sourcesNamed(name string) []*source { return a.sources[name] }
 
-// sourcesOf returns all versions of the source packages that build the binary package name.
+// sourcesOf returns all versions of the source packages that build the binary package
+// called name.
 func (a *Catalog) sourcesOf(name string) []*source {
 	var found []*source
 	for _, x := range a.current {

@@ -80,6 +80,8 @@ func (h *history) checkComplete() error {
 		return h.notFound("source " + h.info.Source + " " + h.info.Version)
 	case len(h.wanted) > 0:
 		return h.notFound(h.wantedNames())
+	// Missing files are an error only if the build seems to have been published: some of
+	// its files were found, or a later version has replaced it.
 	case h.missingPublished() != "" && (h.published != nil || h.seemsReplaced()):
 		return fmt.Errorf("%w: %w", archive.ErrReplaced, h.notFound(h.missingPublished()))
 	}
@@ -87,7 +89,9 @@ func (h *history) checkComplete() error {
 }
 
 // seemsReplaced reports whether there are signs that a later version has replaced the
-// build, so that the archives may once have had its files.
+// build, so that the archives may once have had its files. The signs are that the source is
+// marked Extra-Source-Only or was found only in a snapshot, or that an archive has a later
+// version of a built package or of the source.
 func (h *history) seemsReplaced() bool {
 	return h.source.extraSourceOnly || h.source.list.index.snapshot != "" || len(h.outdated) > 0 ||
 		slices.ContainsFunc(h.catalog.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 })
@@ -116,6 +120,7 @@ func (h *history) fakeroot() []*binary {
 		// dependencies.
 		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, added)}})
 		if err == nil && has(added, fakerootPackages[0]) && !slices.ContainsFunc(added, p.lacksDependencyOf) {
+			// If the index has several versions of a package, keep the one that the pool chose.
 			return slices.DeleteFunc(added, func(b *binary) bool { return p.packages[b.name] != b })
 		}
 	}

@@ -70,8 +70,11 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 }
 
 // planFromBuildInfo plans try with info, a .buildinfo from a service. s is the source, or
-// nil if it must be searched for. It adds the option nocheck, which skips the tests, unless
-// try.Options is set or try.Way is [archive.Recorded].
+// nil if it must be searched for.
+//
+// It adds the option nocheck, which skips the tests, unless try.Options is set, try.Way is
+// [archive.Recorded], or the recorded options have it already. The way in the plan's Try is
+// [archive.RecordedWithoutTests] if nocheck was added, and [archive.Recorded] otherwise.
 func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
 	options := cmp.Or(try.Options, info.options)
 	if try.Way != archive.Recorded && try.Options == "" && !slices.Contains(strings.Fields(options), "nocheck") {
@@ -139,6 +142,7 @@ func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfo
 				data = earlier
 				err = nil
 			}
+			// At the first missing suffix, go on to the next path.
 			if errors.Is(err, fetch.ErrNotFound) {
 				break
 			}
@@ -172,6 +176,8 @@ func (r buildInfoQuery) paths(architecture string) []string {
 	}
 	version := r.version[strings.Index(r.version, ":")+1:]
 	var paths []string
+	// The field Architecture also has the word "source" if the source package was built
+	// too. Try those names last.
 	for _, source := range [][]string{nil, {"source"}} {
 		for _, built := range builds[r.kind] {
 			words := slices.Sorted(slices.Values(slices.Concat(built, source)))

@@ -150,6 +150,8 @@ func parseBound(text string) (operator, version string, err error) {
 }
 
 // forArchitecture reports whether a list such as "linux-any !s390x" covers an architecture.
+// The first entry that matches decides. If none matches, a list with exclusions covers the
+// architecture, and any other list does not.
 func forArchitecture(list []string, architecture string) bool {
 	negated := false
 	for _, entry := range list {

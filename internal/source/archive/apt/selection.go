@@ -56,6 +56,7 @@ func (s *selection) with(b *binary) (*selection, error) {
 // install adds b and its dependencies. If required is true, b has no alternative and
 // becomes fixed. After a failure, later calls for b return the same error.
 func (s *selection) install(b *binary, required bool) error {
+	// A chosen package needs no work, unless it must now become fixed.
 	if s.chosen[b.name] == b && (!required || s.fixed[b]) {
 		return nil
 	}
@@ -116,6 +117,7 @@ func (s *selection) tryInstall(b *binary, required bool) error {
 // unless such a package is chosen already. fixed tells whether the dependent package is
 // fixed. If so, and only one package is possible, that package becomes fixed too.
 func (s *selection) satisfy(dependency alternatives, fixed bool) error {
+	// Collect the packages that satisfy the dependency and conflict with no fixed package.
 	var possible []*binary
 	var reason error
 	satisfied := false
@@ -129,6 +131,8 @@ func (s *selection) satisfy(dependency alternatives, fixed bool) error {
 		satisfied = satisfied || s.chosen[b.name] == b
 	}
 	required := fixed && len(possible) == 1
+	// If the only possible package is chosen already, it is still installed below, so that
+	// it becomes fixed.
 	if satisfied && !required {
 		return nil
 	}
@@ -141,6 +145,9 @@ func (s *selection) satisfy(dependency alternatives, fixed bool) error {
 			reason = err
 		}
 	}
+	// Without a reason so far, no package of the pool satisfies the dependency. If a newer
+	// version in a release such as backports would, the error makes [pool.forSource] retry
+	// with that version.
 	if reason == nil {
 		reason = s.pool.holdsBack(dependency)
 	}
@@ -182,7 +189,7 @@ func (s *selection) conflicting(b *binary) []*binary {
 
 // settle repairs the selection after removals. It satisfies the broken dependencies of the
 // packages reachable from roots until none is left, and then drops the unreachable
-// packages. It gives up after maxRounds rounds.
+// packages. After maxRounds rounds it fails with an error that names the last of roots.
 func (s *selection) settle(roots []*binary) error {
 	for range maxRounds {
 		needed := map[string]*binary{}
@@ -199,6 +206,8 @@ func (s *selection) settle(roots []*binary) error {
 				return err
 			}
 			for _, dependency := range relations.needs {
+				// found has the chosen packages that satisfy the dependency. If there are
+				// none, one is installed below, and the next round visits it.
 				found := slices.DeleteFunc(s.pool.satisfyingAny(dependency), func(b *binary) bool { return s.chosen[b.name] != b })
 				queue = append(queue, found...)
 				if len(found) > 0 {

@@ -118,6 +118,8 @@ func (h *history) timelines(ctx context.Context) []*timeline {
 	return slices.Concat(own, others, testing)
 }
 
+// wasTesting reports whether the release of line was Debian's suite "testing" at the given
+// time. It returns false if the snapshot cannot be read.
 func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) bool {
 	x, err := a.readSnapshot(ctx, line, at)
 	return err == nil && x.suite == "testing"
@@ -140,15 +142,21 @@ func (t *timeline) next(missing []string, buildTime time.Time, horizon time.Dura
 		firstNewer := slices.IndexFunc(t.probes, func(p probe) bool { return p.versions[key] > 0 })
 		sawOlder := slices.ContainsFunc(t.probes, func(p probe) bool { return p.versions[key] < 0 })
 		switch {
+		// If the wanted version is in this release, it lies between two probes. Bisect
+		// until the gap is at most half an update cycle.
 		case firstNewer > 0:
 			before := t.probes[firstNewer-1].at
 			if gap := t.probes[firstNewer].at.Sub(before); gap > archiveCycle/2 {
 				return before.Add(gap / 2), true
 			}
+		// No probe has a newer version, so go forward, while the limits allow it.
 		case firstNewer < 0 && nextDistance(newest) <= horizon && newest.at.Before(now):
 			return buildTime.Add(min(nextDistance(newest), now.Sub(buildTime))), true
-		case key == publishedKey: // the files cannot have been published before the build
-		case (firstNewer == 0 || !sawOlder) && nextDistance(oldest) <= horizon: // if no snapshot has any version, the package may have been removed
+		// Do not go back for the published files, which cannot be older than the build.
+		case key == publishedKey:
+		// Go back if even the earliest probe has a newer version. Also go back if no probe
+		// has any version, because the package may have been removed.
+		case (firstNewer == 0 || !sawOlder) && nextDistance(oldest) <= horizon:
 			return buildTime.Add(-nextDistance(oldest)), true
 		}
 	}
@@ -156,13 +164,15 @@ func (t *timeline) next(missing []string, buildTime time.Time, horizon time.Dura
 }
 
 // probeSnapshot searches the snapshot of line for the time at, and adds a probe to line. An
-// unusable snapshot does not end the search. The reason is kept in h.snapshotErr, unless that
-// already reports an outage. probeSnapshot fails if ctx is done or the snapshot contradicts
-// the .buildinfo.
+// unusable snapshot does not end the search. The reason is kept in h.snapshotErr, unless
+// that already reports an outage. probeSnapshot fails if ctx is done or the snapshot
+// contradicts the .buildinfo.
 func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Time) error {
 	h.probeCount++
 	found := &findings{}
 	x, err := h.catalog.readSnapshot(ctx, line, at)
+	// The service can return the same index for different times. searchedPos is its
+	// position in h.searched, or -1 if it is new and its lists must be read.
 	searchedPos := -1
 	if err == nil {
 		searchedPos = slices.IndexFunc(h.searched, func(f *findings) bool { return f.release == x.release.SHA256 })
@@ -173,6 +183,7 @@ func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Tim
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
+	// The release did not exist then, which is no failure. The probe stays empty.
 	case errors.Is(err, errNoSnapshot):
 	case err != nil:
 		if !errors.Is(h.snapshotErr, ErrUnavailable) {

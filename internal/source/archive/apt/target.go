@@ -67,6 +67,7 @@ func completeFromBuildInfo(t *archive.Target, path string) error {
 // Plan does.
 func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	u := t.URL
+	// The target was not given as a package URL.
 	if u.Type == "" {
 		return t, nil
 	}
@@ -82,6 +83,8 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 		return t, a.config.Accept(u, all)
 	}
 	meant := a.sourcesMeant(u)
+	// The name and version exist, but the URL's source or architecture contradicts them.
+	// Suggest the URL of the source package.
 	if len(meant) == 0 {
 		corrected := u
 		corrected.Name = preferred.name
@@ -93,6 +96,7 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	// Choose the newest source among the archives that fit the URL best.
 	best := fits[slices.MinFunc(meant, func(x, y *source) int { return fits[x.list.index].Compare(fits[y.list.index]) }).list.index]
 	s := newestOf(slices.DeleteFunc(meant, func(s *source) bool { return fits[s.list.index].Compare(best) > 0 }))
+	// If Plan would choose s anyway, t needs no change.
 	if err := a.config.Accept(u, []archive.Fit{fits[s.list.index]}); err != nil || s == preferred {
 		return t, err
 	}
@@ -124,6 +128,8 @@ func (a *Catalog) sourcesMeant(u purl.URL) []*source {
 	isWantedBinary := func(b *binary) bool { return b.version == u.Version && u.Arch != purl.ArchSource }
 	for _, lookup := range lookups {
 		meant := slices.DeleteFunc(slices.Clone(lookup(u.Name)), func(s *source) bool {
+			// Drop a source with another name than the URL requires, and one that has the
+			// URL's version neither itself nor in one of its binary packages.
 			return u.Source != "" && s.name != u.Source ||
 				u.Version != "" && s.version != u.Version && !slices.ContainsFunc(a.publishedFrom(s), isWantedBinary)
 		})

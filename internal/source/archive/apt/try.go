@@ -50,6 +50,7 @@ func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, er
 // updates, then with tests. It skips a way that would change nothing. The error wraps
 // [archive.ErrLastTry] if no way is left or the archives no longer have the source.
 func (a *Catalog) nextGuess(ctx context.Context, last archive.Try) (*archive.Plan, error) {
+	// Do not guess once the recorded environment has been tried.
 	if last.Way == archive.RecordedWithoutTests {
 		return nil, archive.ErrLastTry
 	}
@@ -64,6 +65,8 @@ func (a *Catalog) nextGuess(ctx context.Context, last archive.Try) (*archive.Pla
 		return nil, err
 	case last.Way == archive.Usual && worthSkippingUpdates:
 		next.Way = archive.WithoutUpdates
+	// If the user has set the build options, they decide whether the tests run, so this
+	// way would repeat an earlier build.
 	case last.Way != archive.WithTests && last.Options == "":
 		next.Way = archive.WithTests
 	default:

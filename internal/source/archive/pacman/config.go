@@ -71,6 +71,8 @@ func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (
 	case build.Tool != "devtools":
 		return buildenv.Package{}, nil
 	}
+	// The build has recorded its version of devtools. If that version is malformed, it is
+	// not searched for, and counts as missing.
 	err := fmt.Errorf("devtools %q: %w", build.ToolVersion, errNoPackage)
 	// The recorded version includes the package's architecture, as in 1:1.3-1-any.
 	if version, ok := strings.CutSuffix(build.ToolVersion, "-any"); ok && !strings.Contains(version, "/") {
@@ -80,7 +82,8 @@ func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (
 			return found, err
 		}
 	}
-	// Packagers also use versions that were never published.
+	// Packagers also use versions that were never published. Fall back to the version that
+	// the archives list now.
 	newest, listed := p.Find("devtools", "")
 	if !listed {
 		return buildenv.Package{}, err

@@ -59,6 +59,8 @@ func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 		}
 		return append(a.candidates(forAny), a.candidates(forThis)...)
 	}
+	// Every place gives a candidate with guessed paths, because it may have files that its
+	// database does not list. These are tried last, in the order of [placeKind].
 	var listed, unlisted []candidate
 	for i, place := range a.places {
 		p := buildenv.Package{Name: wanted.Name, Version: wanted.Version, Architecture: wanted.Architecture, Index: i}
@@ -145,10 +147,12 @@ func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, er
 		// the release would fail.
 		if err = a.keys[place.archive.Name].CheckSigner(p.Signature); err != nil {
 			refused = fmt.Errorf("archive %s: %w; %w", place.archive.Name, err, errSigner)
+			// Treat the file as missing, so that Get tries the next URL.
 			return fetch.ErrNotFound
 		}
 		return nil
 	})
+	// Report the refused key only if no URL worked and none failed for another reason.
 	if refused != nil && fetch.All(err, fetch.ErrNotFound) {
 		return p, refused
 	}

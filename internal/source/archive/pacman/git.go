@@ -148,6 +148,8 @@ func includeCommits(ctx context.Context, mirrors map[string]*gitsource.Mirror, w
 	if err != nil {
 		return err
 	}
+	// The first round looks up the PKGBUILD's words and the submodules of the chosen
+	// commits. Each later round looks up the submodules of the commits that were just pinned.
 	words = append(words, commits...)
 	for len(words) > 0 {
 		var next []string

@@ -86,6 +86,7 @@ func (a *Catalog) readKeys() error {
 	a.keys = map[string]openpgp.Keyring{}
 	for _, repo := range a.config.Archives {
 		keys := all // reading Arch's keyring takes a third of a second, and most archives share their keys
+		// Read a separate keyring only if another archive has a key that this one lacks.
 		if slices.ContainsFunc(fingerprints, func(f string) bool { return !slices.Contains(repo.Keys, f) }) {
 			// An archive without any key in the file fails only if one of its packages is required.
 			keys, err = openpgp.ReadKeyring(data, repo.Keys)

@@ -193,6 +193,8 @@ func (p *planner) downloadPublished(ctx context.Context, wanted packaging.Instal
 	// If no package has this name, it may be the name of a PKGBUILD. Then try the packages
 	// that this PKGBUILD makes today.
 	for _, name := range slices.Sorted(maps.Keys(p.listed(wanted.Name, ""))) {
+		// Try name only while nothing was found, and only if wanted.Name is its PKGBUILD.
+		// The package called wanted.Name was tried above.
 		if source, _ := p.Find(name, ""); errors.Is(err, errNoPackage) && source.Name == wanted.Name && name != wanted.Name {
 			file, err = p.downloadTarget(ctx, packaging.InstalledPackage{Name: name, Version: wanted.Version})
 		}
@@ -222,6 +224,7 @@ func (p *planner) notListed(name string) error {
 // Some packages are never published, so a missing package only causes a warning, unless a
 // database lists another version of it.
 func (p *planner) withUnlisted(ctx context.Context, files []string, build packaging.BuildInfo, dir string) ([]string, error) {
+	// The architecture selects only sources, which are not needed here.
 	info, err := readSrcInfo(dir, "")
 	if err != nil || info.base != build.Base || info.version != build.Version { // fillRecipe reports a mismatch
 		return files, err
@@ -436,8 +439,10 @@ func (p *planner) addSource(ctx context.Context, plan *archive.Plan, s source, d
 	missing := errors.Is(err, fs.ErrNotExist)
 	downloadable := !s.git && attest.CheckURL(s.url) == nil && !strings.HasPrefix(s.url, "file:")
 	switch {
+	// The source has a URL that rebuilders cannot download from, such as ftp or file.
 	case missing && !downloadable && s.url != "":
 		return fmt.Errorf("%w: source %s has no plain https or http URL: put the file into %s", archive.ErrUnbuildable, s.name, dir)
+	// The source has no URL, so the file should have come with the PKGBUILD.
 	case missing && !downloadable:
 		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
 	case missing:

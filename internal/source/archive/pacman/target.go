@@ -35,6 +35,7 @@ func CompleteTarget(t *archive.Target, arg string) error {
 // package URL is compared only with what the policy says about each archive.
 func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	u := t.URL
+	// The target was not given as a package URL.
 	if u.Type == "" {
 		return t, nil
 	}
@@ -103,6 +104,8 @@ func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]r
 			return nil
 		}
 	}
+	// There is no contradiction if the archives list no such package, or if u names no
+	// binary architecture.
 	if listedArch == "" || u.Arch == "" || u.Arch == purl.ArchSource {
 		return nil
 	}
