@@ -51,14 +51,16 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 		}
 		f.warnOfTags(historyRepo, release, tags)
 	}
+	// Pack the ancestors, their contents and the tag objects. Git reads the "stored" objects
+	// from the repository, and the "generated" ones exist only in memory.
 	content := packContent{name: want.name(), format: formatOf(want.commit), stored: slices.Concat(ancestors, contents), limits: limits}
 	// The pack's last object is a blob with a line "ID NAME" for each tag.
 	var list []byte
 	for _, tag := range tags {
 		list = fmt.Appendf(list, "%s %s\n", tag.id(), tag.name)
 		switch {
-		// A lightweight tag has no object, and an object without data is read from the
-		// repository.
+		// A lightweight tag has no object. An object without data is stored in the
+		// repository, and one with data is a substitute that listTags has generated.
 		case tag.object == nil:
 		case tag.object.data == nil:
 			content.stored = append(content.stored, tag.object.id)
@@ -78,6 +80,8 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 // into a temporary repository, which also reads the objects of r as a Git alternate.
 func (f *fetcher) withHistory(ctx context.Context, r *repository, want packRequest) (*repository, error) {
 	lacksFiles := want.full && r.isPartial(ctx)
+	// r suffices if it is the user's checkout, and has all commits, the tags, and for a full
+	// history the files. A temporary repository was fetched for one tag or commit.
 	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) && !lacksFiles {
 		return r, nil
 	}
@@ -239,6 +243,7 @@ func (f *fetcher) warnOfTags(r *repository, release resolvedTag, earlier []earli
 	switch {
 	case len(earlier) == 0 && r.isCheckoutWithOrigin():
 		f.warnf("the checkout has no earlier tags; if the project has some, run git fetch --tags, so that the build sees them")
+	// The released tag is lightweight, and all earlier tags are annotated.
 	case len(earlier) > 0 && release.isLightweight() && !slices.ContainsFunc(earlier, func(t earlierTag) bool { return t.object == nil }):
 		f.warnf("tag %s is lightweight, unlike the earlier tags, so git describe names an earlier tag; create release tags with git tag --annotate, or with --sign if the suite has tag keys", release.tag)
 	}

@@ -63,6 +63,8 @@ func newTagRules(want packRequest, release string, ancestors []string) *tagRules
 // addName checks that name is safe and does not collide with another tag, and records it.
 // Names must be added in sorted order.
 func (r *tagRules) addName(name string) error {
+	// Besides invalid names and special characters, reject a name that also reads as another
+	// revision: HEAD, or a full object ID.
 	if checkTagName(name) != nil || !plainTagName.MatchString(name) || name == "HEAD" || objectID.MatchString(name) {
 		return malformed("%.200q is not allowed as the name of an earlier tag", name)
 	}
@@ -70,6 +72,7 @@ func (r *tagRules) addName(name string) error {
 	// In sorted order the directory comes first, so only the released tag can already lie
 	// below name.
 	taken := strings.HasPrefix(r.release, name+"/")
+	// Check whether name itself, or one of its directories, is the name of another tag.
 	for end := len(name); end > 0; end = strings.LastIndexByte(name[:end], '/') {
 		taken = taken || r.names[name[:end]]
 	}
@@ -112,12 +115,15 @@ func (l *loader) readTags(h *history, rules *tagRules) error {
 func (h *history) addTag(line string, rules *tagRules) error {
 	line, ended := strings.CutSuffix(line, "\n")
 	id, name, _ := strings.Cut(line, " ")
+	// The line must be complete, begin with a full ID, and not sort before the previous tag.
 	if !ended || !objectID.MatchString(id) || len(h.tags) > 0 && name < h.tags[len(h.tags)-1].name {
 		return malformed("expected an id and a name, in the order of the names")
 	}
 	if err := rules.addName(name); err != nil {
 		return err
 	}
+	// For an annotated tag, id is a tag object in the pack, which names the commit.
+	// Otherwise the tag is lightweight, and id is the commit itself.
 	tag := earlierTag{name: name, commit: id}
 	if o := h.pack.byID[id]; o != nil && o.kind == kindTag {
 		o.used = true

@@ -55,7 +55,7 @@ type object struct {
 	// The header is at offset in the file, and the compressed content from start to end.
 	offset, start, end int64
 	pack               *pack
-	// data is the content. For a blob, it is nil until [loader.readBlob] loads it.
+	// data is the content. For a blob in a pack, it is nil until [loader.readBlob] loads it.
 	data []byte
 	// lfsPointer is true for a blob that looks like a Git LFS pointer.
 	lfsPointer bool

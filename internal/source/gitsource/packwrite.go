@@ -69,6 +69,8 @@ func (r *repository) writePack(ctx context.Context, dir string, c packContent) (
 	defer file.Close()
 	digest := sha256.New()
 
+	// encodePack reads one stream: git's output for the stored objects, followed by the
+	// generated objects in the same format.
 	objects, gitStdout := io.Pipe()
 	ended := make(chan struct{})
 	go func() {

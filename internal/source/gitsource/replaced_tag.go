@@ -24,6 +24,7 @@ func (f *fetcher) originalTagObject(ctx context.Context, r *repository, localTag
 	if err != nil {
 		return "", f.checkTagOffline(ctx, r, localTag)
 	}
+	// The origin has no annotated tag of this name.
 	if line == "" {
 		return "", nil
 	}
@@ -43,6 +44,7 @@ func (f *fetcher) originalTagObject(ctx context.Context, r *repository, localTag
 	if !localTag.replaces(original) {
 		return "", nil
 	}
+	// Let git in the checkout read the downloaded tag object, without changing the checkout.
 	r.alternate = filepath.Join(download.dir, "objects")
 	return original.id(), nil
 }

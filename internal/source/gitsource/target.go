@@ -61,6 +61,8 @@ func ParseTarget(arg string) (Target, error) {
 	}
 	arg, _, _ = strings.Cut(arg, subdirectoryMark)
 	if t.Tag == "" {
+		// Only a checkout may omit the tag, which then is the tag at its HEAD. A remote or
+		// bare repository may not, and a trailing "@" announces a tag that is missing.
 		if t.Dir == "" || !isCheckout(t.Dir) || strings.HasSuffix(arg, "@") {
 			return Target{}, failure.Advise(failure.Usagef("%q names no tag", withoutCredentials(arg)),
 				"Add the tag after an @, as in git+https://example.org/hello.git@v1.2.")

@@ -137,6 +137,7 @@ func (d Downloader) saveDependency(ctx context.Context, f File, proxyDir string)
 		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.location(), f.Module), err}
 	case errors.Is(err, fetch.ErrMismatch):
 		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy's %.120s has a different sum: find out whether its tag was moved, and fix that line", f.location(), f.Module), err}
+	// Return any other error as it is. A zip file is complete now.
 	case err != nil || f.Zip:
 		return stored, err
 	}

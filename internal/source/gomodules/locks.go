@@ -94,7 +94,8 @@ func workspaceOf(tree fs.FS, sumFile string) (*workspace, error) {
 	if path.Base(sumFile) == "go.work.sum" {
 		return w, w.readWork(tree, ModFile(sumFile), sizeLimit)
 	}
-	// A go.sum belongs to the nearest go.work if that uses its module.
+	// A go.sum belongs to the nearest go.work if that uses its module. Otherwise, and for
+	// NAME.sum, the module stands alone.
 	if work, found := findWork(tree, dir); found && path.Base(sumFile) == "go.sum" {
 		if err := w.readWork(tree, work, sizeLimit); err != nil || w.modules[dir] != nil {
 			return w, err

@@ -28,7 +28,8 @@ type workspace struct {
 	everyZip  bool // make dependencies list even the zip files that no build uses
 }
 
-// readWorkspace reads the module in a directory, and the go.work beside or above it.
+// readWorkspace reads the module in a directory, and the go.work beside or above it. If
+// there is such a go.work, its go and toolchain lines replace those of the module.
 func readWorkspace(tree fs.FS, dir string) (*workspace, error) {
 	b := modBudget()
 	w, err := readModule(tree, path.Join(dir, "go.mod"), b)
@@ -254,6 +255,7 @@ func (w *workspace) replacements() map[module.Version]replacement {
 // directory, the result has no version. It fails if that directory is outside the
 // repository.
 func resolve(replacements map[module.Version]replacement, required module.Version) (module.Version, error) {
+	// A replace line for this exact version takes precedence over one for all versions.
 	r := cmp.Or(replacements[required], replacements[module.Version{Path: required.Path}], replacement{by: required})
 	if r.by.Version == "" && (path.IsAbs(r.by.Path) || !fs.ValidPath(path.Join(r.dir, r.by.Path))) {
 		return module.Version{}, fmt.Errorf("module %q is replaced by %q, which is outside the repository: "+

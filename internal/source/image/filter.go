@@ -159,7 +159,8 @@ func (f *filter) filterWhiteout(name string) error {
 	base := path.Base(name)
 	target := strings.TrimPrefix(base, archive.WhiteoutPrefix)
 	// UnpackLayer would resolve the targets "", "." and ".." to the directory itself or its
-	// parent.
+	// parent. Of the special names that begin with ".wh..wh.", only the opaque whiteout is
+	// allowed.
 	if target == "" || target == "." || target == ".." || strings.HasPrefix(base, archive.WhiteoutMetaPrefix) && base != archive.WhiteoutOpaqueDir {
 		return refuse("whiteout %.100q names no file in its directory", name)
 	}

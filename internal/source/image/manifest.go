@@ -93,6 +93,7 @@ func (r *repository) resolve(ctx context.Context, d attest.Digest, architecture 
 			return d, manifest{}, err
 		}
 		m, err := parseManifest(data)
+		// Only an image manifest has a configuration. Without one, m is an index.
 		if err != nil || m.Config != nil {
 			return d, m, err
 		}

@@ -167,6 +167,7 @@ func (c Client) credential(ref Reference) (auth.Credential, error) {
 		}
 		decoded, err := base64.StdEncoding.DecodeString(entry.Auth)
 		user, password, ok := strings.Cut(string(decoded), ":")
+		// An entry needs a user and a password, unless it has an identity token.
 		if err != nil || !ok && entry.IdentityToken == "" {
 			return auth.EmptyCredential, fmt.Errorf(`entry %s: expected USER:PASSWORD in base64 as "auth"; credential helpers are not supported`, key)
 		}

@@ -84,8 +84,10 @@ func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
+	// The filter has failed, and has already classified its error.
 	case entries.err != nil && !errors.Is(entries.err, io.EOF):
 		return entries.err
+	// UnpackLayer itself has rejected an entry, without a failed system call.
 	case !fromSystem:
 		return refuse("its entries contradict one another: %.200q", err)
 	case slices.Contains(entryErrnos, errno):

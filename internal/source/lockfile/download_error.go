@@ -58,6 +58,7 @@ func (e entry) explainError(err error) error {
 	what := summary.Text
 	remedy := "check that the machine that builds can download from the registry or its mirror"
 	switch unlisted, isUnlisted := errors.AsType[unlistedError](err); {
+	// unlisted is the zero value unless isUnlisted is true.
 	case unlisted.differs:
 		return e.place.refuse("%v: the index has a digest other than %.12s; %s", e, unlisted.digest.hex(), adviceFixDigest)
 	case isUnlisted:

@@ -96,7 +96,8 @@ func (s *Set) readNPM(t *text) error {
 }
 
 // upgraded converts a record of lockfileVersion 1 to the form of later versions. In version
-// 1, the member "version" can also hold an alias, a URL or a path.
+// 1, the member "version" can also hold a path, a URL or an alias. An alias, such as
+// npm:lodash@4.17.21, installs a package under another name than its own.
 func (r npmRecord) upgraded() npmRecord {
 	r.key = "node_modules/" + r.key
 	alias, isAlias := strings.CutPrefix(r.version, "npm:")
@@ -105,6 +106,8 @@ func (r npmRecord) upgraded() npmRecord {
 	case isAlias && at > 0:
 		r.name = alias[:at]
 		r.version = alias[at+1:]
+	// A local path without a digest is a directory. With a digest it is a packed file,
+	// which the next case treats like a URL.
 	case isLocal && r.integrity == "":
 		r.link = true
 		r.resolved = dir

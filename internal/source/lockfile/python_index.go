@@ -45,6 +45,7 @@ func (r *downloadRun) pythonFiles(ctx context.Context, packages []PythonPackage)
 
 func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []file, err error) {
 	l := r.newListing(p)
+	// A requirements file gives only digests, so the file names must be looked up first.
 	if p.files == nil {
 		if p.files, err = l.resolveFilenames(ctx); err != nil {
 			return nil, p.entry().explainError(err)
@@ -59,7 +60,7 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 		}
 		files = append(files, file{f.entry, pythonDir + "/" + f.filename, func(ctx context.Context) (string, error) {
 			// A mirror has its own layout, so the URL of a public file must be looked up in
-			// its index.
+			// its index. A file from a requirements file has no URL, and is always looked up.
 			if f.url == "" || r.Mirrors.Python != "" && strings.HasPrefix(f.url, pythonFilesURL) {
 				return l.urlOf(ctx, f.digest)
 			}
@@ -145,6 +146,8 @@ func (l *indexListing) urlOf(ctx context.Context, d digest) (string, error) {
 			}
 		}
 	})
+	// The failure of one index does not matter if another has listed the file, unless the
+	// listing is ambiguous.
 	if l.urls[d] == "" || errors.Is(l.err, errAmbiguous) {
 		return "", cmp.Or[error](l.err, unlistedError{d, l.differs})
 	}
@@ -163,9 +166,11 @@ func (l *indexListing) readPage(ctx context.Context, page string) error {
 		earlier, locked := l.urls[d]
 		link, err := base.Parse(html.UnescapeString(string(m[1])))
 		switch {
+		// Skip invalid links, and files that are not of this package.
 		case err != nil || !l.pkg.owns(filenameOf(link.String())):
 		case !locked:
 			l.differs = l.differs || l.covers(filenameOf(link.String()))
+		// The first URL for a locked digest wins. Later ones must have the same file name.
 		case earlier == "":
 			l.urls[d] = withCredentials(link.String(), page)
 		case filenameOf(earlier) != filenameOf(link.String()):

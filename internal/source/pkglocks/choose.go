@@ -101,7 +101,9 @@ func (s *Sources) Choose(b Build) (Choice, error) {
 	return c, nil
 }
 
-// chooseFor adds the lock files of the tool t to c.
+// chooseFor adds the usable lock files of the tool t to c.Names, and the errors of the
+// others to c.LeftOut. It adds nothing if the dependencies are vendored, which means that
+// the sources contain them, unless the PKGBUILD has a command that downloads them anyway.
 func (s *Sources) chooseFor(t tool, b Build, c *Choice) error {
 	candidates := s.candidates(t, b)
 	vendored := s.hasVendored(t, candidates)
@@ -150,6 +152,7 @@ func (s *Sources) addTo(c *Choice, name string) error {
 		return fmt.Errorf("%.250q: %w", name, err)
 	}
 	alone, err := s.Read([]string{name})
+	// A valid lock file that lists nothing is left out without an error.
 	if err != nil || alone.Go == nil && alone.Packages.Empty() {
 		return err
 	}

@@ -226,6 +226,8 @@ func (c *scan) addMember(name string, content io.Reader) error {
 	return nil
 }
 
+// updateTop takes the path of a further member into account in c.top. c.top becomes "." if
+// the member is in no directory, or in another top directory than the earlier members.
 func (c *scan) updateTop(name string) {
 	first, _, inDirectory := strings.Cut(name, "/")
 	if !inDirectory || c.top != "" && c.top != first {
