@@ -115,6 +115,7 @@ func (b *Board) Collectors() []prometheus.Collector { return []prometheus.Collec
 // of the host name.
 func (b *Board) Handler() http.Handler {
 	mux := http.NewServeMux()
+	// The last two arguments of serve write and load a route's value; see [fillFunc].
 	b.serve(mux, "/{$}", b.page("home"), b.home)
 	b.serve(mux, "/search", b.page("search"), b.search)
 	b.serve(mux, "/releases", b.page("list"), b.list)
@@ -206,9 +207,12 @@ func (b *Board) serve(mux *http.ServeMux, route string, write writeFunc, fill fi
 			b.fail(w, r, errMethod)
 			return
 		}
+		// For an HTML page, value may be a *cachedPage, which [Board.page] unwraps. For a
+		// long poll, await may block, and value is the JSON as a [response.File].
 		value, err := b.poll.await(w, r, b.pageCache.fill(fill))
-		// A file that comes with an ETag is shared by all clients, so it needs no extra
-		// memory.
+		// Charge a large file to the budget maxSending while it is sent. A file with a
+		// precomputed ETag is exempt: it is a package list of the rebuilderd API, which
+		// clients normally share from a cache.
 		if f, ok := value.(response.File); ok && err == nil && len(f.Data) > largeFile && f.ETag == "" {
 			if !b.sending.TryAcquire(int64(len(f.Data))) {
 				b.fail(w, r, errBusy)

@@ -74,6 +74,7 @@ func (c *pageCache) fill(fill fillFunc) fillFunc {
 		case response.File, link:
 			return entry.value, entry.err
 		}
+		// Return the entry itself, so that its requests also share one rendering.
 		return entry, entry.err
 	}
 }
@@ -111,6 +112,8 @@ func (c *pageCache) findOrAdd(r *http.Request) (entry *cachedPage, isNew bool) {
 
 // load fills entry for all requests that wait for it, so it continues even if r is
 // canceled. It removes entry from the cache if the result is a file, a redirect or nil.
+//
+// An error stays cached if fill returned it together with the data of a page.
 func (c *pageCache) load(entry *cachedPage, r *http.Request, fill fillFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTime)
 	defer cancel()

@@ -81,6 +81,8 @@ func (b *Board) reproducible(w http.ResponseWriter, r *http.Request, _ any) erro
 // unreproducible, or fails to build. It skips the others, such as a package with only one
 // build.
 func (b *Board) verdicts(ctx context.Context, part []coordinator.PackageView) ([]any, error) {
+	// Only the packages without a result need their votes, which tell whether the source
+	// failed to build.
 	var unknown []attest.Digest
 	for _, p := range part {
 		if p.Result == coordinator.ResultUnknown {
@@ -133,8 +135,12 @@ func neverBuilt(votes []coordinator.VoteView) bool {
 // sendPackages streams all packages that match q, as a JSON array or as JSON lines,
 // depending on contentType.
 //
-// The ETag is the number of the newest update, so that an unchanged list need not be read.
-// That number is read before the list, so the list is never older than its ETag.
+// The ETag is made from the number of the newest update (a numbered event, such as a
+// change of a release's state), so that an unchanged list need not be read. That number
+// is read before the list, so the list is never older than its ETag.
+//
+// sendPackages returns an error only while the caller can still send an error response. A
+// later failure is logged, and aborts the connection.
 func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, contentType string, values valuesOf) error {
 	last, err := b.reader.LastUpdate(r.Context())
 	if err != nil {
@@ -150,6 +156,9 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
+
+	// Reserve memory and read the first part before writing anything, so that a failure
+	// still gets an error status. An error response must not carry the ETag of the list.
 	if !b.sending.TryAcquire(exportMemory) {
 		h.Del("ETag")
 		return errBusy

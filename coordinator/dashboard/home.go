@@ -27,6 +27,9 @@ const (
 )
 
 // Home holds the contents of the home page.
+//
+// It counts each package in two ways: by its newest version, and by its published
+// version, which is the one that users get and may be older.
 type Home struct {
 	Schema    string       `json:"schema"`
 	Insecure  bool         `json:"insecure"`       // the newest policy is marked as insecure
@@ -92,6 +95,8 @@ func (b *Board) home(r *http.Request) (any, error) {
 		h.Level = ifInsecure(o.policy, level.Of(o.policy))
 		h.Insecure, h.Attention = o.policy.Insecure, append(attentionNotices(o, c, findings, attest.At(now)), unsigned...)
 	}
+
+	// The rest is filled in even without a policy. In that case o may be nil.
 	h.Suites = sharesOf(counts)
 	h.Shown, err = b.publishedParts(ctx, h.Suites, versionsOnHome)
 	if err != nil {

@@ -111,10 +111,17 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 	return notices, nil
 }
 
-// unsignedNotice says why the release of s was not signed. A release is "refused" if it is
-// later than the published version and ended unsigned. If published marks it so, the notice
-// also names the published version, if there is one.
+// unsignedNotice returns the notice that says why the release of s was not signed. cause
+// is the short reason for a failed build, and diagnosis says who differs from whom; it
+// may be empty. published has the published version of each package, the one that users
+// get.
+//
+// The heading is "Refused" if published names the release as refused: it ended unsigned,
+// and its version is later than the published one. The notice then also names the
+// published version, if there is one. Otherwise the heading tells how the builds ended.
 func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published []standing.PublishedVersion) Notice {
+	// Find the package's entry, which names the release either as published or as
+	// refused. If neither, entry stays zero.
 	var entry standing.PublishedVersion
 	for _, v := range published {
 		if v.Release == s.Release || v.Refused.Release == s.Release {
@@ -185,7 +192,8 @@ func attentionNotices(o *overview, c *concerns, findings []health.Finding, now a
 	}
 	for _, r := range c.due {
 		stuck := slices.ContainsFunc(c.stuck.Releases, func(s coordinator.StuckRelease) bool { return s.Release == r.Release })
-		// Warn in the last quarter of the release's time.
+		// Warn in the last quarter of the time between the opening and the deadline. A
+		// stuck release gets no such warning, because it has a notice already.
 		if left := r.Deadline - min(r.Deadline, now); !stuck && 4*left < r.Deadline-r.Opened {
 			add("Near deadline", "/releases/"+r.Release.String(), "%s %s (%s) needs more builds before %s.", r.Source, r.Version, r.Architecture,
 				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
@@ -224,6 +232,8 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 func dissentNotices(o *overview, storedDissent lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {
+		// Skip a release that was not accepted (signed or logged), or that was opened too
+		// long ago.
 		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticeWindow) <= now {
 			continue
 		}

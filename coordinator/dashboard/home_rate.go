@@ -19,6 +19,8 @@ const (
 // describePackages returns the first half of the home page's headline: how many published
 // packages of all suites are reproducible, and how many the rate leaves out because they
 // were withdrawn, not rebuilt, or built only once.
+//
+// For example: "3 of 4 packages are reproducible, and 1 more was withdrawn".
 func describePackages(suites []SuiteShare) string {
 	if len(suites) == 0 {
 		return "There are no packages yet"
@@ -118,6 +120,7 @@ func (h rateHistory) Area() string { return h.path(true) }
 func (h rateHistory) path(filled bool) string {
 	const bottom = 100
 	var path strings.Builder
+	// joined is true if the previous step was drawn, so that the line continues from it.
 	joined := false
 	for i, r := range h {
 		from, to, y := h.x(i), h.x(i+1), bottom-r.Percent()

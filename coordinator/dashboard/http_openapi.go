@@ -183,6 +183,7 @@ func (s schemas) members(t reflect.Type, properties object, required map[string]
 		for f := range t.Fields() {
 			name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 			switch {
+			// Skip a field that belongs to the other pass, or that is not in the JSON.
 			case f.Anonymous != embedded || name == "-" || !f.IsExported():
 			case embedded:
 				s.members(f.Type, properties, required)

@@ -128,6 +128,8 @@ func (b *Board) repositories(r *http.Request) (any, error) {
 		return nil, err
 	}
 	page := repositoriesPage{Decisions: decisions, InstallPage: b.installPage(), findings: b.findings(r.Context())}
+	// The policies come newest first. Without any, the page has no instructions for
+	// users.
 	policies, err := b.reader.Policies(r.Context())
 	if err != nil || len(policies) == 0 {
 		return page, err

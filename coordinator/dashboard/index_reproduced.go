@@ -24,9 +24,10 @@ func (p *policyCache) history(envelopes []*attest.Envelope) policyHistory {
 }
 
 // provesReproduced reports whether the policies prove that two builds agree on every
-// covered package of the index v, that is, on every package whose file has a logged
-// decision. It applies the verifier's rule: a package may have been decided under any
-// policy up to the policy of v, so all these policies must be known, and each must require
+// covered package of the index v. A package is covered if its file has a logged decision.
+//
+// It applies the verifier's rule. A package may have been decided under the policy of v
+// or under any earlier policy. So all these policies must be known, and each must require
 // a second build in the suites that [policyHistory.coveringSuites] returns.
 func (h policyHistory) provesReproduced(v coordinator.IndexView) bool {
 	suites := h.coveringSuites(v)

@@ -178,7 +178,9 @@ func (b *Board) entry(r *http.Request) (any, error) {
 	}, nil
 }
 
-// statementOf returns the digest of the statement that a leaf is about.
+// statementOf returns the digest of the statement that a leaf is about. A leaf is JSON in
+// the form of a Rekor hashedrekord entry, and has only the statement's digest, not its
+// text.
 func statementOf(leaf []byte) (attest.Digest, error) {
 	var body struct {
 		Spec struct {

@@ -108,6 +108,8 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	if err != nil {
 		return LogLine{}, err
 	}
+	// Complete the line with the details that need the database. An error of
+	// describeStatement is returned at the end.
 	line, policyDigest, err := describeStatement(e)
 	if !policyDigest.IsZero() {
 		p, err := b.policies.byDigest(ctx, policyDigest)
@@ -129,9 +131,16 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	return line, err
 }
 
-// describeStatement describes the logged statement e. For the record of a policy it returns
-// only policyDigest, and the caller must describe that policy. For other statements
-// policyDigest is zero.
+// describeStatement describes the logged statement e as far as it can without the
+// database. The caller completes the description in these cases:
+//
+//   - For the record of a policy, line is empty and policyDigest names the policy. For
+//     other statements policyDigest is zero.
+//   - For the record of a withdrawal or of the admins' approval, line.What is only a
+//     general text. line.withdrawal or line.approval names the statement that has the
+//     details.
+//   - For a statement about a release, line.What lacks the name of line.release.
+//   - If the statement has no page to link to, line.Link is empty.
 func describeStatement(e *attest.Envelope) (line LogLine, policyDigest attest.Digest, err error) {
 	release := func(d attest.Digest, format string, args ...any) LogLine {
 		return LogLine{What: fmt.Sprintf(format, args...), Link: "/releases/" + d.String(), release: d}

@@ -98,6 +98,8 @@ func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice
 // policies are newest first, and choice is not proofNever. A format that is too new to
 // parse is not an error, so that the evidence is still served as stored.
 func toProve(stored []byte, policies []*attest.Envelope, choice proofChoice) *evidencefile.File {
+	// A policy ends when the next one replaces it. So evidence needs no proof while there
+	// is only one policy, or if it is from the newest policy.
 	if len(policies) < 2 {
 		return nil
 	}
@@ -108,6 +110,8 @@ func toProve(stored []byte, policies []*attest.Envelope, choice proofChoice) *ev
 	if choice == proofAlways {
 		return f
 	}
+	// For proofIfNeeded, verify the evidence as a user with the newest policy would, and
+	// add the proof only if that fails for lack of it.
 	newest, err := evidence.Trust{Policy: policies[0]}.WithHistory(policies)
 	if err != nil || !errors.Is(f.Verify(newest), evidence.ErrNeedsProof) {
 		return nil

@@ -63,9 +63,9 @@ func (c badgeContent) badness() int {
 }
 
 // badge serves an SVG badge for embedding in other sites. It looks up the published
-// versions of a source or binary package or, if none is published, its newest versions.
-// Among the suites and architectures it picks the highest version in Debian's order, and
-// shows that version's worst result.
+// versions (those that users get) of a source or binary package or, if none is published,
+// its newest versions. Among the suites and architectures it picks the highest version in
+// Debian's order, and shows that version's worst result.
 func (b *Board) badge(r *http.Request) (any, error) {
 	if r.PathValue("file") != "badge.svg" {
 		return nil, errNoPage
@@ -78,6 +78,8 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	if err := checkWord(name); err != nil {
 		return nil, err
 	}
+	// Use the first lookup that finds something: name as a source, then the published
+	// files of the binary package name, then its newest files.
 	found, err := b.badgesOfSource(r.Context(), q.with("source", name))
 	for _, which := range []string{"published", "newest"} {
 		if err == nil && len(found) == 0 {
@@ -87,6 +89,7 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// If nothing was found, the zero value draws the badge "not rebuilt".
 	var shown badgeContent
 	if len(found) > 0 {
 		shown = slices.MaxFunc(found, func(a, b badgeContent) int {
@@ -115,6 +118,9 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
+
+	// No version is published, so use the standings: the results of the newest version in
+	// each suite and architecture.
 	standings, err := b.standings.Standings(ctx, coordinator.Filter{Suite: q["suite"], Source: q["source"], Architecture: q["architecture"]}, maxLimit)
 	if lowered, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
 		return b.badgesOfSource(ctx, lowered)
@@ -129,8 +135,8 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	compared, err := b.rates.Reproductions(ctx, ids)
 	for _, s := range standings {
 		var rating standing.Rating
-		// If s is the release of a later version than the published one, and ended
-		// unsigned, take the rating that published has for it.
+		// published can name a "refused" release even if no version is published. Such a
+		// release ended unsigned. If it is the release of s, use its rating.
 		if i := slices.IndexFunc(published, func(v standing.PublishedVersion) bool { return v.Refused.Release == s.Release }); i >= 0 {
 			rating = published[i].Refused.Rating
 		}
@@ -184,9 +190,12 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 	var found []badgeContent
 	for i, p := range files {
 		s := badgeContent{version: p.Version, result: p.Result, state: p.State, compared: comparisons[i]}
+		// Too few builds have the file to tell. Use the result of its source's newest
+		// version (p.Counted), or else of its source's published version.
 		if p.Result == coordinator.ResultUnknown {
 			s.result = cmp.Or(p.Counted, resultsOfRatings[p.Published])
 		}
+		// The rating tells whether only the publisher's build differs.
 		if p.Result == coordinator.ResultDiffers {
 			s.rating = p.Published
 		}
@@ -198,7 +207,8 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 	return found, nil
 }
 
-// words returns the text and the color of the badge.
+// words returns the text and the color of the badge. The first case that applies wins, so
+// a withdrawal or a stolen key hides the result of the builds.
 func (c badgeContent) words() (text, color string) {
 	switch {
 	case c.state == coordinator.Withdrawn, c.rating == standing.RatedWithdrawn:

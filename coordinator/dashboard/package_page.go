@@ -83,6 +83,8 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if err := checkWord(p.Name); err != nil {
 		return nil, err
 	}
+	// Try the name as a source. If that finds releases, they are the releases of the
+	// page. Read one extra release to learn whether the list is truncated.
 	sourceReleases, err := b.reader.Listing(r.Context(), coordinator.Filter{Source: p.Name}, packageReleases+1)
 	if err != nil {
 		return nil, err
@@ -102,6 +104,9 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 		}
 		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release], insecure, compared[l.Release].Comparison})
 	}
+
+	// For a source, its files only supply the names of its binary packages. For a binary
+	// package, each file supplies a release and the name of a source.
 	files, err := b.filesOf(r.Context(), p.Name, len(sourceReleases) > 0)
 	if err != nil {
 		return nil, err
@@ -125,6 +130,9 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if len(p.Releases) == 0 {
 		return nil, errNoPackage
 	}
+
+	// Binaries still has one name for each file here, so this tests whether the query
+	// reached its limit.
 	p.More = len(p.Binaries) == packageFiles
 	slices.Sort(p.Sources)
 	slices.Sort(p.Binaries)
@@ -132,9 +140,13 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	slices.SortStableFunc(p.Releases, func(a, b PackageBuild) int { // an old version may be submitted later
 		return cmp.Or(packaging.CompareVersions(b.Version, a.Version), int(b.Opened-a.Opened))
 	})
+
+	// addLatest needs all releases, sorted. So the list is truncated only at the end.
 	if err := b.addLatest(r.Context(), &p); err != nil {
 		return nil, err
 	}
+	// Look up the published versions, the ones that users get, by source. p.Sources is
+	// empty if the name itself is the source.
 	sources := p.Sources
 	if len(sources) == 0 {
 		sources = []string{p.Name}
@@ -166,8 +178,9 @@ func (b *Board) filesOf(ctx context.Context, name string, isSource bool) ([]coor
 }
 
 // newestBuilds returns, for the highest version in each suite and architecture, the last
-// release of each of its parts. p.Releases must be sorted by descending version, and then
-// newest first.
+// release of each of its parts. The parts are the separately built halves of a Debian
+// source; see [PackageBuild].Part. p.Releases must be sorted by descending version, and
+// then newest first.
 func (p PackagePage) newestBuilds() []PackageBuild {
 	var newest []PackageBuild
 	for _, build := range p.Releases {
@@ -210,6 +223,7 @@ func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBui
 	parts, err := b.reader.Parts(ctx, ids)
 	for _, s := range standings {
 		for _, id := range s.Releases {
+			// addLatest fills in State, Opened and Insecure.
 			builds = append(builds, PackageBuild{
 				Release: id, Suite: s.Suite, Source: s.Source, Version: s.Version, Architecture: s.Architecture, Part: parts[id],
 				Comparison: compared[id].Comparison,
@@ -295,6 +309,8 @@ func (p PackagePage) Rows() []PackageRow {
 		if at < 0 {
 			at, rows = len(rows), append(rows, PackageRow{r.Version, r.Suite, make([]*PackageBuild, len(targets))})
 		}
+		// p.Releases has the newest release of a version first, so the first release for
+		// a cell stays, unless one in p.Latest replaces it.
 		if column := slices.Index(targets, r.Target()); rows[at].Cells[column] == nil {
 			rows[at].Cells[column] = r
 		}

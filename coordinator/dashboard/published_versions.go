@@ -15,8 +15,9 @@ const (
 	versionsOfSuite = 50
 )
 
-// publishedShare counts the packages of a suite by the [standing.Rating] of their published
-// version. The reproducibility rate is the share of Reproduced in the first four counts.
+// publishedShare counts the packages of a suite by the [standing.Rating] of their
+// published version, which is the one that users get. The reproducibility rate is the
+// share of Reproduced in the first four counts.
 type publishedShare struct {
 	Reproduced       int `json:"reproduced"`
 	NotReproduced    int `json:"notReproduced"`
@@ -131,6 +132,7 @@ func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, maxPack
 	var parts []publishedPart
 	for _, s := range shares {
 		part := publishedPart{publishedShare: &s.Published, Suite: s.Name, Waiting: s.Waiting}
+		// Keep only this suite's indexes that list a package without a decision.
 		part.Uncovered = slices.DeleteFunc(lastSigned(indexes), func(x coordinator.IndexView) bool { return x.Suite != s.Name || x.Covered == x.Packages })
 		if max(s.Packages(), s.Published.Packages()) <= maxPackages {
 			part.Versions, err = b.published.PublishedVersions(ctx, standing.PublishedFilter{Suite: s.Name}, maxLimit)

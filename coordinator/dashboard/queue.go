@@ -87,6 +87,8 @@ func (b *Board) queue(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A browser has asked for one request, and the queue does not have it. It may have
+	// been opened as a release.
 	if len(found) == 0 && !f.Digest.IsZero() && kindOf(r.URL.Path) == kindPage {
 		return b.releaseOfRequest(r.Context(), f.Digest)
 	}

@@ -136,8 +136,9 @@ type ListReader interface {
 type WithdrawalReader interface {
 	Reader
 
-	// FileWithdrawals lists at most limit withdrawals that name a file and are not lifted, newest
-	// first. If only is not zero, it lists just the withdrawals of the file with that digest.
+	// FileWithdrawals lists at most limit withdrawals that name a file, newest first. It
+	// leaves out those that the admins have lifted (canceled). If the digest "only" is
+	// not zero, it lists just the withdrawals of that file.
 	FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error)
 }
 
@@ -163,6 +164,9 @@ type readers struct {
 	changeReader optional.ChangeReader
 }
 
+// readersOf finds out which optional interfaces r implements. The fallbacks build on one
+// another: for example, withoutRates derives its counts from the standings, which may
+// themselves be a fallback.
 func readersOf(r Reader) readers {
 	indexes := as[IndexReader](r, withoutIndexes{r})
 	lists := as[ListReader](r, withoutLists{indexes})

@@ -135,6 +135,8 @@ func (b *Board) rebuilder(r *http.Request) (any, error) {
 	switch {
 	case i >= 0:
 		out.RebuilderSummary = o.rebuilders[i]
+	// The rebuilder is neither in the newest policy nor in a recent release, but older
+	// releases invited it.
 	case len(releases) > 0:
 		out.RebuilderSummary = RebuilderSummary{Name: name, Status: StatusLeft, Agents: []Agent{}}
 	default:
@@ -176,6 +178,8 @@ func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.D
 			day := own.At.Time().Format(time.DateOnly)
 			byDay[day] = append(byDay[day], a)
 		}
+
+		// Add the answer to the lists.
 		switch a.View {
 		case policy.ViewPending:
 			if !a.ended {
@@ -191,6 +195,9 @@ func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.D
 		if len(p.Newest) < maxListedAnswers {
 			p.Newest = append(p.Newest, a)
 		}
+
+		// Compare its files with those of each other rebuilder. A zero Set means that a
+		// rebuilder built no files, or that they are still secret.
 		for _, v := range votes[r.Release] {
 			if v.Rebuilder == p.Name || v.Set.IsZero() || own.Set.IsZero() {
 				continue

@@ -122,10 +122,15 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 				s = &RebuilderSummary{Name: v.Rebuilder, Operator: v.Operator, Status: StatusLeft}
 				byName[v.Rebuilder] = s
 			}
+			// The rebuilder has not answered this release. The releases come newest
+			// first, so WaitingSince ends as the opening of the oldest one that waits.
 			if v.At.IsZero() {
 				if r.State == coordinator.Building || r.State == coordinator.Held {
 					s.Waiting, s.WaitingSince = s.Waiting+1, r.Opened
 				}
+				// A rebuilder of the newest policy is silent if another rebuilder has
+				// answered this release, this one has answered no newer release, and
+				// silentAfter has passed since the opening.
 				if anyAnswered && s.Status == StatusAnswers && s.LastAnswer < r.Opened && now > r.Opened.Add(silentAfter) {
 					s.Status = StatusSilent
 				}
@@ -154,6 +159,7 @@ func (s *RebuilderSummary) addAgents(w coordinator.WorkView, now attest.Time) {
 	s.Seen = w.Seen
 	s.Agents = agentsOf(w, now)
 	switch {
+	// Keep the status of a rebuilder that has left, or whose heartbeats tell nothing.
 	case s.Status == StatusLeft, !s.sendsHeartbeats():
 	case !w.Online(now):
 		s.Status = StatusSilent

@@ -251,6 +251,8 @@ func (b *Board) release(r *http.Request) (any, error) {
 	if out.Asked, err = askedFile(r, v, sets, out.published); err != nil {
 		return nil, err
 	}
+	// After the embargo, explain the builds that differ or failed. addFailure and
+	// nextStep use out.Differences.
 	if v.Disclosed && slices.ContainsFunc(v.Votes, differsOrFailed) {
 		if out.Differences, err = b.differencesOf(r.Context(), v); err != nil {
 			return nil, err
@@ -314,7 +316,8 @@ func asPublished(v *coordinator.View, claimFiles attest.Artifacts) []string {
 	var names []string
 	claimed := digests(claimFiles)
 	for _, a := range v.Artifacts {
-		// A public claim without a list of files is about the whole set.
+		// The claim is public if the builds were not blind. If it has no list of files,
+		// it is about the whole set, and every agreed file counts.
 		if v.Claimed && !v.Blind && (len(claimFiles) == 0 || claimed[a.Name] == a.SHA256) {
 			names = append(names, a.Name)
 		}

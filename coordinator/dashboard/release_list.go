@@ -130,6 +130,7 @@ func (b *Board) list(r *http.Request) (any, error) {
 		last := found[limit-1]
 		l.Next = l.params.with("before", formatPosition(coordinator.Position{Opened: last.Opened, Release: last.Release})).encode()
 	}
+	// Add the votes only if the parameter "votes" asks for them.
 	if votes, err := q.flag("votes"); !votes || err != nil {
 		return l, err
 	}
@@ -179,6 +180,7 @@ func (b *Board) addVotes(ctx context.Context, releases []Summary) error {
 	}
 	votes, err := b.reader.VotesOf(ctx, ids)
 	for i, id := range ids {
+		// Without the sets of files, voteMatrix returns rows that have no cells.
 		rows, _, _ := voteMatrix(&coordinator.View{Votes: votes[id]}, nil)
 		releases[i].Votes = &rows
 	}

@@ -99,6 +99,9 @@ func splitByAgreement(builds []map[string]attest.Digest, claimed map[string]atte
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
+		// The name has a single digest, and every build has that file. A claimed file
+		// adds its digest with a count of 0, so a claim that differs makes a second
+		// digest.
 		if len(contents[name]) == 1 && slices.Contains(slices.Collect(maps.Values(contents[name])), len(builds)) {
 			same = append(same, name)
 		} else {

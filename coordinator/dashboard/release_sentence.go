@@ -54,6 +54,8 @@ func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
 	if v.State == coordinator.Stolen {
 		return reason.AfterTheft
 	}
+	// There is no advice if the release can still change, if it is not the newest
+	// attempt, or if it ended neither in a conflict nor by expiry.
 	if !v.Final || v.Newest != v.Release || v.State != coordinator.Conflict && v.State != coordinator.Expired {
 		return ""
 	}

@@ -80,9 +80,11 @@ func readQuery(text string) (query string, kind queryKind) {
 	return text, queryName
 }
 
-// digestOf returns the SHA-256 in text in lower case, or "". It tolerates the file name
-// that sha256sum prints after the digest, or with --tag before it, and line breaks from a
-// terminal.
+// digestOf returns the SHA-256 in text in lower case, or "". It tolerates line breaks
+// from a terminal, and the output of sha256sum, without and with --tag:
+//
+//	DIGEST  FILE
+//	SHA256 (FILE) = DIGEST
 func digestOf(text string) string {
 	const digestDigits = 64
 	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
@@ -165,6 +167,8 @@ func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text 
 	}
 	found.Matches = search.Distinct(found.Matches, search.SameBuild)
 	switch {
+	// The query looks like the start of a digest, and no release matches. Try the
+	// approvals, and then the names.
 	case len(found.Matches) == 0 && q.Prefix != "":
 		if answer, err := b.findApproved(r.Context(), page, withDigest(q.Prefix)...); answer != nil || err != nil {
 			return answer, err
@@ -204,6 +208,9 @@ func (b *Board) namesFor(ctx context.Context, name string) ([]string, error) {
 // findDigest redirects to the release, file, approval, queued request or statement with the
 // given digest. It returns the search page for an unknown digest, for several matching
 // approvals, and for a withdrawn file that is in no decision.
+//
+// The lookups run in order, and the first that finds something or fails ends the search.
+// The caller ignores a link that comes with an error.
 func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (any, error) {
 	if _, err := b.reader.View(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + digest.String()), err

@@ -60,6 +60,8 @@ var shortRelease = regexp.MustCompile(`^((?:/api/v1)?/releases/)([0-9a-fA-F]{1,6
 func (b *Board) withShortIDs(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		parts := shortRelease.FindStringSubmatch(r.URL.EscapedPath())
+		// Pass on a path without a short ID, an ID with too few digits, and other
+		// methods.
 		if parts == nil || len(parts[2]) < search.MinDigits || r.Method != http.MethodGet && r.Method != http.MethodHead {
 			next.ServeHTTP(w, r)
 			return

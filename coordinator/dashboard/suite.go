@@ -89,6 +89,8 @@ func (b *Board) suite(r *http.Request) (any, error) {
 		}
 	}
 	shares := sharesOf(counts)
+	// A suite without counted packages still exists if the newest policy has it, or if it
+	// has an approval or a release.
 	if i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == name }); i >= 0 {
 		s.SuiteShare = shares[i]
 	} else if s.Rules == nil && len(s.Approvals) == 0 {

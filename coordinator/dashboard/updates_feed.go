@@ -89,6 +89,8 @@ func (b *Board) packageFeed(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Try the name as a binary package first, and otherwise as a source. q has the name
+	// in the spelling that matched, which may be lower case.
 	packages, q, err := b.findPackages(r.Context(), query{"name": name, "newest": "true"}, coordinator.PackagePosition{}, 1)
 	if err != nil {
 		return nil, err
@@ -131,6 +133,7 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A rebuilder without releases gets an empty feed if the newest policy has it.
 	if len(releases) == 0 {
 		newest, err := b.policies.newest(r.Context())
 		if err != nil {
@@ -197,6 +200,8 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 		return nil, err
 	}
 	for _, event := range all {
+		// For the outcome of a release, add a warning if not all its files were
+		// reproduced.
 		if event.rebuilder == "" {
 			event.word = wordsOf(event.release.State, compared[event.release.Release].Comparison)
 		}

@@ -115,6 +115,7 @@ func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]
 // fetch appends the new updates from the database to the buffer, and wakes the clients.
 // Only [Board.Run] may call it, because it reads caughtUp and last without the lock.
 func (s *stream) fetch(ctx context.Context) error {
+	// Until a fetch has succeeded, start over with the newest maxRecent updates.
 	if !s.caughtUp {
 		last, err := s.reader.LastUpdate(ctx)
 		if err != nil {
@@ -175,15 +176,16 @@ func (s *stream) newest() (int64, bool) {
 	return s.last, s.caughtUp
 }
 
-// after returns up to sendBatch updates that follow number, and the number from which the
-// caller should continue. It reads from the database if the buffer does not reach back to
-// number.
+// after returns up to sendBatch updates whose numbers are above number, and the number to
+// pass to the next call. It reads from the database if the buffer does not reach back
+// that far.
 func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error) {
 	s.mu.Lock()
 	recent := s.recent
 	since := s.since
 	last := s.last
 	s.mu.Unlock()
+	// The buffer has all the updates that the client lacks.
 	if number >= since {
 		i, _ := slices.BinarySearchFunc(recent, number+1, func(e event, n int64) int { return cmp.Compare(e.Sequence, n) })
 		if len(recent)-i > sendBatch {
@@ -197,6 +199,8 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 	case <-ctx.Done():
 		return nil, 0, ctx.Err()
 	}
+
+	// The client is behind the buffer, so replay its updates from the database.
 	updates, err := s.reader.UpdatesAfter(ctx, number, sendBatch)
 	if err != nil {
 		return nil, 0, err
@@ -280,6 +284,7 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 	if r.Method == http.MethodHead {
 		return nil
 	}
+	// Keep the stream's duration out of the metric of request times.
 	from := time.Now()
 	defer func() { extendDeadline(w, time.Since(from)) }()
 	b.sendEvents(w, r, sub)
@@ -298,6 +303,7 @@ func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, sub subscript
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
 	for {
+		// Subscribe before reading, so that no update is missed.
 		change := b.updates.wait()
 		events, upTo, err := b.updates.after(r.Context(), sub.after)
 		if err != nil {
@@ -315,6 +321,7 @@ func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, sub subscript
 				return
 			}
 		}
+		// Do not wait while the client is still behind.
 		if newest, _ := b.updates.newest(); sub.after < newest {
 			continue
 		}

@@ -113,6 +113,9 @@ func (b *Board) Run(ctx context.Context) {
 // await returns the result of fill. If r is a long poll and the client already has that
 // result, await first waits until the result changes, the client's wait times out, or the
 // board stops. It does not wait if maxWaiters requests are already waiting.
+//
+// For a long poll, the result is already encoded: it is a [response.File] with the JSON,
+// whose ETag was compared with the client's.
 func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) (any, error) {
 	timeout := requestedWait(r)
 	if timeout == 0 {
@@ -142,6 +145,9 @@ func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) 
 	defer func() { extendDeadline(w, time.Since(from)) }()
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
+
+	// Reload after each wake-up, until the result differs from the client's or the wait
+	// is over.
 	for keepWaiting := true; keepWaiting && err == nil && clientHas(r, f); {
 		select {
 		case <-change:

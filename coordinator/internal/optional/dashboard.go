@@ -43,7 +43,8 @@ type NameExemptionReader interface {
 }
 
 // PublishedReader reads the published version of each package, and the reproducibility
-// rates of these versions.
+// rates of these versions. The published version is the one that users get; it may be
+// older than the newest.
 type PublishedReader interface {
 	// PublishedCounts counts the packages by suite and by the rating of their published
 	// version, which says how it counts toward the rate. Counts for days on or after since

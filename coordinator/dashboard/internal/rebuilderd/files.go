@@ -57,6 +57,7 @@ type publicKeys struct {
 // attestations in rebuilderd's format, which are in-toto links, with that key.
 func (a *API) linkKeys(r *http.Request) (any, error) {
 	rules, err := a.source.Policy(r.Context())
+	// The list is empty if the policy is not found or has no link key.
 	if errors.Is(err, coordinator.ErrNotFound) || err == nil && rules.LinkKey.IsZero() {
 		return publicKeys{Current: []string{}}, nil
 	}

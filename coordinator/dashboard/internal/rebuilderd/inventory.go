@@ -103,8 +103,9 @@ func (a *API) inventory(ctx context.Context) (*inventory, error) {
 	return a.newest, nil
 }
 
-// newInventory converts packages to rebuilderd's records. The keys of insecure are digests
-// of policies, and those of reproductions are release IDs.
+// newInventory converts packages to rebuilderd's records. insecure says which policies
+// are marked as insecure, by their digests. reproductions says whether two builds agree,
+// by release ID. changed is when the packages last changed.
 func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, reproductions map[attest.Digest]standing.Compared, changed time.Time) *inventory {
 	inv := &inventory{changed: changed, lists: map[string]response.File{}}
 	builds := map[int32]*rebuild{}

@@ -140,6 +140,8 @@ func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 		}
 	}
 	all = sorted(all, value)
+	// Cut the list at each bound. i becomes the index of the first record to keep for
+	// "after", and of the first record to drop for "before".
 	for _, bound := range []string{"after", "before"} {
 		if !q.Has(bound) {
 			continue

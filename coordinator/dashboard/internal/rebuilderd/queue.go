@@ -15,6 +15,7 @@ import (
 // Debian or Arch Linux packages.
 func Jobs(rules *policy.Policy, open []coordinator.OpenRelease) []Job {
 	var queue []Job
+	// A suite that allows neither kind of package gets the empty string.
 	distributions := map[string]string{}
 	for _, suite := range rules.Suites {
 		for _, kind := range suite.Kinds {

@@ -107,8 +107,8 @@ func (inv *inventory) list(r *http.Request, wanted url.Values) (response.File, e
 		return response.File{}, err
 	}
 	f.ETag = f.Tag()
-	// Do not cache lookups by name or empty results, because clients can make any number of
-	// those.
+	// Cache the list if there is room. Do not cache lookups by name or empty results,
+	// because clients can make any number of those.
 	if inv.size+len(f.Data) <= maxCachedBytes && !wanted.Has("name") && len(packages) > 0 {
 		inv.size += len(f.Data)
 		inv.lists[key] = f

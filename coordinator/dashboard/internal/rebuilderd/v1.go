@@ -42,6 +42,7 @@ type binaryPackage struct {
 	comparison int // number of its diffoscope report within the release; 0 if it has none
 }
 
+// sourcePackage is the source of a [rebuild], and has the same ID.
 type sourcePackage struct {
 	numbered
 
@@ -56,6 +57,8 @@ type sourcePackage struct {
 	Insecure       bool    `json:"insecure,omitzero"`
 }
 
+// rebuild is what rebuilderd calls a build: one release, with the worst status of its
+// packages.
 type rebuild struct {
 	numbered
 
@@ -73,6 +76,7 @@ type rebuild struct {
 	Insecure     bool    `json:"insecure,omitzero"`
 }
 
+// rebuildArtifact is a [binaryPackage] as the list of a build's artifacts shows it.
 type rebuildArtifact struct {
 	numbered
 
@@ -101,6 +105,7 @@ type Job struct {
 	StartedAt    *string `json:"started_at"`
 }
 
+// worker is a rebuilder.
 type worker struct {
 	numbered
 
