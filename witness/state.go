@@ -122,6 +122,8 @@ func originHash(origin string) string {
 // of the cosignature. note is nil if the log was never cosigned. It returns an error if the
 // file lacks this witness's valid cosignature, which means that it was changed, or if the
 // file of a cosigned log is missing.
+//
+// load also adds origin to cosignedFile if the checkpoint is valid and the list lacks it.
 func (d *stateDir) load(origin string) (note []byte, c translog.Checkpoint, at attest.Time, err error) {
 	note, err = os.ReadFile(d.path(origin))
 	if errors.Is(err, fs.ErrNotExist) && !d.isMarkedCosigned(origin) {

@@ -225,6 +225,9 @@ func (w *Witness) cosign(l *logState, r translog.AddCheckpoint, c translog.Check
 	if now < l.at {
 		return nil, fmt.Errorf("%w: it is %v, the last cosignature is dated %v", ErrClock, now, l.at)
 	}
+
+	// Cosign, and build the note to store. It has only the log's signatures and this
+	// cosignature, because anyone could have added other signature lines.
 	line, err := translog.Cosign(r.Checkpoint, w.key, now)
 	if err != nil {
 		return nil, err
@@ -237,6 +240,8 @@ func (w *Witness) cosign(l *logState, r translog.AddCheckpoint, c translog.Check
 	if len(note) > translog.MaxCheckpoint {
 		return nil, fmt.Errorf("%w: checkpoint leaves no room for a cosignature", ErrMalformed)
 	}
+	// Store the note before the cosignature is returned. Otherwise a crash could make the
+	// witness forget it, and cosign another history.
 	l.loaded = false // if the write fails, the next request reloads from disk
 	if err := w.state.store(l.origin, note); err != nil {
 		return nil, err

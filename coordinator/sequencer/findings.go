@@ -17,8 +17,9 @@ const unknownLogAdvice = "send its operator the newest policy, to run `reprosign
 	"for a public witness, apply with the log's key; " +
 	"if a restore has ended this log, this installation is an old copy: stop it"
 
-// Findings returns the health of the log and its witnesses as of the last round. It does
-// not block. The caller must not change the result.
+// Findings returns the health of the log and its witnesses as of the last round, which is
+// the last attempt to add entries and publish a checkpoint. It does not block. The caller
+// must not change the result.
 func (s *Sequencer) Findings() []health.Finding {
 	findings := []health.Finding{health.Checking}
 	if last := s.findings.Load(); last != nil {

@@ -104,8 +104,9 @@ func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness)
 	var lastFork error
 	for i, w := range all {
 		c := contradictions[i]
-		// Skip a size that the database has reached too: another replica was merely ahead.
-		// A negative size means that the witness rejected our consistency proof.
+		// Skip a witness without a contradiction, and one whose size the database has
+		// reached too: another replica was merely ahead. A negative size is not skipped,
+		// because it means that the witness rejected our consistency proof.
 		if c == nil || c.size >= 0 && c.size <= tree.Size {
 			continue
 		}
@@ -115,6 +116,7 @@ func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness)
 			return err
 		}
 	}
+	// The witnesses that do not contradict the database are too few for a quorum.
 	if disputing > len(all)-r.set.Quorum {
 		return lastFork
 	}
@@ -137,8 +139,9 @@ func (s *Sequencer) checkContinues(ctx context.Context, key attest.VerifierKey, 
 	}
 	if c.Size <= tree.Size {
 		root, err := tlog.TreeHash(c.Size, s.hashes(ctx))
-		// The database continues the note if it had the same root at that size, or if the
-		// note's tree is empty.
+		// Return nil if the database continues the note: it had the same root at that
+		// size, or the note's tree is empty. A failed read is returned as it is, and is
+		// no fork.
 		if err != nil || root == c.Root || c.Size == 0 {
 			return err
 		}
@@ -188,6 +191,7 @@ func (s *Sequencer) loadDisproof(ctx context.Context) error {
 	if !ok || s.disproofLoaded {
 		return nil
 	}
+	// If none is stored, note is nil, and Compare ignores it.
 	who, note, err := store.Disproof(ctx)
 	if err == nil {
 		err = s.Compare(ctx, who, note)

@@ -86,8 +86,9 @@ func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int,
 	return unpaused, err
 }
 
-// recentFailure returns the error of the last round of requests to the witnesses, if r has
-// a checkpoint interval and it is too early to retry. Otherwise it returns nil.
+// recentFailure returns the error of the last round of requests to the witnesses, if r
+// has a checkpoint interval and it is too early to retry. It returns nil otherwise, and
+// if that round succeeded.
 func (s *Sequencer) recentFailure(r rule) error {
 	if r.interval > 0 && time.Since(s.lastRoundEnd) < r.interval+headStart {
 		return s.lastRoundErr

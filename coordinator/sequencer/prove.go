@@ -37,6 +37,9 @@ func (s *Sequencer) Proof(ctx context.Context, index int64, verifierPolicy *poli
 func (s *Sequencer) covering(ctx context.Context, index int64, verifierPolicy *policy.Version) (coordinator.Tree, []byte, error) {
 	needCosigned := verifierPolicy != nil && !verifierPolicy.Witnesses.IsZero()
 	tree, note, err := s.store.Covering(ctx, index, needCosigned)
+	// Without a policy, the result of the store is final, even if it is an error. With a
+	// policy, use the smallest checkpoint if the policy accepts it, and else try the
+	// newest.
 	if verifierPolicy == nil || err == nil && accepted(note, verifierPolicy) {
 		return tree, note, err
 	}

@@ -73,6 +73,9 @@ func (s *Sequencer) witnessesOf(r rule) []*witness {
 // now. It returns a channel for the results, and the number of exchanges that it started.
 // Each exchange has its own timeout and the channel is buffered, so the caller need not
 // wait for the results.
+//
+// Each exchange also updates the state of its witness: its last error, its backoff and
+// any rate limit. origin is the log's name.
 func (s *Sequencer) startExchanges(ctx context.Context, origin string, all []*witness, exchange func(context.Context, *witness) exchangeResult) (<-chan exchangeResult, int) {
 	results := make(chan exchangeResult, len(all))
 	started := 0
@@ -90,12 +93,16 @@ func (s *Sequencer) startExchanges(ctx context.Context, origin string, all []*wi
 			defer cancel()
 			result := exchange(ctx, w)
 			result.from = w
+			// The witness is not at fault, so record no error for it and start no
+			// backoff.
 			if errors.As(result.err, new(localError)) {
 				w.end(time.Now(), nil)
 				s.log.DebugContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", result.err))
 				results <- result
 				return
 			}
+			// Fetch the checkpoint behind a contradiction. If it has the log's signature,
+			// checkUndisputed can prove a fork with this witness alone.
 			var c *contradiction
 			if errors.As(result.err, &c) {
 				c.note = w.fetchCheckpoint(ctx, origin)
@@ -145,12 +152,19 @@ func collect(ctx context.Context, results <-chan exchangeResult, pending, needed
 	return lines, nil
 }
 
-// round runs exchange with the witnesses of r, and returns the lines of at least needed
-// witnesses. It sends no request if too many witnesses are rate-limited for the round to
-// succeed. If too few exchanges succeed and one of them had a [localError], round returns
-// its cause at once. Otherwise the error is a [fork] if the witnesses show that the log
-// has forked, or else a [missingError] whose text begins with errPrefix if too few
-// succeed.
+// round runs exchange with the witnesses of r. If at least needed exchanges succeed, it
+// returns their lines. It sends no request if too many witnesses are rate-limited for the
+// round to succeed. Apart from errors of the database or of ctx, it fails with the first
+// of these that applies:
+//
+//   - the cause of a [localError], if too few exchanges succeed and one of them had such
+//     an error
+//   - a [fork], if the witnesses show that the log has forked, even if enough exchanges
+//     succeed
+//   - a [missingError] whose text begins with errPrefix, if too few succeed
+//
+// Unless it returns early, round records its result and its time for
+// [Sequencer.recentFailure]. The caller holds s.mu.
 func (s *Sequencer) round(ctx context.Context, r rule, errPrefix string, needed int, exchange func(context.Context, *witness) exchangeResult) (map[*witness][]byte, error) {
 	all := s.witnessesOf(r)
 	unpaused, err := s.applySharedPauses(ctx, all)
@@ -231,15 +245,15 @@ func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coord
 	return err
 }
 
-// renewals determines when the newest checkpoint is cosigned again: when it reaches
-// 1/renewals of the lowest maximum age that a suite accepts, or of
-// [policy.DefaultMaxCheckpointAge] if that is lower.
+// renewals determines when the newest checkpoint is cosigned again. Each suite accepts
+// checkpoints up to a maximum age. A checkpoint is renewed after 1/renewals of the lowest
+// of these ages and [policy.DefaultMaxCheckpointAge].
 const renewals = 3
 
-// renew obtains new cosignatures for the newest checkpoint if its cosignatures are getting
-// old, or if the current policy requires other witnesses or another log key. The latter
-// happens if another replica published the policy's log entry before it had loaded that
-// policy.
+// renew obtains new cosignatures for the newest checkpoint if its cosignatures are
+// getting old, or if the current policy requires other witnesses or another log key. Such
+// a mismatch arises if another replica published the policy's log entry before it had
+// loaded that policy. If no renewal is due, renew only probes the failed witnesses.
 func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) error {
 	if !r.witnessed() {
 		return nil
@@ -255,6 +269,8 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 		maxAge = min(maxAge, suite.CheckpointAge())
 	}
 	_, keyErr := translog.OpenCheckpoint(note, r.key.VerifierKey)
+	// No renewal is due if a quorum of the current witnesses has cosigned the checkpoint,
+	// it has the current log key's signature, and the cosignatures are recent.
 	if at, _, err := r.set.Time(note); err == nil && keyErr == nil && time.Since(at.Time()) < maxAge/renewals {
 		return s.probeFailedWitnesses(ctx, r, tree)
 	}

@@ -70,6 +70,7 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 // the error wraps [coordinator.ErrForked].
 func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Checkpoint, error) {
 	c, err := translog.OpenCheckpoint(note, s.key.VerifierKey)
+	// Build this error now, while err still says why the current key does not fit.
 	errUnknownKey := fmt.Errorf("%w: newest checkpoint: %w", coordinator.ErrForked, err)
 	switch {
 	case err == nil:

@@ -79,6 +79,11 @@ type Config struct {
 
 // Sequencer adds entries to the log's tree (it integrates them), signs checkpoints, and makes proofs. Any
 // number of sequencers may use one store, if they have the same log key. It is safe for concurrent use.
+//
+// The sequencers of one store are called replicas. A round of sequencing is one pass of
+// [Sequencer.Drain]: integrate, then publish. To publish, a sequencer may need rounds of
+// requests to the witnesses. The log is forked if the database does not continue what was
+// signed, for example after a restore from an old backup.
 type Sequencer struct {
 	store      Store
 	trust      *policy.Chain
@@ -245,6 +250,9 @@ func (s *Sequencer) Drain(ctx context.Context) error {
 		if errors.Is(err, errOvertaken) {
 			continue
 		}
+		// After a fork or an unexpected error, the next connection may reach an older
+		// copy of the database. So have the witnesses confirm its size again before
+		// signing.
 		if err != nil && !isWaiting(err) {
 			s.forgetConfirmedSize()
 		}
@@ -289,7 +297,8 @@ func (s *Sequencer) integrate(ctx context.Context) (int, error) {
 	return total, nil
 }
 
-// Delay implements [coordinator.Prover].
+// Delay implements [coordinator.Prover]. It returns why the log waits or is halted, or ""
+// once publishing has succeeded.
 func (s *Sequencer) Delay() string {
 	why, _ := s.delay.Load().(string)
 	return why
@@ -338,11 +347,17 @@ func (s *Sequencer) publish(ctx context.Context) error {
 // publishLocked checks that the database continues everything that the log has signed, and only then signs a
 // checkpoint. Two checkpoints that contradict each other would fork the log. The caller holds s.mu.
 func (s *Sequencer) publishLocked(ctx context.Context) error {
+	// Load the newest policy's log key and witnesses. This may add policies to s.trust,
+	// and replace s.key.
 	r, err := s.rule(ctx)
 	if err != nil {
 		return err
 	}
 	s.lastRule = r
+
+	// Check the database's tree against three sources: the last tree that this process
+	// knows to be signed, a contradicting checkpoint from [Sequencer.Compare], and the
+	// sizes that the witnesses have cosigned.
 	if err := s.loadLastSigned(ctx); err != nil {
 		return err
 	}
@@ -368,6 +383,9 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 		// The tree has its checkpoint, but that may need new cosignatures.
 		return s.renew(ctx, r, tree)
 	}
+
+	// Sign the tree. Storing the checkpoint makes it public, so if the policy has
+	// witnesses, their cosignatures come first.
 	note, err := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}.Sign(r.key)
 	if err != nil {
 		return err
@@ -425,6 +443,7 @@ func (s *Sequencer) checkExtendsSigned(ctx context.Context, tree coordinator.Tre
 	switch {
 	case tree.Size < old.Size:
 		return &fork{why: fmt.Sprintf("size %d was signed, the database has %d", old.Size, tree.Size)}
+	// No proof is needed if the tree is unchanged, or if the signed tree was empty.
 	case tree.Size == old.Size && tree.Root == old.Root, old.Size == 0:
 		return nil
 	}

@@ -91,7 +91,8 @@ func (w *witness) queue(now time.Time) bool {
 }
 
 // begin waits until no other exchange is running, and starts the queued one. If a backoff
-// has begun meanwhile, it returns the error that caused the backoff instead.
+// has begun meanwhile, it returns the error that caused the backoff instead. The caller
+// must call end if begin returns nil, and only then.
 func (w *witness) begin(ctx context.Context) error {
 	var err error
 	select {
@@ -240,6 +241,7 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signedNote 
 			}
 			old = size
 			w.setCosignedSize(size) // cache it now: the next request may be rate-limited
+		// The witness has rejected the consistency proof.
 		case http.StatusUnprocessableEntity:
 			return nil, &contradiction{size: -1, why: "says that our log does not continue what it cosigned"}
 		default:
