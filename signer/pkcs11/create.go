@@ -83,6 +83,8 @@ func (d *Device) ensure(ctx context.Context, id string, create func(context.Cont
 	// other kind.
 	o, err := d.lookUp(ctx, id)
 	label := d.config.URI.label(id)
+	// Create nothing if the key exists, if the lookup failed for another reason, or if
+	// the label has the form id.HEX.
 	if !errors.Is(err, errNoKey) || nameOf(label).Type != ckaLabel {
 		return o.public, err
 	}
@@ -148,6 +150,10 @@ func (s *session) importKey(ctx context.Context, doing string, labelAndID templa
 			// this with key.ErrMisconfigured. Ignore that error, the only one for which
 			// needsNewSession is false.
 			point := data(ckaECPoint, slices.Concat(octetString, private[ed25519.SeedSize:]))
+			// Store the public key first, so that an interruption leaves no private key
+			// without it. A token that derives the public key from the private key
+			// refuses this with key.ErrMisconfigured. Ignore that error; needsNewSession
+			// is true for all others.
 			if err := create(publicTemplate(ckkECEdwards), template{curve, point}); needsNewSession(err) {
 				return err
 			}

@@ -137,6 +137,8 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	// This key needs the PIN for each signature, so it cannot sign while the guard
+	// withholds the PIN.
 	if o.alwaysAuthenticate {
 		if _, err := d.usablePIN(ctx, d.signaturePIN); err != nil {
 			if ctx.Err() != nil {
@@ -211,11 +213,14 @@ func (d *Device) withSession(writable bool, work func(*session) error) error {
 	if d.life.Err() != nil {
 		return key.ErrClosed
 	}
+	// Reuse the session if it is writable or need not be, and is still logged in.
 	if s := d.session; s != nil && (s.writable || !writable) && s.loggedIn(d.life) {
 		err := work(s)
 		if !needsNewSession(err) {
 			return err
 		}
+		// Do not warn if a key was merely not found in an old session (errStale), or if
+		// the device is being closed.
 		if !errors.Is(err, errStale) && !errors.Is(err, key.ErrClosed) {
 			d.config.Logger.WarnContext(d.life, "starting the PKCS #11 module again", slog.Any("reason", err))
 		}

@@ -97,6 +97,8 @@ func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cr
 	}
 	callCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	// Send and Receive take no context, so interrupt them by expiring the deadlines of
+	// the pipes.
 	stopInterrupt := context.AfterFunc(callCtx, func() {
 		_, _ = m.requests.SetDeadline(time.Now()), m.answers.SetDeadline(time.Now())
 	})

@@ -77,6 +77,8 @@ func (s *session) findKey(ctx context.Context, label string) (object, error) {
 	switch {
 	case err != nil:
 		return object{}, err
+	// The session may be out of date: it has found this key before, or it is older than
+	// absenceLifetime.
 	case len(found) == 0 && (s.found[label] || time.Since(s.began) > absenceLifetime):
 		return object{}, errStale // makes the caller retry in a new session
 	case len(found) == 0:
@@ -124,6 +126,8 @@ func (s *session) findPublic(ctx context.Context, handle uint, private attribute
 		return public, err
 	}
 	label, id := data(ckaLabel, private[ckaLabel]), data(ckaID, private[ckaID])
+	// Search by both attributes, and then by each alone. Skip a search that needs an
+	// attribute which the private key lacks, and accept only a unique match.
 	for _, wanted := range []template{{label, id}, {id}, {label}} {
 		if slices.ContainsFunc(wanted, func(a cryptoki.Attribute) bool { return len(a.Value) == 0 }) {
 			continue

@@ -27,6 +27,8 @@ type session struct {
 
 // connect starts the module, finds the token and logs in.
 func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
+	// Check the PIN first, so that the module is not started while the PIN is withheld.
+	// login reads the PIN again.
 	secret, err := d.usablePIN(ctx, d.userPIN)
 	if err != nil {
 		return nil, err
@@ -40,6 +42,7 @@ func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
 	if err == nil {
 		err = s.open(ctx)
 	}
+	// Log in if a PIN is configured, or if the token requires one.
 	if err == nil && (len(secret) > 0 || s.token.Flags&ckfLoginRequired != 0) {
 		err = d.login(ctx, s, ckuUser, d.userPIN)
 	}
@@ -170,6 +173,9 @@ func (d *Device) login(ctx context.Context, s *session, userType uint, guard *pi
 	// End returns an error if the guard withholds the PIN from now on, or cannot update its
 	// record.
 	withheldErr := try.End(outcome(err))
+	// If the guard has no objection, the token's result stands, and an existing login
+	// counts as success. Otherwise report the guard's error, together with the token's
+	// error code if there is one.
 	switch e, ok := errors.AsType[*moduleError](err); {
 	case withheldErr == nil && hasCode(err, ckrUserAlreadyLoggedIn):
 		return nil

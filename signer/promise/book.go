@@ -107,9 +107,9 @@ type batch struct {
 	err     error
 }
 
-// Open reads the promises from their file. It cuts off a torn last line. Any other damage is an
-// error, and so is a missing file if the signer has worked before. An empty file is valid: the signer
-// then knows only from the log what it has signed.
+// Open reads the promises from their file. It cuts off a torn last line. Any other damage
+// is an error, and so is a missing file if c.Used is set. An empty file is valid: the
+// signer then knows only from the log what it has signed.
 func Open(c Config) (*Book, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	began := time.Now()
@@ -200,9 +200,10 @@ func (b *Book) Give(certificate string, promises []Promise) error {
 }
 
 // addToOpenBatch adds promises to the open batch if they fit, and returns that batch.
+// added is false if they did not fit.
 //
-// The caller must wait for the batch even if all its promises were known. Another request may have
-// added the same promises a moment ago, and then they are not on disk yet.
+// The caller must wait for the batch even if all its promises were known. Another request
+// may have added the same promises a moment ago, and then they are not on disk yet.
 func (b *Book) addToOpenBatch(certificate string, promises []Promise) (open *batch, added bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -214,12 +215,15 @@ func (b *Book) addToOpenBatch(certificate string, promises []Promise) (open *bat
 	}
 	for _, p := range promises {
 		d, given := b.given(certificate, p.SHA512)
+		// Check all promises before adding any. A promise conflicts if another decision
+		// was promised for its bytes, and Replaces does not name that decision.
 		if given && d != p.Decision && d.Statement != p.Replaces {
 			return nil, false, fmt.Errorf("%w: decision %s about release %s", ErrOther, d.Statement.Short(), d.Release.Short())
 		}
 	}
 	for _, p := range promises {
 		d, given := b.given(certificate, p.SHA512)
+		// Add a first promise or a replacement, but not a repetition.
 		if !given || d != p.Decision {
 			b.add(certificate, p)
 		}
@@ -230,6 +234,8 @@ func (b *Book) addToOpenBatch(certificate string, promises []Promise) (open *bat
 // add puts a new promise into the open batch and into memory.
 func (b *Book) add(certificate string, p Promise) {
 	open := b.open
+	// Start a new entry unless the last one can hold p. Entries and b.decisions grow
+	// together, so the last decision is always that of the last entry.
 	if len(open.entries) == 0 || !open.entries[len(open.entries)-1].canHold(certificate, p) {
 		open.entries = append(open.entries, entry{
 			Certificate: certificate, Release: p.Decision.Release, Statement: p.Decision.Statement, ShortForm: p.Decision.ShortForm, Replaces: p.Replaces,
@@ -311,6 +317,7 @@ func (b *Book) loadLine(l line) error {
 		b.decisions = append(b.decisions, e.decision())
 		for _, sha512 := range e.SHA512 {
 			d, twice := b.given(e.Certificate, sha512)
+			// A second promise for the same bytes is valid only if it replaces the first.
 			if twice && d.Statement != e.Replaces {
 				return fmt.Errorf("it promises for bytes %s what was promised before", sha512)
 			}

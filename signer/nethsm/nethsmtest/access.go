@@ -29,9 +29,9 @@ func isMetricsReader(c *call) bool     { return c.caller.Role == roleMetrics }
 
 func isAdministratorOrOperator(c *call) bool { return isAdministrator(c) || isOperator(c) }
 
-// administersUser reports whether the caller administers the user named in the URL path: as
-// an administrator of that user's namespace, or as an R-administrator (one without a
-// namespace) if that namespace does not exist.
+// administersUser reports whether the caller administers the user named in the URL path.
+// An administrator administers the users of its own namespace. An R-administrator (one
+// without a namespace) also administers users whose namespace does not exist.
 func administersUser(c *call) bool {
 	namespace := namespaceOf(c.arguments["user"])
 	return isAdministrator(c) && (namespace == c.namespace() || c.namespace() == "" && !c.contents.Namespaces[namespace])
@@ -45,6 +45,8 @@ func mayReadUser(c *call) bool {
 	return isAdministrator(c) && (namespace == c.namespace() || c.namespace() == "") || isOperator(c) && c.name == c.arguments["user"]
 }
 
+// maySetPassphrase reports whether the caller administers the user named in the URL path,
+// or is an Operator who sets its own passphrase.
 func maySetPassphrase(c *call) bool {
 	return administersUser(c) || isOperator(c) && c.name == c.arguments["user"]
 }

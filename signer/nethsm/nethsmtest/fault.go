@@ -29,9 +29,9 @@ func Full(r *http.Request) *Fault {
 	return &Fault{Status: http.StatusInternalServerError, Message: "Could not write to database. Check logs."}
 }
 
-// SetFault makes the device call f for every later request, and apply the fault that f
-// returns, if any. A nil f turns faults off. f must be safe for concurrent use and must not
-// call the Server.
+// SetFault makes the device call f for every later request to a path that it serves, and
+// apply the fault that f returns, if any. A nil f turns faults off. f must be safe for
+// concurrent use and must not call the Server.
 func (s *Server) SetFault(f func(*http.Request) *Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

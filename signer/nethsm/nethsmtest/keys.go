@@ -40,6 +40,8 @@ func listKeys(c *call) reply {
 	items := []identified{}
 	for _, id := range slices.Sorted(maps.Keys(c.keys())) {
 		k := c.keys()[id]
+		// Skip a key that fails the prefix, the parameter "filter" or the parameter
+		// "label".
 		if !strings.HasPrefix(id, prefix) || query.Has("filter") && !mayUse(c.caller, k) || query.Has("label") && query.Get("label") != k.Label {
 			continue
 		}

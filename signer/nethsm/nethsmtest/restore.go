@@ -17,9 +17,10 @@ import (
 const maxArgumentBytes = 1024
 
 // restore loads a backup into the simulated NetHSM, and replaces its users, namespaces,
-// keys and passphrases. Only an unprovisioned device also takes the TLS certificate and the
-// other settings from the backup. After an error an unprovisioned simulator is unchanged,
-// whereas the real device keeps the entries that it has read.
+// keys and passphrases. Only an unprovisioned device also takes the TLS certificate and
+// the other settings from the backup. After an error an unprovisioned simulator is
+// unchanged, whereas the real device keeps the entries that it has read. An operational
+// simulator adds these entries to its contents, as the real device does.
 func restore(c *call) reply {
 	arguments, file, refusal := c.restoreParts()
 	if refusal != nil {
@@ -39,6 +40,8 @@ func restore(c *call) reply {
 			return *refusal
 		}
 	}
+
+	// Parse the backup. After an error, entries has those that came before it.
 	r := &backupReader{rest: file}
 	unlock := r.header(c.Server, request.Passphrase)
 	entries := r.entries()
@@ -49,6 +52,7 @@ func restore(c *call) reply {
 		return *r.refusal
 	}
 
+	// The backup is intact, so it replaces the users, namespaces and keys.
 	before := c.contents
 	c.contents.Users, c.contents.Namespaces, c.contents.Keys = map[string]*user{}, map[string]bool{}, map[string]map[string]*key{}
 	c.store(entries, before.Keys)
@@ -164,6 +168,8 @@ func (r *backupReader) header(s *Server, backupPassphrase *string) (unlock passp
 		}
 		r.refuse("Version mismatch on restore, provided backup version is %d, server expects %s", r.version, expected)
 	}
+	// The device's own key fits only a backup that was made with the same salt. A nil
+	// secret makes backupCipher fail.
 	salt, secret := r.field(), s.contents.Backup.Hash
 	if backupPassphrase != nil {
 		secret = passphraseHash(salt, *backupPassphrase)

@@ -156,8 +156,9 @@ func (s *Server) answer(c *call) reply {
 	}
 	s.writeCounts()
 	answer := c.method.handle(c)
-	// When a real device stores a changed key, it stores the key's count of signatures too.
-	// Signing, a POST, stores nothing.
+	// When a real device stores a changed key, it stores the key's count of signatures
+	// too, so no part of the count remains unwritten. Signing is the exception: it is the
+	// only POST whose path names a key, and a real device stores nothing for it.
 	if k := c.key(); c.changed && k != nil && c.r.Method != http.MethodPost {
 		k.unwritten = 0
 	}

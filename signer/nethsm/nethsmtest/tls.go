@@ -28,8 +28,8 @@ type identity struct {
 // Certificate returns the device's TLS certificate, which it creates on first use:
 // self-signed for the name keyfender, without alternative names, valid from the epoch to
 // the year 9999. Clients cannot verify it against a host name, and must pin it. After a
-// complete restore it returns the certificate from the backup. As on the device, that takes
-// effect with the next [Start].
+// restore into an unprovisioned device, it returns the certificate from the backup. As on
+// the device, that takes effect with the next [Start].
 func (s *Server) Certificate() (tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -77,6 +77,8 @@ func (c *call) createUser(name string, withBody bool) reply {
 	}
 	namespace := namespaceOf(name)
 	switch {
+	// The caller's own namespace is allowed. Any other is refused if the caller is in a
+	// namespace itself, or if that other namespace exists.
 	case namespace == c.namespace():
 	case c.namespace() != "":
 		return empty(http.StatusForbidden)
