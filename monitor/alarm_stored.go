@@ -6,8 +6,8 @@ import "github.com/reprosign/reprosign/attest"
 // first. standing are the alarms whose condition held at the last pass, and happened are
 // the alarms about events. It may be called while the monitor is running.
 func StoredAlarms(dir string, log Source) (standing, happened []Alarm, err error) {
-	// Pass no origin, because an existing directory is found by the digest of the source
-	// alone. Pass load no digest, because it uses that only for a new state.
+	// The origin is left empty, because an existing directory is found by the digest of the
+	// source alone. The digest for load is left zero, because only a new state records it.
 	store := stateDir{dir: stateDirPath(dir, "", attest.SHA256([]byte(log.String())))}
 	s, err := store.load(attest.Digest{})
 	if err != nil {

@@ -24,7 +24,7 @@ type auditor struct {
 	signed   map[string]int64 // number of logged signatures, by certificate
 	// signedUnder holds, by decision, the policy that was in force when its signatures were
 	// logged. It has an entry only if that policy declares keys stolen and is newer than
-	// the decision's own.
+	// the policy under which the decision was made.
 	signedUnder map[subject]*policy.Version
 
 	exemptions []exemption
@@ -97,6 +97,8 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 	alarmOnEntry := func(kind Kind, release attest.Digest, format string, args ...any) []Alarm {
 		return []Alarm{alarm(kind, cause, format, args...).withEntry(index, release)}
 	}
+	// Problem is empty if the follower has accepted the entry. The switch below chooses the
+	// kind of alarm for a rejected entry.
 	if fact.Problem == "" {
 		return slices.Concat(a.examineIndex(index, fact), a.examineSpellings(index, fact.Decision), a.announce(fact, alarmOnEntry))
 	}
@@ -131,6 +133,7 @@ func (a *auditor) announce(fact *translog.Fact, alarmOnEntry func(Kind, attest.D
 		r := fact.Record
 		return alarmOnEntry(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s%s", r.By, a.describeRelease(r.Release), a.twinsHint(r))
 	case translog.KindPolicy:
+		// The follower has not applied this entry yet, so it still shows the earlier policies.
 		p, err := policy.Parse(fact.Record.Policy.Payload)
 		if err != nil || a.follower.Size() == 0 {
 			return nil // the log's first policy is not a change

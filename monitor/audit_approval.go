@@ -47,10 +47,10 @@ func (a Alarm) withApproval(entry int64, d attest.ApprovedDecision) Alarm {
 	return a
 }
 
-// checkNotWithdrawnBefore returns an error if the subject on is a decision by approval, and
-// a withdrawal that names its file was logged before the decision and still applies. The
-// signer must have known of that withdrawal, because it signs only after it has read the
-// log up to its decision.
+// checkNotWithdrawnBefore returns an error if a decision by approval was logged after a
+// withdrawal of its file, and that withdrawal still applies. The signer must have known of
+// the withdrawal, because it signs only after it has read the log up to its decision. For
+// other kinds of decisions, the result is nil.
 func (a *auditor) checkNotWithdrawnBefore(on subject) error {
 	d, known := a.follower.ApprovedDecision(on.Approved)
 	w, withdrawn := a.follower.WithdrawnFile(d.Approval.SHA256)

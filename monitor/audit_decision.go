@@ -39,6 +39,7 @@ type decision struct {
 
 // decision looks up a decision that the follower has accepted.
 func (a *auditor) decision(s subject) (*decision, error) {
+	// Only one field of s is set, and a lookup with a zero digest finds nothing.
 	if x, known := a.follower.IndexDecision(s.Index); known {
 		return a.indexDecision(x)
 	}

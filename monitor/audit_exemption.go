@@ -35,9 +35,9 @@ func (a *auditor) learnExemption(fact *translog.Fact) {
 }
 
 // auditExemptions raises an [ExemptionEnds] alarm for each exemption that expires within
-// exemptionNotice and for which [exemption.activeFiles] returns a file or package. It
-// resolves all other alarms of that kind. It skips exemptions of single files if all
-// indexes keep such files after the exemption ends.
+// exemptionNotice and still applies to a file or package. It resolves all other alarms of
+// that kind. It skips exemptions of single files if all indexes keep such files after the
+// exemption ends.
 func (w *watch) auditExemptions() {
 	now, ending := w.time(), []string(nil)
 	for _, x := range w.auditor.exemptions {

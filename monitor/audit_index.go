@@ -25,6 +25,7 @@ func loosenedIndexRules(before []*policy.Version, next *policy.Policy) (ways []s
 			if c.Use == policy.UseIndex && changedUse(before, s.Name, c) {
 				ways = append(ways, fmt.Sprintf("index %s of suite %s gets certificate %s, which clients trust for something else", c.Index, s.Name, c.Fingerprint))
 			}
+			// A certificate of an index starts to sign this suite's files too.
 			if c.Use == policy.UseArtifacts && c.Shared && signsIndex(next, c.Fingerprint) && changedUse(before, s.Name, c) {
 				ways = append(ways, fmt.Sprintf("the files of suite %s get certificate %s, which clients trust for an index", s.Name, c.Fingerprint))
 			}
@@ -79,8 +80,8 @@ func changedUse(before []*policy.Version, suite string, c policy.Certificate) bo
 	return false
 }
 
-// looserIndex describes how the index rules next, of nextSuite, allow more to be signed
-// than the rules old, of oldSuite.
+// looserIndex describes how an index's new rules allow more to be signed than its earlier
+// rules. old is the index in oldSuite, and next is the same index in nextSuite.
 func looserIndex(oldSuite, nextSuite *policy.Suite, old, next policy.Index) (ways []string) {
 	// Who may request a signature does not affect what may be signed.
 	old.Publishers, next.Publishers = nil, nil
@@ -107,6 +108,8 @@ func (a *auditor) lostRace(fact *translog.Fact) bool {
 	}
 	newest, decided := a.follower.Newest(d.Suite, d.Index)
 	predecessor, known := a.follower.IndexDecision(d.Previous)
+	// The index has a decision that d does not follow. Instead, d follows no decision, or an
+	// older decision about the same index.
 	return decided && d.Previous != newest.Statement && (d.Previous.IsZero() || known && predecessor.Decision.Suite == d.Suite && predecessor.Decision.Index == d.Index)
 }
 

@@ -16,10 +16,10 @@ import (
 // were logged.
 var errStolenBefore = errors.New("its signatures were logged after a key was declared stolen")
 
-// checkNotStopped repeats some of the signer's checks on the entries read so far. It
-// returns an error if they forbid certificate to sign for the decision that decided
-// identifies. A decision can be stopped after it was made, for example by a withdrawal, by
-// a revocation, or by a policy that drops the certificate from all suites.
+// checkNotStopped returns an error if, according to the entries read so far, the given
+// certificate may no longer sign for a decision. A decision can be stopped after it was
+// made, for example by a withdrawal, by a revocation, or by a policy that drops the
+// certificate from all suites. This repeats some of the signer's checks.
 //
 // It does not check for reserved file names, or whether another request's withdrawn release
 // has the same files as a release. Stolen keys, except those of approvers, are left to
@@ -74,12 +74,15 @@ func (a *auditor) checkStolen(f *evidencefile.File, d *decision) error {
 	if later == nil {
 		return nil
 	}
+	// Verify the evidence as a user would who has pinned the later policy. History links that
+	// policy to the decision's own.
 	trust := evidence.Trust{Policy: later.Envelope}
 	for _, v := range a.follower.Policies() {
 		if v.Serial >= d.policy.Serial && v.Serial < later.Serial {
 			trust.History = append(trust.History, v.Envelope)
 		}
 	}
+	// Other errors are ignored: checkEvidence has already verified f without the later policy.
 	if err := f.Verify(trust); errors.Is(err, evidence.ErrStolen) {
 		return fmt.Errorf("%w: %w", errStolenBefore, err)
 	}

@@ -19,8 +19,9 @@ type complaint struct {
 	Entry   int64         `json:"entry"`
 	Release attest.Digest `json:"release"`
 	By      string        `json:"by"`
-	// Bodies holds the digests of the complaint, the receipt and the statement without
-	// their signatures, and Envelopes the digests with signatures.
+	// A complaint has three parts: the complaint itself, the receipt and the statement.
+	// Bodies holds their digests without the signatures, and Envelopes their digests with the
+	// signatures.
 	Bodies    []attest.Digest `json:"bodies"`
 	Envelopes []attest.Digest `json:"envelopes"`
 	Newest    attest.Digest   `json:"newest"` // the newest policy before the entry

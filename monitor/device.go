@@ -84,7 +84,7 @@ func (w *watch) trackRestore(ctx context.Context, begun attest.Time) {
 	}
 }
 
-// compareCount updates the [deviceRecord] of certificate with the counts c, and raises the
+// compareCount updates the [deviceRecord] of certificate with a new reading, and raises the
 // resulting alarms. The first reading sets the baseline, and a finished restore resets it.
 func (w *watch) compareCount(ctx context.Context, reading counts, certificate string) error {
 	now := w.time()
@@ -96,6 +96,7 @@ func (w *watch) compareCount(ctx context.Context, reading counts, certificate st
 		record = deviceRecord{Explained: count - logged, Retries: reading.unseen, Restored: reading.restore.finished}
 		w.logger.InfoContext(ctx, "first reading of the HSM's signature count", slog.String("certificate", certificate),
 			slog.Int64("device", count), slog.Int64("logged", logged))
+	// The device was restored from a backup since the last reading.
 	case reading.restore.finished > record.Restored:
 		signed, err := w.signedBefore(reading.restore)
 		if err != nil {
@@ -156,9 +157,9 @@ const persistDelay = 2 * time.Hour
 // deviceRecord reconciles the signatures that a device counts for one certificate with the
 // signatures in the log (docs/design/invariants.md, 11).
 //
-// The device's count may exceed the log's permanently by Explained, and temporarily by
-// signatures that are about to be logged. Any further excess means that signatures were
-// made in secret.
+// The device's count may permanently exceed the log's by the amount in the field Explained.
+// It may temporarily be higher still, by signatures that are about to be logged. Any further
+// excess means that signatures were made in secret.
 //
 // A device that loses power loses the uses that it has not persisted. Its count may
 // therefore fall back to its value of [persistDelay] ago, but no further. The record is
@@ -182,13 +183,13 @@ type deviceRecord struct {
 	Ahead int64       `json:"ahead"`
 	Since attest.Time `json:"since"`
 
-	// Period is when the current period of [persistDelay] began, and Begun is the count at
-	// that time, or any lower count since. Needed is the most by which the device has been
-	// ahead of the log in this period. New signatures that were requested but not received
-	// raise Needed to at least Explained.
+	// Period is when the current period of [persistDelay] began.
 	Period attest.Time `json:"period,omitzero"`
-	Begun  int64       `json:"begun,omitzero"`
-	Needed int64       `json:"needed,omitzero"`
+	// Begun is the count at the start of this period, or any lower count since.
+	Begun int64 `json:"begun,omitzero"`
+	// Needed is the most by which the device has been ahead of the log in this period. New
+	// signatures that were requested but not received raise it to at least Explained.
+	Needed int64 `json:"needed,omitzero"`
 	// Least is the count at the start of the previous period. The device has persisted it,
 	// so the count must not fall below it.
 	Least int64 `json:"least,omitzero"`
@@ -202,6 +203,8 @@ type deviceRecord struct {
 // total of signatures that they requested but never received, and logged is the log's
 // count. patience is how long the log may take to catch up.
 func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, now attest.Time, patience time.Duration) (Alarm, bool) {
+	// Update the record first. The device may have counted the signatures that a signer
+	// requested in vain, and it may have lost some of its count.
 	newlyUnseen := unseen - d.Retries
 	if newlyUnseen < 0 { // the signer restarted, and its counter with it
 		newlyUnseen = unseen
@@ -218,11 +221,16 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 		d.applyLoss(before - count)
 	}
 	d.advancePeriod(count, logged, now)
+
+	// Check that the count has not fallen further than a power loss explains.
 	if count < least {
 		return alarm(DeviceCount, fmt.Sprintf("%s %d to %d", certificate, before, count),
 			"the HSM's count of signatures for certificate %s went back from %d to %d, but after a power loss it would be at least %d: "+
 				"an old backup was restored, or this is another HSM, and no restore is recorded", certificate, before, count, least), true
 	}
+
+	// Check that the log explains the count. If it does not, remember the count in d.Ahead,
+	// and raise the alarm only if the log has not caught up with it in time.
 	if count-logged <= d.Explained {
 		d.Ahead, d.Since = 0, 0
 		return Alarm{}, false

@@ -185,6 +185,7 @@ func (r *metricsReader) byKey(name string) map[string]int64 {
 
 func (r *metricsReader) certificate(m *dto.Metric) string {
 	certificate := label(m, "certificate")
+	// The label names an X.509 certificate, or else must be an OpenPGP fingerprint.
 	if !attest.IsX509(certificate) {
 		r.keepFirst(attest.CheckFingerprint(certificate))
 	}

@@ -29,8 +29,8 @@ func (a *auditor) pendingFor(fact *translog.Fact) (pending, bool) {
 // checkEvidence fetches and verifies the evidence of p, and compares it with the log. Pass
 // its errors to [auditor.evidenceAlarm], unless they wrap [ErrUnreachable].
 //
-// As long as a decision about a release is unsigned, it is no violation that the log's
-// witnesses saw it too late. It must still follow from its votes.
+// If the log's witnesses saw a decision about a release too late, that is a violation only
+// once the release is signed. An unsigned decision must still follow from its votes.
 func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 	d, err := a.decision(p.subject)
 	if err != nil {
@@ -58,14 +58,14 @@ func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 	return a.checkStolen(f, d)
 }
 
-// trustFor returns the trust against which the evidence f is verified. Normally it pins
-// (trusts) own, the decision's policy from the log's chain, so that releases from before
-// the monitor's pinned policy verify too.
+// trustFor returns the trust against which the evidence f is verified. own is the
+// decision's policy, from the log's chain. Normally trustFor pins that policy, so that
+// releases from before the monitor's pinned policy verify too.
 //
 // A release can reuse signatures that were made for an earlier decision. These refer to the
-// log of that decision, which had another origin if it has ended since. For such evidence,
-// trustFor pins the first policy in the evidence, if any, that is in the log's chain, is
-// older than own, and lets it keep the witnesses that apply to the release itself.
+// log of that decision, which had another origin (name) if it has ended since. For such
+// evidence, trustFor pins an older policy instead, if the evidence has a suitable one. It
+// takes the first that is in the log's chain and leaves the release's witnesses unchanged.
 func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.Trust {
 	t := evidence.Trust{Policy: own.Envelope, Witnesses: a.trust.Witnesses}
 	if f.Release == nil || len(f.Release.Earlier) == 0 {

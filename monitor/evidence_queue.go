@@ -69,6 +69,7 @@ func (w *watch) evaluatePending(ctx context.Context) error {
 		case errors.Is(outcomes[i], ErrUnreachable):
 			w.recordUnreachable(outcomes[i])
 			unreachable = append(unreachable, p)
+		// handleOutcome raises or resolves the alarms. A finished check leaves the queue.
 		case w.handleOutcome(&p, outcomes[i], now):
 			waiting = append(waiting, p)
 		}
@@ -125,6 +126,7 @@ func (w *watch) judgeComplaints(ctx context.Context) error {
 	now, until := w.time(), w.now().Add(evaluateTime)
 	var waiting, unreachable []complaint
 	for _, c := range w.state.Complaints {
+		// Leave c for later if this run has ended, or if c is not due yet.
 		if len(unreachable) > 0 || c.Next > now || w.now().After(until) {
 			waiting = append(waiting, c)
 			continue
@@ -138,6 +140,7 @@ func (w *watch) judgeComplaints(ctx context.Context) error {
 		case errors.Is(err, ErrUnreachable):
 			w.recordUnreachable(err)
 			unreachable = append(unreachable, c)
+		// The complaint cannot be judged, and the time for retries is over.
 		case now >= c.Since.Add(w.patience.Evidence):
 			w.raiseOnce(w.auditor.unjudgedAlarm(c, err))
 		default:
@@ -187,6 +190,7 @@ func (w *watch) auditExpiries(ctx context.Context) {
 	}
 	w.auditExemptions()
 	p, soon := w.auditor.follower.Chain().Newest(), w.time().Add(w.patience.Expiry)
+	// expiring collects the causes of the KeyExpires alarms that remain standing.
 	var expiring []string
 	if p.Expires <= soon {
 		cause := fmt.Sprint(p.Serial)

@@ -65,11 +65,14 @@ func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	return translog.OpenForeign(note, log.Origin, log.Key)
 }
 
-// searchPolicies scans up to about maxScan entries of the unverified checkpoint's tree,
-// starting at index from, for policies that extend the chain after newest. It calls found
-// with each extended chain, until found returns true. It returns an error if the log is
-// unreachable, ctx is canceled or a policy is unreadable. It skips invalid policies and
-// missing bodies. A missing or damaged bundle or tile ends the search without an error.
+// searchPolicies looks in the log for the policies that follow the policy newest. It scans
+// up to about maxScan entries of the unverified checkpoint's tree, starting at index from.
+// After each valid policy, it calls accept with the extended chain, and stops if accept
+// returns true.
+//
+// It returns an error if the log is unreachable, ctx is canceled or a policy is unreadable.
+// It skips invalid policies and missing bodies. A missing or damaged bundle or tile ends the
+// search without an error.
 func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, unverified translog.Checkpoint, from int64, accept func(*policy.Chain) bool) error {
 	chain, tree := policy.ChainOf(newest), l.Tree(unverified)
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {

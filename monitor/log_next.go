@@ -12,10 +12,10 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// isNext reports whether the verified checkpoint c belongs to a log that succeeds the log
-// of the checkpoint seen. When the admins end a log, as after restoring a backup, they sign
-// a policy that names a next log with a new origin (name) and key. That log may lack the
-// last entries of the ended log.
+// isNext reports whether the verified checkpoint c belongs to a successor of the log whose
+// last accepted checkpoint is seen. When the admins end a log, as after restoring a backup,
+// they sign a policy that names a next log with a new origin (name) and key. That log may
+// lack the last entries of the ended log.
 //
 // So isNext is true if a known policy has seen's origin, and neither the newest such policy
 // nor an earlier one has c's origin.
@@ -77,11 +77,12 @@ func (w *watch) findLoss(ctx context.Context, next translog.Checkpoint) (loss, e
 	return l, err
 }
 
-// switchToNextLog starts over with the log of the checkpoint next, which does not continue
-// the checkpoint seen, and reports whether reading can proceed. note is next in its signed
-// form. A monitor authorizes nothing, so it needs nobody's consent for the switch. It
-// raises an alarm about the lost entries, and keeps a copy of its files about the ended
-// log.
+// switchToNextLog starts over with the log that succeeds an ended log, and reports whether
+// reading can proceed. seen is the last checkpoint of the ended log. next is the checkpoint
+// of its successor, and note is next in its signed form.
+//
+// A monitor authorizes nothing, so it needs nobody's consent for the switch. It raises an
+// alarm about the lost entries, and keeps a copy of its files about the ended log.
 func (w *watch) switchToNextLog(ctx context.Context, note []byte, seen, next translog.Checkpoint) (bool, error) {
 	lost, err := w.findLoss(ctx, next)
 	if err != nil {
@@ -109,6 +110,8 @@ func (w *watch) switchToNextLog(ctx context.Context, note []byte, seen, next tra
 	w.resolveKind(Shrunk)
 	w.raiseOnce(alarm(NextLog, next.Origin, "log %s has ended; the next log %s lacks its entries %d to %d (%v); they are described in %s",
 		seen.Origin, next.Origin, lost.from, seen.Size-1, lost, copyPath))
+
+	// Read the next log from its first entry. tracePolicies creates the new auditor.
 	w.state.Seen = note
 	w.state.First = w.time()
 	w.auditor = nil

@@ -74,6 +74,8 @@ func (w *watch) auditRepositories(ctx context.Context) {
 	for i, r := range w.Repositories {
 		newest, decided := w.auditor.follower.Newest(r.Suite, r.Index)
 		repoState := &w.repositoryStates[i]
+		// Skip an index without any decision. Also skip it during the pause after a comparison,
+		// unless it has a new decision.
 		if !decided || newest.Statement == repoState.newest && w.time() < repoState.next {
 			continue
 		}
@@ -84,6 +86,8 @@ func (w *watch) auditRepositories(ctx context.Context) {
 			return
 		}
 		cause := r.String()
+		// The comparison is unfinished, impossible for now, or complete. In the first two cases
+		// the next pass tries again. A complete one returns nil or errDiffers.
 		if errors.Is(err, errUnfinished) {
 			continue
 		}
@@ -112,10 +116,13 @@ func (w *watch) auditRepositories(ctx context.Context) {
 	}
 }
 
-// compareIndex downloads r's index and compares it with the decision about it. It skips an
-// index that was already counted. Because mirrors lag behind, it also skips an index that a
-// later decision, up to newest, has replaced with other packages. The error wraps
-// errDiffers if the index contradicts the log.
+// compareIndex downloads r's index and compares it with the decision about it. newest is
+// the log's newest decision about that index. The error wraps errDiffers if the index
+// contradicts the log.
+//
+// It skips an index that was already counted. Because mirrors lag behind, it also skips an
+// index that a later decision has replaced with other packages. Once it has compared an
+// index, whether or not that differs, it records it in repoState as counted.
 func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.IndexState, repoState *repositoryState) error {
 	content, err := r.Source.Get(ctx, r.File, attest.MaxIndex)
 	if err != nil {
@@ -154,6 +161,8 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	if err != nil {
 		return err
 	}
+	// For an rpm index, compare the new entries with their packages. If that is unfinished or
+	// impossible for now, leave the index uncounted, so that a later pass continues.
 	confirmErr := w.confirmEntries(ctx, r, listing, repoState)
 	if confirmErr != nil && !errors.Is(confirmErr, errDiffers) {
 		return confirmErr
@@ -167,9 +176,10 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	return w.recount(decided.Index, rules, listing, before, counted)
 }
 
-// listsSamePackages reports whether decision is earlier itself, or follows it only through
-// decisions that repeat its packages. A zero digest stands for the state before the first
-// index.
+// listsSamePackages reports whether two decisions about an index have the same packages.
+// That holds if they are the same decision, or if each decision after earlier, up to and
+// including decision, repeats the packages of its predecessor. A zero digest stands for the
+// state before the first index.
 func (w *watch) listsSamePackages(decision, earlier attest.Digest) bool {
 	for decision != earlier {
 		d, _ := w.auditor.follower.IndexDecision(decision)
@@ -192,10 +202,10 @@ func (r Repository) read(ctx context.Context, rules *policy.Index, content []byt
 	})
 }
 
-// recount evaluates listing, the packages of a published index, against the log as it was
-// before the index's decision at entry, and compares the result with that decision. The
-// signer may have seen slightly less of the log, so more packages may be covered than it
-// counted, but not fewer.
+// recount counts the packages of a published index again, and compares the result with the
+// index's decision. listing holds the packages, and entry is the decision's position in the
+// log. The count uses the log as it was before that entry. The signer may have seen slightly
+// less of the log, so more packages may be covered than it counted, but not fewer.
 //
 // before is the listing that the monitor counted last, and counted is the digest of its
 // decision. Unless before has the packages of the preceding index, recount cannot tell
@@ -212,6 +222,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, listing, before *cover
 	if file := findRevoked(logThen, rules, listing); file != "" {
 		return fmt.Errorf("%w: %s is signed by a key that was revoked before the decision at log entry %d", errDiffers, file, entry)
 	}
+	// hasPrevious is true if the listing in before has the packages of the preceding index.
 	hasPrevious := w.listsSamePackages(d.Previous, counted)
 	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous, Skipped: d.Previous != counted}
 	if len(rules.Publishers) == 1 { // the log does not record which publisher made the request
@@ -239,10 +250,11 @@ func (w *watch) recount(entry int64, rules *policy.Index, listing, before *cover
 	return nil
 }
 
-// listsDepartures reports whether the decision d, whose digest is statement, agrees with
-// result about the files that left the index. These are the removed files, and the barred
-// files, which another version has replaced. Older signers list a file that was replaced by
-// a lower version only as barred, and not also as removed, so that is accepted.
+// listsDepartures reports whether the decision d agrees with result about the files that
+// left the index. statement is the digest of d. The files are those that were removed, and
+// those that are barred because another version has replaced them. Older signers list a file
+// that was replaced by a lower version only as barred, and not also as removed, so that is
+// accepted.
 func (w *watch) listsDepartures(statement attest.Digest, d attest.IndexDecision, result coverage.Result) bool {
 	if !slices.Equal(result.Barred, d.Barred) {
 		return false
@@ -254,6 +266,7 @@ func (w *watch) listsDepartures(statement attest.Digest, d attest.IndexDecision,
 	if slices.ContainsFunc(d.Removed, func(r attest.Removed) bool { return !removed[r] }) {
 		return false
 	}
+	// Conversely, the log must record each file that the monitor found to have left.
 	return !result.Omitted(w.auditor.follower, statement)
 }
 

@@ -24,8 +24,8 @@ var errUnfinished = errors.New("not all packages were read yet")
 
 // confirmEntries downloads the packages of the new entries in an rpm index, and checks that
 // each entry describes its package, as the signer must have done. It also verifies the
-// signatures that reprosign put in these packages. An entry is new if known.listing, the
-// index that was counted last, does not have it. For other index formats, confirmEntries
+// signatures that reprosign put in these packages. An entry is new if the index that was
+// counted last (repoState.listing) does not have it. For other index formats, confirmEntries
 // does nothing.
 //
 // The error wraps errDiffers if an entry or signature is wrong, and is errUnfinished if

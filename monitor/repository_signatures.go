@@ -72,6 +72,7 @@ func (v *packageVerifier) certificate(ctx context.Context, fingerprint string) (
 		return c, nil
 	}
 	c, err := v.downloadCertificate(ctx, fingerprint)
+	// A temporary failure is returned and not cached, so that a later pass tries again.
 	if errors.Is(err, ErrUnreachable) || err != nil && ctx.Err() != nil {
 		return nil, err
 	}

@@ -106,6 +106,11 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 
 // verification is the state of one call to [Verify]. Each step of Verify is a method that
 // returns a description of what it checked, or "" if it does not apply to the log.
+//
+// An error from a step ends the verification, while a violation in the report does not.
+// The step "entries" audits all entries, and collects their alarms in the field raised. Each
+// step from there on moves the alarms of its own kinds to the report, so that a violation
+// fails the step to which it belongs.
 type verification struct {
 	log              *Log
 	trust            evidence.Trust
@@ -185,6 +190,8 @@ func (v *verification) checkWitnessed(ctx context.Context, signed []byte) error 
 	}
 	var quorumErr error
 	v.report.Witnesses, quorumErr = cosigned(signed, v.cosigners)
+	// Search for later witnesses only if the quorum has failed and the witnesses came from the
+	// pinned policy.
 	if quorumErr == nil || !v.trust.Witnesses.IsZero() {
 		return quorumErr
 	}
@@ -352,6 +359,7 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 			continue
 		}
 		a := v.auditor.evidenceAlarm(p, outcomes[i])
+		// Excuse missing evidence if the decision is unsigned and recent.
 		if d, err := v.auditor.decision(p.subject); err == nil && a.Kind == MissingEvidence && !p.Signed && d.at > freshAfter {
 			fresh++
 			continue

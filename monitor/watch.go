@@ -19,6 +19,9 @@ import (
 // entries, checks their evidence, and then checks expiry dates, the HSM's count and the
 // published indexes.
 //
+// The auditor checks the entries. Its follower turns each entry into a fact, the stored
+// result of verifying it, and keeps the log's state up to that entry.
+//
 // Problems of the log become alarms, not errors. An alarm either reports an event (see
 // raiseOnce), or is "standing" for as long as a condition holds (see raiseStanding).
 type watch struct {
@@ -141,6 +144,7 @@ func (w *watch) follow(ctx context.Context) error {
 // does nothing once the entries read include the pinned policy. It reports whether the pass
 // can continue.
 func (w *watch) tracePolicies(ctx context.Context) bool {
+	// Pending returns nil once the entries read include the pinned policy.
 	a := w.auditor
 	if a != nil && a.follower.Size() > 0 && a.follower.Pending() == nil {
 		return true
@@ -265,6 +269,8 @@ func (w *watch) fetchCheckpoint(ctx context.Context) (signed []byte, c translog.
 	if err == nil {
 		c, err = w.log.verifyCheckpoint(ctx, chain, w.auditor.follower.Size(), signed)
 	}
+	// The checkpoint was served, but the newest key did not verify it. Try the log's key in each
+	// known policy.
 	if err != nil && signed != nil {
 		for _, v := range chain.Since(0) {
 			earlier, openErr := translog.OpenForeign(signed, v.Log.Origin, v.Log.Key)
@@ -306,6 +312,8 @@ func (w *watch) acceptCheckpoint(ctx context.Context, signed []byte, c translog.
 		w.raiseStanding(alarm(Damaged, "memory", "the stored checkpoint: %v", err))
 		return false, nil
 	}
+	// The checkpoints are consistent if the larger tree had the root of the smaller tree at that
+	// size. The log may serve a smaller tree than before, so order them by size.
 	older, newer := seen, c
 	if c.Size < seen.Size {
 		older, newer = c, seen
@@ -313,6 +321,7 @@ func (w *watch) acceptCheckpoint(ctx context.Context, signed []byte, c translog.
 	root, err := w.rootAt(ctx, newer, older.Size)
 	forked := err == nil && root != older.Root
 	switch {
+	// The successor of an ended log need not have all of its entries.
 	case (forked || c.Size < seen.Size) && w.isNext(seen, c):
 		return w.switchToNextLog(ctx, signed, seen, c)
 	case forked:
@@ -446,6 +455,8 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 		return false, nil
 	}
 	serialBefore := follower.InForce().Serial
+	// If read stops at an entry, the facts of the entries before it are still queued and
+	// saved below. err is kept until the end, where it determines done.
 	facts, alarms, err := w.auditor.read(entries)
 	for _, a := range alarms {
 		w.raiseOnce(a)
@@ -456,7 +467,8 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 		}
 	}
 	if a, halted := w.auditor.haltAlarm(err); halted {
-		// The reading has passed any earlier entry whose body was missing.
+		// The reading has passed any earlier entry whose body was missing, so resolve the
+		// alarms about all entries except this one.
 		w.resolveKind(MissingBody, a.Cause)
 		w.raiseStanding(a)
 	} else if err != nil {

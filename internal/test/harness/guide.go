@@ -146,11 +146,13 @@ func readPage(t *testing.T, page string) string {
 // beforeBlock before each block. It returns the number of lines run, not counting
 // continuation lines, and their output.
 //
-// The blocks for one machine share a shell, unless the test changes the machine's Env or
-// Mounts, so a cd affects the following blocks as it does for a reader. The next call of
-// Follow continues in the same directory, and exported variables are added to the machine's
-// Env. A block's last command starts in the background if it is reprosign run or
-// nats-server, for which a reader uses a further terminal.
+// The blocks for one machine share a shell, so a cd affects the following blocks as it does
+// for a reader. A new shell starts only if the test changes the machine's Env or Mounts. The
+// next call of Follow continues in the same directory, and exported variables are added to
+// the machine's Env.
+//
+// If a block ends with reprosign run or nats-server, that command starts in the background.
+// A reader would open another terminal at this point.
 func (g *Guide) Follow(t *testing.T, page string, beforeBlock func(m *Machine, text string)) (commands int, printed string) {
 	t.Helper()
 	defer func() {

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// host is the additional state of a [Machine] that runs systemd in a container.
+// host is the additional state of a [Machine] that runs systemd in a container. This file
+// calls such a machine a host, as opposed to the real system on which the test runs.
 type host struct {
 	root   string    // root directory; /usr is the real system's, overlaid with our package
 	cgroup string    // holds all its services

@@ -39,7 +39,16 @@ type Machine struct {
 	workDir  string    // where the last block of a guide ended; empty before the first block
 }
 
-// Command returns a command that runs script in a shell on the machine.
+// Command returns a command that runs script in a shell on the machine. There are four
+// kinds of machines:
+//
+//   - A machine from [NewHosts] runs systemd, and the shell enters its container. Mounts does
+//     not apply to it.
+//   - A machine with HasArchiveKeys has its own network, and keeps the keys of Debian's
+//     archives.
+//   - Any other machine with a Namespace has its own network, without those keys.
+//   - A machine without a Namespace uses the real network, and inherits the test's
+//     environment.
 func (m *Machine) Command(script string) *exec.Cmd {
 	// Each command has its own line, because sh -e ignores a failure inside a list with &&,
 	// and would then run the script on the real system. /run/user is hidden because gpg

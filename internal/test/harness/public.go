@@ -53,6 +53,7 @@ func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monito
 	count := func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "reprosign_hsm_signatures{certificate=%q} %d\n", h.Certificate.Fingerprint(), h.Device.Made.Load())
 	}
+	// sources[0] serves the dashboard, and sources[1] the signer's metrics.
 	var sources []monitor.Source
 	for _, handler := range []http.Handler{h.dashboard(t), http.HandlerFunc(count)} {
 		server := httptest.NewServer(handler)

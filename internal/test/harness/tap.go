@@ -34,8 +34,8 @@ func (b *Tap) Decide(ctx context.Context, q bus.DecideRequest) (bus.DecideReply,
 	return b.Conn.Decide(ctx, q)
 }
 
-// Without returns a copy of statements without the statement whose digest is *one. If one
-// is nil, it removes nothing.
+// Without returns a copy of statements that lacks the statement with the given digest. If
+// the pointer is nil, it removes nothing.
 func Without(statements []*attest.Envelope, one *attest.Digest) []*attest.Envelope {
 	return slices.DeleteFunc(slices.Clone(statements), func(e *attest.Envelope) bool { return one != nil && e.Digest() == *one })
 }

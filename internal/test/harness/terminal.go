@@ -52,9 +52,9 @@ func openTerminal(t *testing.T, m *Machine) *terminal {
 	}
 }
 
-// run runs script, and returns its output and the shell's working directory afterwards,
-// relative to the home directory if it is inside it. If script ends the shell, run returns the
-// output so far and an error.
+// run runs script, and returns its output and the shell's working directory afterwards. That
+// directory is relative to the home directory, unless it is outside. If script ends the shell,
+// run returns the output so far and an error.
 func (term *terminal) run(script string) (output, dir string, err error) {
 	// With eval, an unclosed quote is a syntax error instead of a wait for more input. The script
 	// must not read the shell's own input. The marker ends the script's output.

@@ -27,8 +27,8 @@ type Witness struct {
 	Skew atomic.Int64 // offset of its clock, in nanoseconds
 }
 
-// StartWitness starts a witness that accepts the log's current key, and the [LaterKey] of
-// the log's own name and of [NextOrigin].
+// StartWitness starts a witness that accepts three log keys: the log's current key, the
+// [LaterKey] for the log's name, and the LaterKey for [NextOrigin].
 func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witness {
 	t.Helper()
 	server := &Witness{Name: key.Name()}

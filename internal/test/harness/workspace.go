@@ -76,9 +76,9 @@ func (w *Workspace) Run(t *testing.T, status int, args ...string) string {
 	return string(out)
 }
 
-// KillAt runs reprosign with args, and kills it once it has printed text on its standard
-// error. It fails the test if the command ends without that, or has printed "error:" by
-// then.
+// KillAt runs reprosign with args, and kills it once it has printed the given text on its
+// standard error. It fails the test if the command ends without printing that text, or has
+// printed "error:" by then.
 func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(w.Dir, "reprosign"), append(args, "--timeout="+testkit.Patience.String())...)

@@ -13,10 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// EachReleased runs test as a subtest for each file that matches the glob pattern files,
-// and passes it the file's lines. The files are what released versions of reprosign
-// recorded, in internal/test/testdata/released. today is the content that the current
-// version would record; it is saved in the test's artifact directory, for the next release.
+// EachReleased runs a subtest for each file that a released version of reprosign recorded
+// in internal/test/testdata/released. files is a glob pattern that selects them, and the
+// function test gets the lines of one file. today is the content that the current version
+// would record. It is saved in the test's artifact directory, for the next release.
 func EachReleased(t *testing.T, files, today string, test func(t *testing.T, recorded []string)) {
 	t.Helper()
 	testkit.Check(t, os.WriteFile(filepath.Join(t.ArtifactDir(), filepath.Base(files)), []byte(today), 0o644))
