@@ -29,8 +29,8 @@ func buildDeadline(o attest.Opening) time.Time {
 	return end.Add(-min(end.Sub(o.Opened.Time())/deadlineShare, deadlineMargin))
 }
 
-// errTooLate is the cause with which the agent cancels a build that does not finish before the deadline.
-var errTooLate = &backend.Failure{Outcome: attest.TimedOut, Err: errors.New("the release's deadline is near")}
+// errBuildTimedOut is the cause with which the agent cancels a build that does not finish before the deadline.
+var errBuildTimedOut = &backend.Failure{Outcome: attest.TimedOut, Err: errors.New("the release's deadline is near")}
 
 // deadlineCause returns the cause with which the agent cancels a build at the deadline. If the build has run
 // for less than half of the attempt's time, the agent began it too late. That says nothing about the source,
@@ -39,7 +39,7 @@ func deadlineCause(o attest.Opening, ran time.Duration) error {
 	if ran < o.Deadline.Time().Sub(o.Opened.Time())/2 {
 		return errNoTime
 	}
-	return errTooLate
+	return errBuildTimedOut
 }
 
 // runBackend prepares the release's directory in the spool (the agent's state directory), a

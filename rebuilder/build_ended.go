@@ -83,19 +83,19 @@ func (a *Agent) ended(ctx context.Context, release attest.Digest) bool {
 // nextAttempt returns the verified job for the newest attempt at the request of s, a
 // release that has ended. It returns nil and no error while that attempt is not known yet,
 // and an error if there will be no further attempt for this agent.
-func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, error) {
+func (a *Agent) nextAttempt(ctx context.Context, status *bus.ReleaseStatus) (*job, error) {
 	var task *bus.Task
-	if !s.Newest.IsZero() && s.Newest != s.Release {
+	if !status.Newest.IsZero() && status.Newest != status.Release {
 		// The error is ignored, because older coordinators do not support this request. The
 		// stored result is then found when the task arrives on the bus.
-		reply, _ := a.requestStatus(ctx, bus.StatusRequest{Release: s.Newest, Task: true})
-		s, task = reply.Release, reply.Task
+		reply, _ := a.requestStatus(ctx, bus.StatusRequest{Release: status.Newest, Task: true})
+		status, task = reply.Release, reply.Task
 	}
 	// Final means that the request gets no further attempt.
-	if hasEnded(s) && (s.Final || s.State == "withdrawn") {
+	if hasEnded(status) && (status.Final || status.State == "withdrawn") {
 		return nil, errEnded
 	}
-	if hasEnded(s) || task == nil {
+	if hasEnded(status) || task == nil {
 		return nil, nil
 	}
 	next, err := a.verifyTask(ctx, *task)
@@ -104,8 +104,8 @@ func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, er
 	}
 	// An attempt under an outdated policy or past its deadline is about to expire too, so
 	// wait for the next one.
-	stale := s.PolicySerial < a.Trust.Newest().Serial || !time.Now().Before(s.Deadline.Time())
-	if err != nil && stale && !s.Final {
+	stale := status.PolicySerial < a.Trust.Newest().Serial || !time.Now().Before(status.Deadline.Time())
+	if err != nil && stale && !status.Final {
 		return nil, nil
 	}
 	return next, err
@@ -132,33 +132,33 @@ func (a *Agent) cutoffTime(j *job) time.Time {
 // poll requests the status of the current attempt, moves on to the next attempt if it has
 // ended, and adjusts the cutoff timer. It returns an error if the build can no longer be
 // used.
-func (c *buildTracker) poll(ctx context.Context) error {
-	status := c.status(ctx, c.current.id)
+func (t *buildTracker) poll(ctx context.Context) error {
+	status := t.status(ctx, t.current.id)
 	if isDecided(status) && status.Final {
 		// No further attempt will come, so the build gets no time beyond this one.
-		c.cutoffTimer.Reset(time.Until(buildDeadline(c.current.opening)))
+		t.cutoffTimer.Reset(time.Until(buildDeadline(t.current.opening)))
 	}
 	if !hasEnded(status) {
 		return nil
 	}
-	c.builtHasEnded = true
-	next, err := c.nextAttempt(ctx, status)
+	t.builtHasEnded = true
+	next, err := t.nextAttempt(ctx, status)
 	if err != nil {
 		return err
 	}
 	if next == nil {
 		// Allow time for one more attempt: the next one may be waiting in the queue, and a
 		// change of policy adds one after the last.
-		c.cutoffTimer.Reset(time.Until(c.cutoffTime(c.current).Add(c.current.suite.Deadline.Duration())))
+		t.cutoffTimer.Reset(time.Until(t.cutoffTime(t.current).Add(t.current.suite.Deadline.Duration())))
 		return nil
 	}
-	if _, err := c.checkSameBuild(c.built.opening, next); err != nil {
+	if _, err := t.checkSameBuild(t.built.opening, next); err != nil {
 		return err
 	}
-	c.Log.InfoContext(ctx, "the build continues for the next attempt", slog.Any("release", next.id), slog.Any("earlier", c.current.id))
-	c.current = next
-	c.cutoffTimer.Reset(time.Until(c.cutoffTime(next)))
-	c.moveReservation(next)
+	t.Log.InfoContext(ctx, "the build continues for the next attempt", slog.Any("release", next.id), slog.Any("earlier", t.current.id))
+	t.current = next
+	t.cutoffTimer.Reset(time.Until(t.cutoffTime(next)))
+	t.moveReservation(next)
 	return nil
 }
 
@@ -172,12 +172,12 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 		return backend.Report{}, false, errNoTime
 	}
 	buildCtx, cancel := context.WithCancelCause(ctx)
-	c := &buildTracker{Agent: a, built: j, current: j}
-	c.cutoffTimer = time.AfterFunc(time.Until(a.cutoffTime(j)), func() { cancel(deadlineCause(j.opening, time.Since(begun))) })
+	tracker := &buildTracker{Agent: a, built: j, current: j}
+	tracker.cutoffTimer = time.AfterFunc(time.Until(a.cutoffTime(j)), func() { cancel(deadlineCause(j.opening, time.Since(begun))) })
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		for retry.Sleep(buildCtx, retry.Jitter(a.statusPause)) == nil {
-			if err := c.poll(buildCtx); err != nil {
+			if err := tracker.poll(buildCtx); err != nil {
 				a.Log.InfoContext(ctx, "cutting the build off", slog.Any("release", j.id), slog.Any("reason", err))
 				cancel(errEnded)
 			}
@@ -186,11 +186,11 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 	report := a.build(buildCtx, j)
 	cancel(nil)
 	watch.Wait()
-	c.cutoffTimer.Stop()
+	tracker.cutoffTimer.Stop()
 	if cause := context.Cause(buildCtx); report.Outcome != attest.Built && isBlameless(cause) {
 		return report, false, cause
 	}
-	outlived = c.builtHasEnded || a.ended(context.WithoutCancel(ctx), j.id)
+	outlived = tracker.builtHasEnded || a.ended(context.WithoutCancel(ctx), j.id)
 	if outlived && !isFinal(report.Outcome) {
 		return report, false, errEnded
 	}
@@ -212,10 +212,10 @@ func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) erro
 	return a.Spool.giveUp(release)
 }
 
-// dropReport drops an undelivered report of a machine fault if its release has ended in the
+// dropObsoleteFaultReport drops an undelivered report of a machine fault if its release has ended in the
 // meantime, for example while the agent was stopped. It reports whether the caller should
 // skip sending the release's statement.
-func (a *Agent) dropReport(ctx context.Context, release attest.Digest) bool {
+func (a *Agent) dropObsoleteFaultReport(ctx context.Context, release attest.Digest) bool {
 	// A receipt exists if the statement is being replayed after a restore. It was accepted
 	// before, so send it again.
 	accepted, err := a.Spool.has(release, receiptFile)

@@ -36,34 +36,34 @@ const (
 // If v is not empty, it is a signed fault report to publish. The agent reports the first
 // fault, and reports when it gives up. Up to maxReports, it also reports a fault whose
 // cause or finding has changed.
-func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (v bus.EncodedVote, pause time.Duration) {
+func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (signedReport bus.EncodedVote, pause time.Duration) {
 	log := a.Log.With(slog.Any("release", j.id))
-	t, err := a.Spool.tries(j.id)
+	history, err := a.Spool.tries(j.id)
 	if err != nil {
 		log.ErrorContext(ctx, "reading the record of earlier attempts failed", slog.Any("reason", err))
 	}
-	pause = retry.Backoff(a.Retry, longestRetry, min(t.Failed, 10))
+	pause = retry.Backoff(a.Retry, longestRetry, min(history.Failed, 10))
 	next := time.Now().Add(pause)
-	t.Failed = t.Failed + 1
-	t.Running = false
-	t.Next = attest.At(next)
-	t.Took += int64(report.Finished.Sub(report.Started))
-	if !next.Before(buildDeadline(j.opening)) || time.Duration(t.Took) >= a.Timeout {
-		pause, t.Next = 0, 0
+	history.Failed = history.Failed + 1
+	history.Running = false
+	history.Next = attest.At(next)
+	history.Took += int64(report.Finished.Sub(report.Started))
+	if !next.Before(buildDeadline(j.opening)) || time.Duration(history.Took) >= a.Timeout {
+		pause, history.Next = 0, 0
 	}
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	a.metrics.faults.WithLabelValues(string(cause)).Inc()
 	log.WarnContext(ctx, "build not completed", slog.String("reason", describeCause(cause)), slog.Any("cause", cause),
 		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", pause))
 
-	if t.Reports == 0 || pause == 0 || t.Reports < maxReports && (cause != t.Cause || a.hasNewFinding(j, report)) {
-		t.Reports, t.Cause = t.Reports+1, cause
-		v = a.signFaultReport(ctx, j, report, t.Next)
+	if history.Reports == 0 || pause == 0 || history.Reports < maxReports && (cause != history.Cause || a.hasNewFinding(j, report)) {
+		history.Reports, history.Cause = history.Reports+1, cause
+		signedReport = a.signFaultReport(ctx, j, report, history.Next)
 	}
-	if err := a.Spool.putTries(j.id, t); err != nil {
+	if err := a.Spool.putTries(j.id, history); err != nil {
 		log.ErrorContext(ctx, "storing the record of attempts failed, it is lost at the next restart", slog.Any("reason", err))
 	}
-	return v, pause
+	return signedReport, pause
 }
 
 // describeCause returns a phrase for cause to use in messages. A failed download gets its

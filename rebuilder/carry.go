@@ -195,12 +195,12 @@ func (t buildTerms) checkStillValidFor(j *job) error {
 }
 
 // extendsArchive reports whether now equals old, except that it may have additional keys.
-func extendsArchive(now, old policy.Archive) bool {
-	if !containsAll(now.Keys, old.Keys) || !containsAll(now.SnapshotKeys, old.SnapshotKeys) {
+func extendsArchive(current, old policy.Archive) bool {
+	if !containsAll(current.Keys, old.Keys) || !containsAll(current.SnapshotKeys, old.SnapshotKeys) {
 		return false
 	}
-	now.Keys, now.SnapshotKeys = old.Keys, old.SnapshotKeys
-	return reflect.DeepEqual(now, old)
+	current.Keys, current.SnapshotKeys = old.Keys, old.SnapshotKeys
+	return reflect.DeepEqual(current, old)
 }
 
 func containsAll(all, some []string) bool {
@@ -232,8 +232,8 @@ func (a *Agent) pendingResultsLoop(ctx context.Context) error {
 func (a *Agent) advanceResults(ctx context.Context) error {
 	var errs []error
 	for _, k := range a.Spool.keptResults() {
-		current := k.opening.Policy == a.Trust.Newest().Digest && time.Now().Before(k.opening.Deadline.Time())
-		if k.hasStatement && current {
+		attemptIsLive := k.opening.Policy == a.Trust.Newest().Digest && time.Now().Before(k.opening.Deadline.Time())
+		if k.hasStatement && attemptIsLive {
 			continue
 		}
 		err := a.advanceResult(ctx, k)
@@ -272,7 +272,7 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 		return nil
 	}
 	defer a.freeRequest(k.opening.Request)
-	if now, _ := a.Spool.resultFor(k.opening.Request); now != k {
+	if latest, _ := a.Spool.resultFor(k.opening.Request); latest != k {
 		return nil // a slot has handled it in the meantime
 	}
 	switch {

@@ -79,9 +79,9 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 	if err := os.Remove(file.Name()); err != nil { // so that a crash leaves nothing
 		return err
 	}
-	within, cancel := context.WithTimeoutCause(ctx, publishedTimeout, &missingFileError{reason: fmt.Sprintf("the download took longer than %v", publishedTimeout)})
+	downloadCtx, cancel := context.WithTimeoutCause(ctx, publishedTimeout, &missingFileError{reason: fmt.Sprintf("the download took longer than %v", publishedTimeout)})
 	defer cancel()
-	err = fetch.Client{}.Get(within, urls, f.File.Size, func(_ string, body io.Reader) error {
+	err = fetch.Client{}.Get(downloadCtx, urls, f.File.Size, func(_ string, body io.Reader) error {
 		_, err := io.Copy(io.NewOffsetWriter(file, 0), fetch.Verified(body, buildenv.File(f.File)))
 		return err
 	})

@@ -73,13 +73,13 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	defer a.sendCheckpoint(ctx)()
 	// Find the log position before voting. A new spool starts at the newest entry, which
 	// must precede the decisions on this run's votes.
-	log, logErr := a.resumeLogReader(ctx)
+	reader, logErr := a.resumeLogReader(ctx)
 	if err := r.work(ctx); err != nil {
 		return r.summary, err
 	}
 	err := errors.Join(r.uploadBeforeExit(ctx), r.uploadWanted(ctx))
 	if logErr == nil {
-		logErr = r.checkDecisions(ctx, log)
+		logErr = r.checkDecisions(ctx, reader)
 	}
 	if logErr != nil {
 		err = errors.Join(err, fmt.Errorf("comparing the log with this rebuilder's statements: %w", logErr))
@@ -116,7 +116,7 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 		return err
 	}
 	for statement, release := range r.Spool.Pending(0) {
-		if r.dropReport(ctx, release) {
+		if r.dropObsoleteFaultReport(ctx, release) {
 			continue
 		}
 		if err := r.send(ctx, release); err != nil {
@@ -133,7 +133,7 @@ func (r *run) work(ctx context.Context) error {
 	defer q.close()
 	defer r.startDeliveries(ctx)()
 	group, ctx := errgroup.WithContext(ctx)
-	builds, stop := r.drainContext(ctx)
+	buildCtx, stop := r.drainContext(ctx)
 	defer stop()
 	for range r.Slots {
 		group.Go(func() error {
@@ -142,8 +142,8 @@ func (r *run) work(ctx context.Context) error {
 				if task == nil {
 					return err
 				}
-				ended, err := r.runTask(builds, task.Task)
-				if ended {
+				taskDone, err := r.runTask(buildCtx, task.Task)
+				if taskDone {
 					q.done(task)
 				} else {
 					q.postpone(task)
@@ -190,15 +190,15 @@ func (r *run) uploadWanted(ctx context.Context) error {
 }
 
 // checkDecisions reads the log to its end, and complains about decisions that omit a statement.
-func (r *run) checkDecisions(ctx context.Context, log *logReader) error {
+func (r *run) checkDecisions(ctx context.Context, reader *logReader) error {
 	if err := r.disputeAll(); err != nil {
 		return err
 	}
 	for more := true; more; {
-		origin := log.position.Origin
-		reply, err := r.Bus.ReadLog(ctx, bus.LogRequest{From: log.tree.Size()})
+		origin := reader.position.Origin
+		reply, err := r.Bus.ReadLog(ctx, bus.LogRequest{From: reader.tree.Size()})
 		if err == nil {
-			err = log.handleReply(ctx, reply)
+			err = reader.handleReply(ctx, reply)
 		}
 		if err != nil {
 			return err
@@ -206,7 +206,7 @@ func (r *run) checkDecisions(ctx context.Context, log *logReader) error {
 		// Start over if a log with another origin has replaced this one. Otherwise stop
 		// once the entries have reached the checkpoint (log.next is then empty), because a
 		// busy log would always have more.
-		more = log.position.Origin != origin || len(reply.Entries) > 0 && log.next.Size > 0
+		more = reader.position.Origin != origin || len(reply.Entries) > 0 && reader.next.Size > 0
 	}
 	return r.deliverComplaints(ctx)
 }

@@ -22,7 +22,7 @@ func (j *job) String() string {
 // runTask processes one task as far as this run, one call to [Agent.Once], can. ended is
 // true if no later run should get the task. An error ends the run. Canceling ctx cancels a
 // running build, but the statement about a finished build is still delivered.
-func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error) {
+func (r *run) runTask(ctx context.Context, task bus.Task) (taskDone bool, err error) {
 	j, err := r.verifyTask(ctx, task)
 	if _, later := errors.AsType[*retryLaterError](err); later {
 		return false, err
@@ -33,7 +33,7 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	}
 	r.awaitReservation(j) // a concurrent task may be building an earlier attempt, whose result can be reused
 	defer r.freeRequest(j.opening.Request)
-	ended, err = r.deliverFinalStatement(ctx, j)
+	taskDone, err = r.deliverFinalStatement(ctx, j)
 	switch {
 	case errors.Is(err, errEnded):
 		r.countTask(&r.summary.Skipped, j.String(), "skipped: it was withdrawn or has expired")
@@ -56,12 +56,12 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	// Upload the outputs now, because the process may be killed during its next build. The
 	// end of the run tries again, and reports errors. Leaving tells the coordinator that
 	// this process may not be running when a publisher wants the files.
-	if built, _ := r.Spool.has(j.id, outputsDir); built && ended {
+	if built, _ := r.Spool.has(j.id, outputsDir); built && taskDone {
 		if err := r.offer(ctx, bus.Offer{Release: j.id, Leaving: true}); err != nil {
 			r.Log.WarnContext(ctx, "uploading outputs failed, retrying at the end of the run", slog.Any("release", j.id), slog.Any("reason", err))
 		}
 	}
-	return ended, nil
+	return taskDone, nil
 }
 
 // deliverFinalStatement delivers the rebuilder's one final statement about j's release: its
@@ -72,7 +72,7 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 // final statement is first deposited: the coordinator stores an encrypted copy, and the
 // first copy wins. deliverFinalStatement builds only if it finds a final statement neither
 // in the spool nor at the coordinator.
-func (r *run) deliverFinalStatement(buildCtx context.Context, j *job) (ended bool, err error) {
+func (r *run) deliverFinalStatement(buildCtx context.Context, j *job) (taskDone bool, err error) {
 	ctx := context.WithoutCancel(buildCtx)
 	_, hasFinal, err := r.Spool.LastWord(j.id)
 	if err != nil {
@@ -126,7 +126,7 @@ func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc
 
 // sendAndReport sends the final statement from the spool unless it has a receipt, and
 // reports it with the coordinator's response. by names the run that made the statement.
-func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool, err error) {
+func (r *run) sendAndReport(ctx context.Context, j *job, by string) (taskDone bool, err error) {
 	hasReceipt, err := r.Spool.has(j.id, receiptFile)
 	if err == nil && !hasReceipt {
 		err = r.send(ctx, j.id)

@@ -19,7 +19,7 @@ import (
 //
 // ctx belongs to the subscription. The work runs in the context builds, so that a running
 // build can finish after the subscription has ended.
-func (a *Agent) handleTask(ctx, builds context.Context, m bus.TaskMessage) {
+func (a *Agent) handleTask(ctx, buildCtx context.Context, m bus.TaskMessage) {
 	if ctx.Err() != nil {
 		// This agent is stopping. Another agent of the rebuilder may take the task.
 		m.Later(firstPause)
@@ -32,7 +32,7 @@ func (a *Agent) handleTask(ctx, builds context.Context, m bus.TaskMessage) {
 	again := func() time.Duration {
 		stop := keepTaskAlive(m)
 		defer stop()
-		return a.processTask(builds, m, mayDefer)
+		return a.processTask(buildCtx, m, mayDefer)
 	}()
 	if again > 0 {
 		m.Later(again)

@@ -65,12 +65,12 @@ func (l *lateTasks) isEmpty() bool {
 
 // takeTasks works on tasks in all slots, until ctx ends. builds is the context for the
 // builds, which lasts longer so that they can finish.
-func (a *Agent) takeTasks(ctx, builds context.Context) error {
+func (a *Agent) takeTasks(ctx, buildCtx context.Context) error {
 	subscribe := func(slots int) error {
 		return a.keepSubscribed(ctx, "tasks", func() error {
 			return a.Bus.Tasks(ctx, a.Name, slots, func(ctx context.Context, m bus.TaskMessage) {
-				a.handleTask(ctx, builds, m)
-				a.drainLateTasks(ctx, builds)
+				a.handleTask(ctx, buildCtx, m)
+				a.drainLateTasks(ctx, buildCtx)
 			})
 		})
 	}
@@ -84,7 +84,7 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	if a.Slots > 1 {
 		others.Go(func() { _ = subscribe(a.Slots - 1) }) // it returns only when ctx ends
 	}
-	a.drainLateTasks(ctx, builds)
+	a.drainLateTasks(ctx, buildCtx)
 	return subscribe(1)
 }
 
@@ -102,15 +102,15 @@ func (a *Agent) deferTask(ctx context.Context, j *job) bool {
 
 // drainLateTasks uses the caller's slot to build decided releases until none is left. Tasks
 // that wait on the bus take priority over each of them.
-func (a *Agent) drainLateTasks(ctx, builds context.Context) {
+func (a *Agent) drainLateTasks(ctx, buildCtx context.Context) {
 	for ctx.Err() == nil && !a.late.isEmpty() {
 		m, err := a.Bus.TakeTask(ctx, a.Name)
 		if err != nil {
 			a.Log.DebugContext(ctx, "asking for a task failed", slog.Any("reason", err))
 		}
 		if m != nil {
-			a.handleTask(ctx, builds, *m)
-		} else if ctx.Err() != nil || !a.buildLate(builds) {
+			a.handleTask(ctx, buildCtx, *m)
+		} else if ctx.Err() != nil || !a.buildLate(buildCtx) {
 			_ = retry.Sleep(ctx, firstPause) // the loop ends with ctx
 		}
 	}

@@ -42,7 +42,7 @@ func (s *Spool) Recall(trust *policy.Chain) error {
 	if err := s.recallUnreadable(trust, pinned); err != nil {
 		return err
 	}
-	return s.keepKnown(trust)
+	return s.storeMissingPolicies(trust)
 }
 
 // RecallPolicies adds the policies of the spool in dir to trust, which must end with the
@@ -84,20 +84,20 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 
 // tracePolicies adds to trust the missing predecessors of its policies, taking them from
 // the untrusted list all, and stores them.
-func (s *Spool) tracePolicies(trust *policy.Chain, all []*attest.Envelope) error {
+func (s *Spool) tracePolicies(trust *policy.Chain, candidates []*attest.Envelope) error {
 	s.policyMu.Lock()
 	defer s.policyMu.Unlock()
-	if err := trust.Trace(policy.Among(all)); err != nil {
+	if err := trust.Trace(policy.Among(candidates)); err != nil {
 		return err
 	}
-	return s.keepKnown(trust)
+	return s.storeMissingPolicies(trust)
 }
 
-// keepKnown stores the policies of trust that are not stored yet, so that an earlier policy
+// storeMissingPolicies stores the policies of trust that are not stored yet, so that an earlier policy
 // can be pinned again later. It stops at a policy that is newer than all stored ones and
 // does not succeed the previous policy, because that may be a policy of another
 // installation that was pinned by mistake.
-func (s *Spool) keepKnown(trust *policy.Chain) error {
+func (s *Spool) storeMissingPolicies(trust *policy.Chain) error {
 	serials, err := s.policies()
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func (s *Spool) keepKnown(trust *policy.Chain) error {
 		if position == len(serials) && i > 0 && !v.Succeeds(known[i-1]) {
 			return nil
 		}
-		if err := s.keepPolicy(v); err != nil {
+		if err := s.storePolicy(v); err != nil {
 			return err
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 		if err != nil {
 			return fmt.Errorf("policy in %s: %w", path, err)
 		}
-		if err := s.keepPolicy(trust.Newest()); err != nil {
+		if err := s.storePolicy(trust.Newest()); err != nil {
 			return err
 		}
 	}
@@ -176,14 +176,14 @@ func (s *Spool) Learn(trust *policy.Chain, e *attest.Envelope) error {
 		return err
 	}
 	if p.Serial > trust.Newest().Serial {
-		if err := s.keepPolicy(&policy.Version{Policy: p, Digest: e.Digest(), Envelope: e}); err != nil {
+		if err := s.storePolicy(&policy.Version{Policy: p, Digest: e.Digest(), Envelope: e}); err != nil {
 			return err
 		}
 	}
 	return trust.Add(e)
 }
 
-func (s *Spool) keepPolicy(v *policy.Version) error {
+func (s *Spool) storePolicy(v *policy.Version) error {
 	return s.writePolicy(filepath.Base(s.policyPath(v.Serial)), v.Envelope)
 }
 

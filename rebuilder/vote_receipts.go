@@ -114,7 +114,7 @@ func (a *Agent) resendPending(ctx context.Context, minWait time.Duration) error 
 	}
 	var unsent []error
 	for statement, release := range overdue {
-		if !a.Spool.Waiting(statement) || a.dropReport(ctx, release) {
+		if !a.Spool.Waiting(statement) || a.dropObsoleteFaultReport(ctx, release) {
 			continue
 		}
 		v, err := a.Spool.Message(release)

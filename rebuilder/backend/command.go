@@ -84,7 +84,7 @@ func (command) Check(job Job) error {
 			return refuse("source name %q is invalid", s.Name)
 		}
 	}
-	if s, pinned := environmentOf(job.Recipe.Sources); pinned {
+	if s, pinned := packageListOf(job.Recipe.Sources); pinned {
 		return refuse("source %q is a build environment, which only the back-ends debian and archlinux use", s.Name)
 	}
 	_, err := inputOf(job.Recipe)
@@ -154,13 +154,13 @@ func (e Executable) Check() error {
 
 // installPinned copies exe to the path to, and verifies the digest of the bytes that it
 // copies, so that the verified bytes are the ones that run. It returns their size.
-func installPinned(exe Executable, to string) (int64, error) {
+func installPinned(exe Executable, destination string) (int64, error) {
 	// Block forks while the file is open for writing. A process that a concurrent build
 	// starts meanwhile would inherit the open file. Running the copy could then fail with
 	// "text file busy", which would be reported as a failed build.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	dst, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
+	dst, err := os.OpenFile(destination, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
 	if err != nil {
 		return 0, err
 	}

@@ -56,7 +56,7 @@ var systemDirs = []string{"bin", "boot", "dev", "etc", "evidence", "in", "lib", 
 
 // checkRootParameters checks the parameters that need a build environment.
 func checkRootParameters(r attest.Recipe) error {
-	_, hasEnvironment := environmentOf(r.Sources)
+	_, hasEnvironment := packageListOf(r.Sources)
 	for _, name := range []string{"build_path", "changelog_entry"} {
 		if r.Parameters[name] != "" && !hasEnvironment {
 			return refuse("parameter %q requires a build environment: a source named build-environment.json", name)

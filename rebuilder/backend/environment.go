@@ -43,7 +43,7 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 	env["kernel"] = printable(unix.ByteSliceToString(uname.Release[:]))
 	env["cpu"] = printable(cpuModel())
 	env["os"] = printable(osRelease())
-	if pinned, ok := environmentOf(job.Recipe.Sources); ok {
+	if pinned, ok := packageListOf(job.Recipe.Sources); ok {
 		env[attest.EnvironmentList] = pinned.SHA256.String()
 		return env, nil
 	}

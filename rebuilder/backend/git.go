@@ -80,7 +80,7 @@ func (git) Check(job Job) error {
 	if err := checkParameters(p, gitParameters); err != nil {
 		return err
 	}
-	_, hasPackageList := environmentOf(job.Recipe.Sources)
+	_, hasPackageList := packageListOf(job.Recipe.Sources)
 	if image := p["image"]; image != "" {
 		if err := policy.CheckImage(image); err != nil {
 			return refuse("%w", err)
@@ -182,11 +182,11 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 		return nil, err
 	}
 	defer tree.Close()
-	p, err := readProject(ctx, job, tree, otherSources)
+	proj, err := readProject(ctx, job, tree, otherSources)
 	if err != nil {
 		return nil, err
 	}
-	listInputs, err := g.fetchList(ctx, job, site, p, lists)
+	listInputs, err := g.fetchList(ctx, job, site, proj, lists)
 	if err != nil {
 		return nil, err
 	}
@@ -198,11 +198,11 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	if err != nil {
 		return nil, err
 	}
-	lockedInputs, err := g.cfg.fetchLocked(ctx, job, site, &p.Locks, cmp.Or(p.Go, p.GoModules))
+	lockedInputs, err := g.cfg.fetchLocked(ctx, job, site, &proj.Locks, cmp.Or(proj.Go, proj.GoModules))
 	if err != nil {
 		return nil, err
 	}
-	site.checkout = &checkout{p, tree.Time, tree.Submodules, tree.LFS}
+	site.checkout = &checkout{proj, tree.Time, tree.Submodules, tree.LFS}
 	return slices.Concat(packInputs, listInputs, otherInputs, lockedInputs).sorted(), checkOut(ctx, tree, site)
 }
 

@@ -25,8 +25,8 @@ import (
 // from the project's build file (.reprosign.yaml) and from the built-in rules for common
 // kinds of projects, and then copies the outputs that the build file names.
 func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {
-	c := site.checkout
-	if c == nil {
+	checkedOut := site.checkout
+	if checkedOut == nil {
 		return sandbox.Result{}, errors.New("the source was not checked out")
 	}
 	from, _ := job.Recipe.Git()
@@ -37,7 +37,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		"REPROSIGN_COMMIT":  from.Commit,
 		"REPROSIGN_INPUTS":  site.path(path.Join(inPath, inputsDir)),
 		"REPROSIGN_OUT":     site.path(outPath),
-		"SOURCE_DATE_EPOCH": strconv.FormatInt(c.committed.Unix(), 10),
+		"SOURCE_DATE_EPOCH": strconv.FormatInt(checkedOut.committed.Unix(), 10),
 		// Without these, .pyc files would get into Python's source archives, and the random
 		// order of sets into generated files.
 		"PYTHONDONTWRITEBYTECODE": "1",
@@ -45,25 +45,25 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	}
 	script := []string{"set -e", "cd " + checkoutDir}
 	// Version 1 of the built-in rules always builds at the top of the checkout.
-	if c.Rules != project.Rules1 {
-		script = append(script, `export REPROSIGN_CHECKOUT="$PWD"`, "cd "+words.ShellQuote("./"+c.Subdirectory))
+	if checkedOut.Rules != project.Rules1 {
+		script = append(script, `export REPROSIGN_CHECKOUT="$PWD"`, "cd "+words.ShellQuote("./"+checkedOut.Subdirectory))
 	}
-	if c.Go != nil {
+	if checkedOut.Go != nil {
 		maps.Copy(env, goEnvironment(site, ""))
 		// A container image has its own PATH, which only the shell knows. So prepend Go's
 		// directory there; env["PATH"] ends in a colon.
 		script = append(script, "export PATH="+words.ShellQuote(env["PATH"])+`"$PATH"`)
 		delete(env, "PATH")
 	}
-	steps := c.Steps(job.Source, job.Version, c.submodules)
-	if c.GoPrograms {
-		programs, err := goProgramsScript(job, site, c.Go)
+	steps := checkedOut.Steps(job.Source, job.Version, checkedOut.submodules)
+	if checkedOut.GoPrograms {
+		programs, err := goProgramsScript(job, site, checkedOut.Go)
 		if err != nil {
 			return sandbox.Result{}, err
 		}
 		steps = append([]project.Step{{Script: programs}}, steps...) // while the checkout is clean
 	}
-	calls, args := callsOf(slices.Concat(useLFS(c, env), c.CheckoutSteps(c.submodules), useLocked(site, c.Project, env), steps))
+	calls, args := callsOf(slices.Concat(useLFS(checkedOut, env), checkedOut.CheckoutSteps(checkedOut.submodules), useLocked(site, checkedOut.Project, env), steps))
 	tail := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, tail), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
@@ -74,20 +74,20 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		if err := checkHistorySufficed(site); err != nil {
 			return result, err
 		}
-		if err := diagnoseMissing(site, c.Project, tail.kept, err != nil); err != nil {
+		if err := diagnoseMissing(site, checkedOut.Project, tail.kept, err != nil); err != nil {
 			return result, err
 		}
 		if err != nil {
 			return result, err
 		}
-		return result, quoteLog(result, c.Project, tail.kept)
+		return result, quoteLog(result, checkedOut.Project, tail.kept)
 	case err != nil || !result.OK():
 		return result, err
 	}
 	if err := checkHistorySufficed(site); err != nil {
 		return result, err
 	}
-	return result, copyOutputs(ctx, job, site, c.Project)
+	return result, copyOutputs(ctx, job, site, checkedOut.Project)
 }
 
 // useLFS returns the step that replaces Git LFS pointers, if the checkout has any, and adds its variable to env.

@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// environmentOf returns the source file that lists the packages of the build environment,
+// packageListOf returns the source file that lists the packages of the build environment,
 // if sources has one.
-func environmentOf(sources []attest.Source) (attest.Source, bool) {
+func packageListOf(sources []attest.Source) (attest.Source, bool) {
 	i := slices.IndexFunc(sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 	if i < 0 {
 		return attest.Source{}, false
@@ -35,7 +35,7 @@ func imageOf(recipe attest.Recipe) string {
 
 // hasRoot reports whether a recipe pins its build environment, as a list of packages or as an image.
 func hasRoot(recipe attest.Recipe) bool {
-	_, listed := environmentOf(recipe.Sources)
+	_, listed := packageListOf(recipe.Sources)
 	return listed || imageOf(recipe) != ""
 }
 

@@ -90,7 +90,7 @@ func (s *Site) mounts() []sandbox.Mount {
 
 // path translates the fixed path inside, such as inPath, to the path that this site's
 // commands must use.
-func (s *Site) path(inside string) string { return s.Slot.Path(s.mounts(), inside) }
+func (s *Site) path(fixedPath string) string { return s.Slot.Path(s.mounts(), fixedPath) }
 
 // A shell's exit statuses for a program that cannot be executed or does not exist.
 const (

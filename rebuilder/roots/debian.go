@@ -69,14 +69,14 @@ find /run/dpkg -mindepth 1 -delete
 cp -a /var/lib/dpkg/. /run/dpkg/
 `
 
-// debianInstaller installs Debian packages. The capturing group in its pattern steps
-// matches dpkg's error messages; see [stepPattern].
+// debianInstaller installs Debian packages. The capturing group in its pattern packageLine
+// matches dpkg's error messages; see [packageLinePattern].
 var debianInstaller = installer{
-	relations: debianRelations,
-	bases:     debianBases,
-	install:   installDebian,
-	open:      func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenDeb(f, f.Size()) },
-	steps:     stepPattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
+	relations:   debianRelations,
+	bases:       debianBases,
+	install:     installDebian,
+	open:        func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenDeb(f, f.Size()) },
+	packageLine: packageLinePattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
 }
 
 // debianBases returns the packages of three bases: the essential packages, the packages
@@ -111,18 +111,18 @@ func usrLayout(packages []buildenv.Package) (script string) {
 
 // installDebian installs the packages of one stage with the root directory's own dpkg. In
 // the first stage there is no dpkg yet, so it first unpacks them with the host's tar.
-func installDebian(ctx context.Context, i *step) error {
+func installDebian(ctx context.Context, s *step) error {
 	script := installDebianPackages
-	if i.first {
-		if err := i.unpack(ctx, copyData, usrLayout(i.packages)); err != nil {
+	if s.first {
+		if err := s.unpack(ctx, copyData, usrLayout(s.packages)); err != nil {
 			return err
 		}
 		script = startDebian + script
 	}
-	return i.run(ctx, "installing the packages", sandbox.Spec{
-		Command: append([]string{"/bin/sh", "-c", script, "sh"}, i.files()...), Root: i.dir, Install: true,
+	return s.run(ctx, "installing the packages", sandbox.Spec{
+		Command: append([]string{"/bin/sh", "-c", script, "sh"}, s.files()...), Root: s.dir, Install: true,
 		Mounts: []sandbox.Mount{
-			{Host: i.store.files.dir, Inside: packagesPath}, {Host: filepath.Join(i.dir, dpkgPath), Inside: dpkgDisk, Writable: true},
+			{Host: s.store.files.dir, Inside: packagesPath}, {Host: filepath.Join(s.dir, dpkgPath), Inside: dpkgDisk, Writable: true},
 		},
 		// This also makes the sandbox refuse a symlink at dpkgPath, which the mount above
 		// would follow.

@@ -54,8 +54,8 @@ type installer struct {
 	// open returns a reader for the files of a package, and a function that closes the
 	// reader.
 	open func(*io.SectionReader) (*tar.Reader, func(), error)
-	// steps matches the lines in which the package manager names a package; see [stepPattern].
-	steps *regexp.Regexp
+	// packageLine matches the lines in which the package manager names a package; see [packageLinePattern].
+	packageLine *regexp.Regexp
 	// signedPackages is true if the archive signs each package instead of an index. All
 	// packages are then downloaded in parallel before they are verified, which is faster
 	// than one at a time.
@@ -115,9 +115,9 @@ func (i *installation) step(ctx context.Context, dir string, packages []buildenv
 }
 
 // files returns the paths of the step's packages inside the sandbox.
-func (i *step) files() []string {
+func (s *step) files() []string {
 	var files []string
-	for _, p := range i.packages {
+	for _, p := range s.packages {
 		files = append(files, path.Join(packagesPath, p.SHA256.String()))
 	}
 	return files
@@ -158,27 +158,27 @@ type tarWriter func(to io.Writer, from *io.SectionReader) error
 // unpack extracts the step's packages into the root directory, so that the package manager
 // among them can run and install them properly. After the extraction it runs the shell code
 // afterScript, with the host's programs.
-func (i *step) unpack(ctx context.Context, write tarWriter, afterScript string) error {
-	data, err := i.slot.Dir("data", sandbox.AgentWrites)
+func (s *step) unpack(ctx context.Context, write tarWriter, afterScript string) error {
+	data, err := s.slot.Dir("data", sandbox.AgentWrites)
 	if err != nil {
 		return err
 	}
 	command := []string{"/bin/sh", "-c", unpackFiles + afterScript, "sh"}
-	for n, p := range i.packages {
+	for n, p := range s.packages {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := i.writeTar(p, filepath.Join(data, strconv.Itoa(n)), write); err != nil {
+		if err := s.writeTar(p, filepath.Join(data, strconv.Itoa(n)), write); err != nil {
 			return fmt.Errorf("package %s: %w", p, err)
 		}
 		command = append(command, p.Name)
 	}
-	if err := i.slot.Give(i.dir); err != nil {
+	if err := s.slot.Give(s.dir); err != nil {
 		return err
 	}
-	return i.run(ctx, "unpacking the packages", sandbox.Spec{
+	return s.run(ctx, "unpacking the packages", sandbox.Spec{
 		Command: command,
-		Mounts:  []sandbox.Mount{{Host: data, Inside: "/data"}, {Host: i.dir, Inside: "/root-directory", Writable: true}},
+		Mounts:  []sandbox.Mount{{Host: data, Inside: "/data"}, {Host: s.dir, Inside: "/root-directory", Writable: true}},
 	})
 }
 
@@ -199,11 +199,11 @@ func (i *installation) writeTar(p buildenv.Package, name string, write tarWriter
 // run runs one command of the installation. The phrase what describes the command in
 // errors. If the command starts and then fails, run returns a [MachineError] for a timeout
 // or a fault of the machine, and otherwise an error that wraps [ErrInstall].
-func (i *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
-	seen := &progress{steps: i.format.steps, packages: i.list.Packages}
-	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTimeout
-	spec.Limits.DiskBytes = i.store.cfg.RootBytes
-	result, err := i.slot.Run(ctx, spec)
+func (s *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
+	seen := &progress{packageLine: s.format.packageLine, packages: s.list.Packages}
+	spec.Log, spec.Timeout = io.MultiWriter(s.log, seen), installTimeout
+	spec.Limits.DiskBytes = s.store.cfg.RootBytes
+	result, err := s.slot.Run(ctx, spec)
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}

@@ -15,7 +15,7 @@ func TestEveryIndexFormatHasAnInstallerAndOthersAreRefused(t *testing.T) {
 		if format == policy.IndexRPM {
 			continue // No archive may have this format.
 		}
-		if i, err := installerOf(format); err != nil || i.install == nil || i.open == nil || i.steps == nil || i.steps.NumSubexp() != 2 {
+		if i, err := installerOf(format); err != nil || i.install == nil || i.open == nil || i.packageLine == nil || i.packageLine.NumSubexp() != 2 {
 			t.Errorf("%s: got %+v, %v", format, i, err)
 		}
 	}
@@ -30,7 +30,7 @@ func TestTheOutputOfAPackageManagerNamesThePackageThatFailed(t *testing.T) {
 		policy.IndexApt:    "Unpacking a (1)\ndpkg: error processing package b (--install):\nSetting up a (1) ...\n",
 		policy.IndexPacman: "Unpacking a\ninstalling b...\ninstalling unlisted...\n",
 	} {
-		seen := &progress{steps: installers[format].steps, packages: []buildenv.Package{{Name: "a"}, {Name: "b"}}}
+		seen := &progress{packageLine: installers[format].packageLine, packages: []buildenv.Package{{Name: "a"}, {Name: "b"}}}
 		if _, err := io.WriteString(seen, output); err != nil || seen.at == nil || seen.at.Name != "b" {
 			t.Errorf("%s: got %v, %v, want package b", format, seen.at, err)
 		}

@@ -89,9 +89,9 @@ func (s *Store) findRoots(ctx context.Context) error {
 			r := newRootEntry(digest)
 			r.ready = true
 			r.used = info.ModTime()
-			r.vouched = m.Rules
+			r.verifiedRules = m.Rules
 			r.base = m.Base
-			r.shared = m.Shared
+			r.isBase = m.Shared
 			s.roots[digest] = r
 		}
 	}
@@ -131,7 +131,7 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 	defer s.mu.Unlock()
 	r.ready = true
 	r.base = m.Base
-	r.shared = m.Shared
+	r.isBase = m.Shared
 	return nil
 }
 
@@ -171,7 +171,7 @@ func (s *Store) detachEvictable(limit int) (dir string, err error) {
 		return "", nil
 	}
 	delete(s.roots, r.key)
-	if !r.shared {
+	if !r.isBase {
 		s.metrics.kept.Dec()
 	}
 	if err := os.Remove(s.rootDir(r.key) + markerSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -189,7 +189,7 @@ func (s *Store) nextEvictable(limit int) *root {
 	kept, usedBases := 0, map[attest.Digest]bool{}
 	for _, r := range s.roots {
 		usedBases[r.base] = true
-		if !r.ready || r.shared {
+		if !r.ready || r.isBase {
 			continue
 		}
 		kept++
@@ -202,7 +202,7 @@ func (s *Store) nextEvictable(limit int) *root {
 		return oldest
 	}
 	for _, r := range s.roots {
-		if r.shared && r.users == 0 && !usedBases[r.key] {
+		if r.isBase && r.users == 0 && !usedBases[r.key] {
 			return r
 		}
 	}

@@ -43,14 +43,14 @@ fi
 rm -rf /var/log/pacman.log /var/cache/pacman/pkg/*
 `
 
-// pacmanInstaller installs pacman packages. [stepPattern] requires a regexp group that
+// pacmanInstaller installs pacman packages. [packageLinePattern] requires a regexp group that
 // matches error messages. Here that group is empty, so no line counts as an error.
 var pacmanInstaller = installer{
 	relations:      pacmanRelations,
 	bases:          pacmanBases,
 	install:        installPacman,
 	open:           func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenPacman(f) },
-	steps:          stepPattern(`()installing `),
+	packageLine:    packageLinePattern(`()installing `),
 	signedPackages: true,
 	checksVersions: true,
 }
@@ -114,17 +114,17 @@ func packageInfo(f io.Reader) ([]byte, error) {
 
 // installPacman installs the packages of one stage with the root directory's own pacman. In
 // the first stage there is no pacman yet, so it first unpacks them with the host's tar.
-func installPacman(ctx context.Context, i *step) error {
+func installPacman(ctx context.Context, s *step) error {
 	script := installPacmanPackages
-	if i.first {
-		if err := i.unpack(ctx, i.plainTar, ""); err != nil {
+	if s.first {
+		if err := s.unpack(ctx, s.plainTar, ""); err != nil {
 			return err
 		}
 		script = startPacman + script
 	}
-	return i.run(ctx, "installing the packages", sandbox.Spec{
-		Command: append([]string{"/bin/sh", "-c", script, "sh", i.list.Architecture}, i.files()...), Root: i.dir, Install: true,
-		Mounts: []sandbox.Mount{{Host: i.store.files.dir, Inside: packagesPath}},
+	return s.run(ctx, "installing the packages", sandbox.Spec{
+		Command: append([]string{"/bin/sh", "-c", script, "sh", s.list.Architecture}, s.files()...), Root: s.dir, Install: true,
+		Mounts: []sandbox.Mount{{Host: s.store.files.dir, Inside: packagesPath}},
 		Env:    map[string]string{"PATH": "/usr/local/sbin:/usr/local/bin:/usr/bin:/usr/sbin", "HOME": "/root"},
 	})
 }

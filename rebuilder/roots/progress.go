@@ -12,24 +12,24 @@ import (
 // which it failed. Packages can print anything, so it accepts only the names and digests of
 // those in the field packages.
 type progress struct {
-	// steps is the result of [stepPattern].
-	steps    *regexp.Regexp
-	packages []buildenv.Package
-	line     []byte // the beginning of the unfinished line
+	// packageLine is the result of [packageLinePattern].
+	packageLine *regexp.Regexp
+	packages    []buildenv.Package
+	line        []byte // the beginning of the unfinished line
 	// at is the package of the first error, or else the package that was named last. It is
 	// nil until a line names one.
 	at     *buildenv.Package
 	failed bool // an error was seen; dpkg continues, but the first error explains the rest
 }
 
-// stepPattern returns a pattern for the lines in which the script unpackFiles or a package
-// manager names a package or its file. steps matches what the package manager prints before
+// packageLinePattern returns a pattern for the lines in which the script unpackFiles or a package
+// manager names a package or its file. prefix matches what the package manager prints before
 // the name, and must have exactly one group.
 //
 // In a match, group 1 is not empty if the line reports an error. Group 2 is the package's
 // name, or its digest, which is the name of its file.
-func stepPattern(steps string) *regexp.Regexp {
-	return regexp.MustCompile(`^(?:Unpacking |` + steps + `)([^\s:]+?)(?:[ :]|\.\.\.$|$)`)
+func packageLinePattern(prefix string) *regexp.Regexp {
+	return regexp.MustCompile(`^(?:Unpacking |` + prefix + `)([^\s:]+?)(?:[ :]|\.\.\.$|$)`)
 }
 
 func (p *progress) Write(data []byte) (int, error) {
@@ -46,7 +46,7 @@ func (p *progress) Write(data []byte) (int, error) {
 }
 
 func (p *progress) scanLine(line string) {
-	m := p.steps.FindStringSubmatch(line)
+	m := p.packageLine.FindStringSubmatch(line)
 	if m == nil || p.failed {
 		return
 	}

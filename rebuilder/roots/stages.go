@@ -31,14 +31,14 @@ type relations struct {
 // directory is the same regardless of which bases a rebuilder had cached.
 func (i *installation) stages() ([][]buildenv.Package, error) {
 	packages := i.list.Packages
-	all := make([]relations, len(packages))
+	relationsOf := make([]relations, len(packages))
 	var essential []string
 	for n, p := range packages {
 		var err error
-		if all[n], err = i.format.relations(i, p); err != nil {
+		if relationsOf[n], err = i.format.relations(i, p); err != nil {
 			return nil, fmt.Errorf("package %s: %w", p, err)
 		}
-		if all[n].essential {
+		if relationsOf[n].essential {
 			essential = append(essential, p.Name)
 		}
 	}
@@ -46,7 +46,7 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 	if err != nil {
 		return nil, err
 	}
-	satisfying := i.format.satisfying(packages, all)
+	satisfying := i.format.satisfying(packages, relationsOf)
 	// Every package starts in the last stage. Each base then takes its seed packages and
 	// their transitive dependencies, unless an earlier base has them.
 	stageOf := slices.Repeat([]int{len(seeds)}, len(packages))
@@ -56,7 +56,7 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 		for wanted = slices.Clone(wanted); len(wanted) > 0; wanted = wanted[1:] {
 			for _, n := range satisfying[wanted[0]] {
 				if stageOf[n] > stage {
-					stageOf[n], wanted = stage, append(wanted, all[n].needs...)
+					stageOf[n], wanted = stage, append(wanted, relationsOf[n].needs...)
 				}
 			}
 		}
@@ -72,11 +72,11 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 
 // satisfying maps each dependency name to the packages that such a dependency pulls into a
 // stage, as indexes into packages.
-func (f installer) satisfying(packages []buildenv.Package, all []relations) map[string][]int {
+func (f installer) satisfying(packages []buildenv.Package, relationsOf []relations) map[string][]int {
 	named, providing := map[string][]int{}, map[string][]int{}
 	for n, p := range packages {
 		named[p.Name] = append(named[p.Name], n)
-		for _, name := range all[n].provides {
+		for _, name := range relationsOf[n].provides {
 			providing[name] = append(providing[name], n)
 		}
 	}
@@ -87,7 +87,7 @@ func (f installer) satisfying(packages []buildenv.Package, all []relations) map[
 		// Take one provider, a required one if possible. Otherwise a list that adds gawk
 		// next to mawk would get a different first base.
 		case named[name] == nil:
-			best := max(0, slices.IndexFunc(providers, func(n int) bool { return all[n].required }))
+			best := max(0, slices.IndexFunc(providers, func(n int) bool { return relationsOf[n].required }))
 			named[name] = providers[best : best+1]
 		}
 	}

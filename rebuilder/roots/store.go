@@ -85,12 +85,12 @@ type root struct {
 	used   time.Time
 	// ready, shared and base are changed only while both making and Store.mu are held.
 	ready  bool
-	shared bool          // it is a base
+	isBase bool          // it is a base
 	base   attest.Digest // key of the base it was derived from, or zero
 	// vouched is the digest of the rules against which the list was verified; see
 	// [Wanted.rules]. Under other rules the list is verified again, because a policy may
 	// drop an archive.
-	vouched attest.Digest
+	verifiedRules attest.Digest
 }
 
 func newRootEntry(key attest.Digest) *root { return &root{key: key, making: semaphore.NewWeighted(1)} }
@@ -241,12 +241,12 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 			return err
 		}
 	}
-	if !r.ready || r.vouched != rules {
+	if !r.ready || r.verifiedRules != rules {
 		if err := s.check(ctx, list, w); err != nil {
 			s.files.discard(list)
 			return err
 		}
-		r.vouched = rules
+		r.verifiedRules = rules
 	}
 	defer s.files.keep(list, w.Keep) // also after a partial download, for the next attempt
 	if r.ready {
