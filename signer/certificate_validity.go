@@ -79,25 +79,25 @@ func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 // that all clients have, so if the signer does not hold it or it is not valid yet, the
 // result is a refusal and the signature waits. A problem with a later certificate does not
 // delay the signature.
-func (s *Signer) usableCertificates(named []policy.Certificate, several bool, decided attest.Time) ([]Certificate, error) {
+func (s *Signer) usableCertificates(listed []policy.Certificate, allowSeveral bool, decided attest.Time) ([]Certificate, error) {
 	var signing []Certificate
 	var endedReasons []string
 	until := max(decided, attest.At(s.now()))
-	for _, n := range named {
-		c, usable := s.certificate(n.Fingerprint)
-		missing := !usable && !s.isRevoked(n.Fingerprint)
-		err := s.refuseCertificate(n.Fingerprint)
+	for _, entry := range listed {
+		c, usable := s.certificate(entry.Fingerprint)
+		notHeld := !usable && !s.isRevoked(entry.Fingerprint)
+		err := s.refuseCertificate(entry.Fingerprint)
 		if usable {
-			err = s.checkValid(n.Fingerprint, decided, until)
+			err = s.checkValid(entry.Fingerprint, decided, until)
 		}
 		switch {
-		case err == nil && (several || len(signing) == 0):
+		case err == nil && (allowSeveral || len(signing) == 0):
 			signing = append(signing, c)
 		case len(signing) > 0:
 			// An earlier certificate signs, so this one can be left out.
-		case missing && len(named) > 1:
-			return nil, refusal(bus.KindUnavailable, "%w, or the admins remove it: reprosign policy edit --remove-certificate %s", err, n.Fingerprint)
-		case missing, errors.Is(err, errNotYetValid):
+		case notHeld && len(listed) > 1:
+			return nil, refusal(bus.KindUnavailable, "%w, or the admins remove it: reprosign policy edit --remove-certificate %s", err, entry.Fingerprint)
+		case notHeld, errors.Is(err, errNotYetValid):
 			return nil, err
 		default:
 			endedReasons = append(endedReasons, err.Error())

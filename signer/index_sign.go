@@ -56,15 +56,15 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 // reports them to the log.
 func (s *Signer) sealIndexSignatures(w *indexWarrant, c Certificate, signatures [][]byte) (*bus.IndexSignatures, error) {
 	out := &bus.IndexSignatures{Certificate: c.encoded()}
-	made := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: c.fingerprint()}
+	report := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: c.fingerprint()}
 	for i, o := range w.orders {
-		if o.certificate == made.Certificate {
+		if o.certificate == report.Certificate {
 			out.Signatures = append(out.Signatures, signatures[i])
-			made.Signatures = append(made.Signatures, attest.IndexSignature{Kind: o.kind, Signature: attest.SHA256(signatures[i])})
+			report.Signatures = append(report.Signatures, attest.IndexSignature{Kind: o.kind, Signature: attest.SHA256(signatures[i])})
 		}
 	}
 	var err error
-	out.Made, err = made.Seal(s.key)
+	out.Made, err = report.Seal(s.key)
 	if err != nil {
 		return nil, err
 	}

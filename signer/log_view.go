@@ -135,25 +135,25 @@ func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, 
 // newest is in force at the time at. If m has a time from the witnesses, it must also show
 // that the signer's view of the log is recent, and that its clock is not behind. Every
 // decision and signature requires this check.
-func (m logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {
-	if m.contradiction != "" {
-		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, m.contradiction)
+func (status logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {
+	if status.contradiction != "" {
+		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, status.contradiction)
 	}
-	if err := m.newest.InForce(at); err != nil {
+	if err := status.newest.InForce(at); err != nil {
 		return refusal(bus.KindDenied, "%w", err)
 	}
 	// The policy has no witnesses, and every verdict under it says so.
-	if m.seen.IsZero() {
+	if status.seen.IsZero() {
 		return nil
 	}
 	// A coordinator could hide a withdrawal by showing the signer an old checkpoint.
 	limit := suite.CheckpointAge()
-	if m.seen.Add(limit) < at {
+	if status.seen.Add(limit) < at {
 		return refusal(bus.KindNotReady, "the log's newest checkpoint was seen by its witnesses at %v, more than %v ago: "+
-			"later entries may be missing; check that coordinators and witnesses are running", m.seen, limit)
+			"later entries may be missing; check that coordinators and witnesses are running", status.seen, limit)
 	}
-	if m.seen > at.Add(MaxClockSkew) {
-		return refusal(bus.KindNotReady, "the log's witnesses saw its newest checkpoint at %v, but the signer's clock says %v; fix the clock", m.seen, at)
+	if status.seen > at.Add(MaxClockSkew) {
+		return refusal(bus.KindNotReady, "the log's witnesses saw its newest checkpoint at %v, but the signer's clock says %v; fix the clock", status.seen, at)
 	}
 	return nil
 }

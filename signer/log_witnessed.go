@@ -36,18 +36,18 @@ func (v *logView) witnessedTimes(req bus.SignRequest, coordinatorName, signerNam
 
 // witnessedTime verifies that given proves leaf to be in the log at index, and returns the
 // witnesses' time of the checkpoint in the proof. what names the entry in errors.
-func (v *logView) witnessedTime(what string, leaf []byte, index int64, given bus.LogProof) (attest.Time, error) {
-	if given.Index != index {
-		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, given.Index)
+func (v *logView) witnessedTime(what string, leaf []byte, index int64, logProof bus.LogProof) (attest.Time, error) {
+	if logProof.Index != index {
+		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, logProof.Index)
 	}
-	proof := translog.Proof{Index: given.Index, Checkpoint: given.Checkpoint}
-	for _, h := range given.Hashes {
+	proof := translog.Proof{Index: logProof.Index, Checkpoint: logProof.Checkpoint}
+	for _, h := range logProof.Hashes {
 		proof.Hashes = append(proof.Hashes, tlog.Hash(h))
 	}
 	if _, err := proof.Verify(leaf, v.Policy.Log.Key); err != nil {
 		return 0, refusal(bus.KindDenied, "%s in the log: %w", what, err)
 	}
-	at, _, err := translog.WitnessesOf(v.Policy.Witnesses).Time(given.Checkpoint)
+	at, _, err := translog.WitnessesOf(v.Policy.Witnesses).Time(logProof.Checkpoint)
 	if err != nil {
 		return 0, refusal(bus.KindDenied, "%s in the log: %w", what, err)
 	}

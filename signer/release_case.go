@@ -59,23 +59,23 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 // openVotes verifies the votes in envelopes, and sets k.Votes to them without duplicates.
 // One bad vote makes the signer refuse the whole case, because an honest coordinator stores
 // and sends only votes that it has verified.
-func openVotes(k *policy.Case, envelopes []*attest.Envelope) error {
-	k.Votes = make([]policy.Vote, 0, len(envelopes))
+func openVotes(policyCase *policy.Case, envelopes []*attest.Envelope) error {
+	policyCase.Votes = make([]policy.Vote, 0, len(envelopes))
 	seen := make(map[attest.Digest]bool, len(envelopes))
 	for _, e := range envelopes {
-		rebuild, err := attest.OpenRebuild(e, k.Policy.RebuilderKey)
+		rebuild, err := attest.OpenRebuild(e, policyCase.Policy.RebuilderKey)
 		if err != nil {
 			return err
 		}
 		digest := e.Digest()
-		if rebuild.Release != k.Release {
-			return refusal(bus.KindDenied, "vote of %s is for release %s, not %s", rebuild.Rebuilder, rebuild.Release.Short(), k.Release.Short())
+		if rebuild.Release != policyCase.Release {
+			return refusal(bus.KindDenied, "vote of %s is for release %s, not %s", rebuild.Rebuilder, rebuild.Release.Short(), policyCase.Release.Short())
 		}
 		if seen[digest] {
 			continue
 		}
 		seen[digest] = true
-		k.Votes = append(k.Votes, policy.Vote{Statement: digest, Rebuild: rebuild})
+		policyCase.Votes = append(policyCase.Votes, policy.Vote{Statement: digest, Rebuild: rebuild})
 	}
 	return nil
 }

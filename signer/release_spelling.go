@@ -17,11 +17,11 @@ import (
 func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time) error {
 	qualified := p.qualified[spelling.KeyOf(suite, file.Source, file.Name)]
 	for _, name := range append(slices.Clone(qualified), outputname.Short(file.Name)) {
-		c, taken := p.names[suiteName{suite, name}]
-		if !taken || c.until <= at {
+		reserved, taken := p.names[suiteName{suite, name}]
+		if !taken || reserved.until <= at {
 			continue
 		}
-		if file.Contradicts(spelling.File{Source: c.source, Version: c.version, Name: name, SHA256: c.sha256}) {
+		if file.Contradicts(spelling.File{Source: reserved.source, Version: reserved.version, Name: name, SHA256: reserved.sha256}) {
 			return refusal(bus.KindNotReady, "%v was decided a moment ago with other content, under the name %s; "+
 				"once that is in the log, or in %v at the latest, this can be judged", file, name, pendingTime)
 		}
@@ -48,7 +48,7 @@ func (p *pending) recordSpelling(suite, source, name string) {
 // holds p.mu.
 func (p *pending) sweepSpellings() {
 	clear(p.qualified)
-	for n, c := range p.names {
-		p.recordSpelling(n.suite, c.source, n.name)
+	for n, reserved := range p.names {
+		p.recordSpelling(n.suite, reserved.source, n.name)
 	}
 }

@@ -191,19 +191,19 @@ func (d *Device) Close() error {
 // white space.
 func (d *Device) readPIN(storage keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
-	all := secrettext.Passphrases(saved)
+	candidates := secrettext.Passphrases(saved)
 	if err == nil && storage.token {
 		secret, err = secrettext.PIN(saved)
-		all = [][]byte{secret}
+		candidates = [][]byte{secret}
 	}
-	all = slices.DeleteFunc(all, func(p []byte) bool { return len(p) > MaxPIN })
-	if err == nil && len(all) == 0 {
+	candidates = slices.DeleteFunc(candidates, func(p []byte) bool { return len(p) > MaxPIN })
+	if err == nil && len(candidates) == 0 {
 		err = fmt.Errorf("it has more than %d bytes", MaxPIN)
 	}
 	if err != nil { // not ErrMisconfigured, which would mean that the key is gone
 		return nil, nil, fmt.Errorf("%w: reading the PIN: %w", key.ErrLocked, err)
 	}
-	return all[0], all[1:], nil
+	return candidates[0], candidates[1:], nil
 }
 
 // withKeySession is like withSession, but first checks that id is a keygrip, and so is safe

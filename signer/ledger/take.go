@@ -143,39 +143,39 @@ func (l *Ledger) applyResponse(ctx context.Context, resp *readResponse) (done bo
 // ledger has all its entries.
 func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done bool, err error) {
 	confirmed := l.follower.Confirmed()
-	reached := l.largestVerified().Size
+	verifiedSize := l.largestVerified().Size
 	if resp.note == nil {
-		if reached > 0 {
-			return false, fmt.Errorf("%w: no checkpoint is published, one of size %d was", ErrShrunk, reached)
+		if verifiedSize > 0 {
+			return false, fmt.Errorf("%w: no checkpoint is published, one of size %d was", ErrShrunk, verifiedSize)
 		}
 		return true, l.checkAwaited()
 	}
-	c, err := l.openNewest(ctx, resp.note)
+	checkpoint, err := l.openNewest(ctx, resp.note)
 	if err != nil {
 		return false, err
 	}
 	// The reader may have served entries beyond the largest checkpoint that the ledger has confirmed.
-	servedBefore := max(l.follower.Size(), reached)
-	if c.Size < servedBefore {
+	servedBefore := max(l.follower.Size(), verifiedSize)
+	if checkpoint.Size < servedBefore {
 		return false, fmt.Errorf("%w: the newest checkpoint has size %d, entries up to %d were served before; was the database restored?",
-			ErrShrunk, c.Size, servedBefore)
+			ErrShrunk, checkpoint.Size, servedBefore)
 	}
-	if c.Size == confirmed.Size && c.Root != confirmed.Root {
-		return false, fmt.Errorf("%w: two checkpoints of size %d with different roots", ErrForked, c.Size)
+	if checkpoint.Size == confirmed.Size && checkpoint.Root != confirmed.Root {
+		return false, fmt.Errorf("%w: two checkpoints of size %d with different roots", ErrForked, checkpoint.Size)
 	}
-	before := l.follower.Chain().Newest()
-	if err := l.appendEntries(ctx, c.Size, resp.entries); err != nil {
+	policyBefore := l.follower.Chain().Newest()
+	if err := l.appendEntries(ctx, checkpoint.Size, resp.entries); err != nil {
 		return false, err
 	}
-	if l.follower.Size() != c.Size {
+	if l.follower.Size() != checkpoint.Size {
 		return false, nil
 	}
-	if confirmed.Size > 0 && c.Origin != confirmed.Origin && c.Root != l.follower.Root() {
+	if confirmed.Size > 0 && checkpoint.Origin != confirmed.Origin && checkpoint.Root != l.follower.Root() {
 		// The checkpoint is of a next log, which may have put its policy at an index where
 		// the ledger has read an entry of the old log.
-		return false, fmt.Errorf("%w: log %s does not continue log %s", ErrForked, c.Origin, confirmed.Origin)
+		return false, fmt.Errorf("%w: log %s does not continue log %s", ErrForked, checkpoint.Origin, confirmed.Origin)
 	}
-	if err := l.confirmCheckpoint(c, resp.note, before); err != nil {
+	if err := l.confirmCheckpoint(checkpoint, resp.note, policyBefore); err != nil {
 		return true, err
 	}
 	return true, l.checkAwaited()
@@ -186,9 +186,9 @@ func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done b
 // it stops at the size that it had verified before, and reports a fork if the root at that
 // size has changed.
 func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []translog.Entry) error {
-	first := l.follower.Size()
+	firstIndex := l.follower.Size()
 	reached := l.awaited.reached
-	if first < reached.Size {
+	if firstIndex < reached.Size {
 		// Stop at the size that was verified before, to compare the roots.
 		size = reached.Size
 	}
@@ -204,19 +204,19 @@ func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []transl
 		f := &facts[i]
 		if f.Problem != "" {
 			l.metrics.problems.WithLabelValues(string(f.Kind)).Inc()
-			l.log.WarnContext(ctx, "log entry is invalid and changes nothing", slog.Int64("index", first+int64(i)), slog.Any("kind", f.Kind), slog.String("reason", f.Problem))
+			l.log.WarnContext(ctx, "log entry is invalid and changes nothing", slog.Int64("index", firstIndex+int64(i)), slog.Any("kind", f.Kind), slog.String("reason", f.Problem))
 		} else if l.observer != nil {
 			l.observer.NoteEntry(l.follower, f, entries[i].Envelope)
 		}
 		if f.Late != "" {
-			l.log.WarnContext(ctx, "decision was logged after its policy ended, nothing is signed on it", slog.Int64("index", first+int64(i)), slog.String("reason", f.Late))
+			l.log.WarnContext(ctx, "decision was logged after its policy ended, nothing is signed on it", slog.Int64("index", firstIndex+int64(i)), slog.String("reason", f.Late))
 		}
 		if err := l.markBrokenOn(l.file.write(line{Fact: f})); err != nil {
 			return err
 		}
 	}
 	l.metrics.entries.Add(float64(len(facts)))
-	if l.follower.Size() == reached.Size && reached.Size > first && l.follower.Root() != reached.Root {
+	if l.follower.Size() == reached.Size && reached.Size > firstIndex && l.follower.Root() != reached.Root {
 		return fmt.Errorf("%w: its first %d entries differ from those that were verified before", ErrForked, reached.Size)
 	}
 	return err
@@ -225,13 +225,13 @@ func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []transl
 // confirmCheckpoint verifies the signatures of the checkpoint note, compares its root with
 // the entries that the ledger has read, and commits both to disk. c is note, parsed. before
 // is the newest policy that was known before the last batch of entries.
-func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, before *policy.Version) error {
+func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, policyBefore *policy.Version) error {
 	seen, err := l.checkCheckpoint(note, l.follower.InForce())
 	if err != nil {
 		// The coordinator may have signed this checkpoint before it loaded the
 		// new policy. Retry with the previous policy's log key and witnesses.
 		var retryErr error
-		seen, retryErr = l.checkCheckpoint(note, before)
+		seen, retryErr = l.checkCheckpoint(note, policyBefore)
 		if retryErr != nil {
 			return err
 		}

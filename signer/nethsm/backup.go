@@ -31,8 +31,8 @@ func (a *Admin) Backup(ctx context.Context) ([]byte, error) {
 	return got.body, nil
 }
 
-func explainBackup(a *response) error {
-	if a.status == http.StatusPreconditionFailed && strings.Contains(deviceMessage(a.body), "backup key") {
+func explainBackup(resp *response) error {
+	if resp.status == http.StatusPreconditionFailed && strings.Contains(deviceMessage(resp.body), "backup key") {
 		return fmt.Errorf("%w: %w", key.ErrMisconfigured, ErrNoBackupPassphrase)
 	}
 	return nil
@@ -101,12 +101,12 @@ func restoreForm(backup []byte, passphrase string, now time.Time) (body []byte, 
 // the device's message, since the device returns status 400 for every problem with a
 // backup. It never quotes a message that contains passphrase.
 func explainRestore(passphrase string) func(*response) error {
-	return func(a *response) error {
+	return func(resp *response) error {
 		// If the result is nil, the client maps the status to an error as usual.
-		switch message := deviceMessage(a.body); {
-		case a.status == http.StatusUnauthorized:
+		switch message := deviceMessage(resp.body); {
+		case resp.status == http.StatusUnauthorized:
 			return fmt.Errorf("%w: %w: restore to a new device, or to one after a factory reset", key.ErrMisconfigured, ErrProvisioned)
-		case a.status != http.StatusBadRequest, bytes.Contains(a.body, []byte(passphrase)):
+		case resp.status != http.StatusBadRequest, bytes.Contains(resp.body, []byte(passphrase)):
 			return nil
 		case strings.Contains(message, "decrypt backup-version, authentication failed"): // the first encrypted field
 			return fmt.Errorf("%w: %w: the backup was made with another backup passphrase", key.ErrMisconfigured, ErrWrongPassphrase)

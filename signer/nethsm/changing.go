@@ -31,23 +31,23 @@ func SplitChanging(text string) (current, next string) {
 // last. If the device has refused both, they take turns, and [client.admitLogin] allows one
 // try in each [loginPause].
 func (c *client) choosePassphrase(text string) (string, error) {
-	current, next := SplitChanging(text)
+	chosen, next := SplitChanging(text)
 	if next == "" {
-		return current, c.admitLogin(current)
+		return chosen, c.admitLogin(chosen)
 	}
 	c.mu.Lock()
 	refusedLast, refusedBefore := c.refused, c.refusedBefore
 	c.mu.Unlock()
 	other := next
-	if refusedLast == sha256.Sum256([]byte(current)) {
-		current, other = next, current
+	if refusedLast == sha256.Sum256([]byte(chosen)) {
+		chosen, other = next, chosen
 	}
 	// If the device has refused both, admitLogin limits the rate. It recognizes only the
 	// passphrase that was refused last, which is other.
-	if refusedBefore == sha256.Sum256([]byte(current)) {
-		return current, c.admitLogin(other)
+	if refusedBefore == sha256.Sum256([]byte(chosen)) {
+		return chosen, c.admitLogin(other)
 	}
-	return current, nil
+	return chosen, nil
 }
 
 // sendWithEitherPassphrase sends a request. If the device refuses one of two passphrases, it has done nothing, so

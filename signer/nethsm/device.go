@@ -150,19 +150,19 @@ func (c *client) describeKey(ctx context.Context, id string) (*keyDescription, e
 	if err := key.CheckID(id); err != nil {
 		return nil, err
 	}
-	a, err := c.do(ctx, request{name: "get_key", method: http.MethodGet, path: "keys/" + id, accept: typeJSON, repeat: true})
+	resp, err := c.do(ctx, request{name: "get_key", method: http.MethodGet, path: "keys/" + id, accept: typeJSON, repeat: true})
 	if err != nil {
 		return nil, err
 	}
-	return decodeResponse[keyDescription](a)
+	return decodeResponse[keyDescription](resp)
 }
 
 func (c *client) publicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
-	a, err := c.do(ctx, request{name: "get_public_key", method: http.MethodGet, path: "keys/" + id + "/public.pem", accept: typePEM, repeat: true})
+	resp, err := c.do(ctx, request{name: "get_public_key", method: http.MethodGet, path: "keys/" + id + "/public.pem", accept: typePEM, repeat: true})
 	if err != nil {
 		return nil, err
 	}
-	block, _ := pem.Decode(a.body)
+	block, _ := pem.Decode(resp.body)
 	if block == nil || block.Type != "PUBLIC KEY" {
 		return nil, fmt.Errorf("%w: public key is not in PEM", key.ErrUnavailable)
 	}
@@ -181,11 +181,11 @@ type health struct {
 var stateRequest = request{name: "get_state", method: http.MethodGet, path: "health/state", accept: typeJSON, public: true, repeat: true}
 
 func (c *client) state(ctx context.Context) (string, error) {
-	a, err := c.do(ctx, stateRequest)
+	resp, err := c.do(ctx, stateRequest)
 	if err != nil {
 		return "", fmt.Errorf("asking for the state of the NetHSM at %s: %w", c.base.Host, err)
 	}
-	h, err := decodeResponse[health](a)
+	h, err := decodeResponse[health](resp)
 	if err != nil {
 		return "", fmt.Errorf("asking for the state of the NetHSM at %s: %w", c.base.Host, err)
 	}
@@ -194,9 +194,9 @@ func (c *client) state(ctx context.Context) (string, error) {
 
 // decodeResponse parses the JSON body of a. If that fails, the device is faulty or another
 // server has responded, so the error wraps key.ErrUnavailable.
-func decodeResponse[T any](a *response) (*T, error) {
+func decodeResponse[T any](resp *response) (*T, error) {
 	value := new(T)
-	if err := json.Unmarshal(a.body, value); err != nil {
+	if err := json.Unmarshal(resp.body, value); err != nil {
 		return nil, fmt.Errorf("%w: parsing the device's answer: %w", key.ErrUnavailable, err)
 	}
 	return value, nil

@@ -102,8 +102,8 @@ func (a *Admin) replacePassphrase(ctx context.Context, which, current, next stri
 // [ErrWrongPassphrase]. Without a body, 403 means that the user lacks the role. which names
 // the passphrase in the error.
 func wrongPassphrase(which string) func(*response) error {
-	return func(a *response) error {
-		if a.status != http.StatusForbidden || len(a.body) == 0 {
+	return func(resp *response) error {
+		if resp.status != http.StatusForbidden || len(resp.body) == 0 {
 			return nil
 		}
 		return fmt.Errorf("%w: %w: the device has another %s passphrase", key.ErrMisconfigured, ErrWrongPassphrase, which)

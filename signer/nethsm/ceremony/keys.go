@@ -216,11 +216,11 @@ type OldKey interface {
 // and signs a test text with it. Set alreadyTested if an earlier call succeeded: the test
 // signature is then skipped for an existing key, because the device counts each signature.
 func (h *Held) Import(ctx context.Context, id string, old OldKey, alreadyTested bool) error {
-	had, err := h.hasKey(ctx, id)
+	existed, err := h.hasKey(ctx, id)
 	if err != nil {
 		return err
 	}
-	if !had {
+	if !existed {
 		tags, err := h.tags(ctx)
 		if err != nil {
 			return err
@@ -238,13 +238,13 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, alreadyTested 
 	}
 	c := old.Certificate()
 	switch same := key.SamePublic(k.Public(), c.SigningKey()); {
-	case !same && had:
+	case !same && existed:
 		return fmt.Errorf("key %q in the device is not %s: choose another id", id, c.Fingerprint())
 	case !same:
 		return fmt.Errorf("key %q: the device stored a different key from the imported key: delete it there, and do not use the device until this is understood", id)
-	case had && alreadyTested:
+	case existed && alreadyTested:
 		return nil
-	case !had: // so that Certify never gives the key a second certificate
+	case !existed: // so that Certify never gives the key a second certificate
 		if err := h.admin.PutCertificate(ctx, id, c.Binary()); err != nil {
 			return err
 		}
