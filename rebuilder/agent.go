@@ -235,6 +235,7 @@ func New(c Config) (*Agent, error) {
 		busy: map[attest.Digest]*reservation{}, busyChanged: make(chan struct{}, 1), complaintReady: make(chan struct{}, 1), decisionLogged: make(chan struct{}, 1),
 		halted: halt{done: make(chan struct{})}, statusPause: statusPause,
 	}
+	// The spool has a policy that this program cannot read, so the agent starts halted.
 	if recallErr != nil {
 		a.halt(recallErr)
 	}
@@ -251,6 +252,8 @@ func New(c Config) (*Agent, error) {
 // If the agent has halted because it cannot read a policy, Run only waits for ctx to end,
 // and [Agent.Ready] reports the reason.
 func (a *Agent) Run(ctx context.Context) error {
+	// Ready returns nil unless the agent has halted. If it halts before or during serve,
+	// Run ignores the result of serve and waits below.
 	if a.Ready(ctx) == nil {
 		if err := a.serve(ctx); a.Ready(ctx) == nil {
 			return err
@@ -272,6 +275,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err := a.disputeAll(); err != nil {
 		return err
 	}
+	// Heartbeats start now. The deferred call stops them.
 	defer a.startHeartbeats(ctx, a.agentName(ctx))()
 	buildCtx, stop := a.drainContext(ctx)
 	defer stop()

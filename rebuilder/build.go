@@ -29,12 +29,14 @@ func buildDeadline(o attest.Opening) time.Time {
 	return end.Add(-min(end.Sub(o.Opened.Time())/deadlineShare, deadlineMargin))
 }
 
-// errBuildTimedOut is the cause with which the agent cancels a build that does not finish before the deadline.
+// errBuildTimedOut is the cause with which the agent cancels a build that does not finish
+// before the deadline.
 var errBuildTimedOut = &backend.Failure{Outcome: attest.TimedOut, Err: errors.New("the release's deadline is near")}
 
-// deadlineCause returns the cause with which the agent cancels a build at the deadline. If the build has run
-// for less than half of the attempt's time, the agent began it too late. That says nothing about the source,
-// so it is not reported as a timeout.
+// deadlineCause returns the cause with which the agent cancels a build at the deadline.
+// ran is how long the build has run. If that is less than half of the attempt's time, the
+// agent began the build too late. That says nothing about the source, so the cause is
+// errNoTime, which is not reported as a timeout.
 func deadlineCause(o attest.Opening, ran time.Duration) error {
 	if ran < o.Deadline.Time().Sub(o.Opened.Time())/2 {
 		return errNoTime
@@ -82,6 +84,7 @@ func (a *Agent) runBackend(ctx context.Context, j *job) backend.Report {
 	// The statement must have the digest of the log as it is stored, which also contains the messages from
 	// setting up the build environment.
 	digest, truncated, err := buildOutput.finish()
+	// The statement names a log if anything was logged, or if the build command ran.
 	if buildOutput.wrote > 0 || !report.Log.IsZero() {
 		report.Log = digest
 		report.LogTruncated = truncated

@@ -80,11 +80,15 @@ func (a *Agent) ended(ctx context.Context, release attest.Digest) bool {
 	return hasEnded(a.status(ctx, release))
 }
 
-// nextAttempt returns the verified job for the newest attempt at the request of s, a
-// release that has ended. It returns nil and no error while that attempt is not known yet,
-// and an error if there will be no further attempt for this agent.
+// nextAttempt looks for the attempt that follows a release that has ended. status is that
+// release's status. There are three results:
+//
+//   - a job and no error: the verified job for the newest attempt at the same request;
+//   - nil and no error: no usable attempt is known yet, so the caller should ask again;
+//   - an error: there will be no further attempt for this agent.
 func (a *Agent) nextAttempt(ctx context.Context, status *bus.ReleaseStatus) (*job, error) {
 	var task *bus.Task
+	// If a newer attempt exists, continue with its status and its task.
 	if !status.Newest.IsZero() && status.Newest != status.Release {
 		// The error is ignored, because older coordinators do not support this request. The
 		// stored result is then found when the task arrives on the bus.
@@ -122,8 +126,9 @@ type buildTracker struct {
 	cutoffTimer   *time.Timer // cancels the build
 }
 
-// cutoffTime returns when a build for j is canceled. It allows for the remaining attempts,
-// in which the build may continue.
+// cutoffTime returns when the agent cancels a build for j. That is j's own build
+// deadline, plus the time of each further attempt that the suite permits, because the
+// build may continue for those attempts.
 func (a *Agent) cutoffTime(j *job) time.Time {
 	attemptsLeft := max(j.suite.Retries+1-j.opening.Attempt, 0)
 	return buildDeadline(j.opening).Add(time.Duration(attemptsLeft) * j.suite.Deadline.Duration())
@@ -187,18 +192,21 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 	cancel(nil)
 	watch.Wait()
 	tracker.cutoffTimer.Stop()
+	// A build that was canceled with errEnded or errNoTime gets no statement, unless it
+	// succeeded anyway.
 	if cause := context.Cause(buildCtx); report.Outcome != attest.Built && isBlameless(cause) {
 		return report, false, cause
 	}
 	outlived = tracker.builtHasEnded || a.ended(context.WithoutCancel(ctx), j.id)
+	// A fault of the machine is not reported for a release that has ended.
 	if outlived && !isFinal(report.Outcome) {
 		return report, false, errEnded
 	}
 	return report, outlived, nil
 }
 
-// isBlameless reports whether cause, for which a build was canceled, is neither a failure
-// of the source nor of the machine.
+// isBlameless reports whether cause, the reason why a build was canceled, is a failure of
+// neither the source nor the machine.
 func isBlameless(cause error) bool { return errors.Is(cause, errEnded) || errors.Is(cause, errNoTime) }
 
 // drop ends the work on a release that gets no statement. A stored result is kept for the
@@ -212,9 +220,10 @@ func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) erro
 	return a.Spool.giveUp(release)
 }
 
-// dropObsoleteFaultReport drops an undelivered report of a machine fault if its release has ended in the
-// meantime, for example while the agent was stopped. It reports whether the caller should
-// skip sending the release's statement.
+// dropObsoleteFaultReport drops an undelivered report of a machine fault if its release
+// has ended in the meantime, for example while the agent was stopped. It reports whether
+// the caller should skip sending the release's statement. After an error it returns
+// false, so that the statement is sent.
 func (a *Agent) dropObsoleteFaultReport(ctx context.Context, release attest.Digest) bool {
 	// A receipt exists if the statement is being replayed after a restore. It was accepted
 	// before, so send it again.
@@ -222,6 +231,7 @@ func (a *Agent) dropObsoleteFaultReport(ctx context.Context, release attest.Dige
 	if accepted || err != nil {
 		return false
 	}
+	// Send a final statement, and any statement about a release that has not ended.
 	if _, final, err := a.Spool.LastWord(release); final || err != nil || !a.ended(ctx, release) {
 		return false
 	}

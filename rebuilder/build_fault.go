@@ -33,9 +33,9 @@ const (
 // A malicious source can fake a fault in order to be built forever. So the agent also gives
 // up once all tries together have taken as long as one build may take.
 //
-// If v is not empty, it is a signed fault report to publish. The agent reports the first
+// If signedReport is not empty, the caller should publish it. The agent reports the first
 // fault, and reports when it gives up. Up to maxReports, it also reports a fault whose
-// cause or finding has changed.
+// cause or finding has changed. A finding is a detail such as the name of a missing file.
 func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report) (signedReport bus.EncodedVote, pause time.Duration) {
 	log := a.Log.With(slog.Any("release", j.id))
 	history, err := a.Spool.tries(j.id)
@@ -48,6 +48,7 @@ func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report
 	history.Running = false
 	history.Next = attest.At(next)
 	history.Took += int64(report.Finished.Sub(report.Started))
+	// Give up if the next try would start too late, or the tries have used up their time.
 	if !next.Before(buildDeadline(j.opening)) || time.Duration(history.Took) >= a.Timeout {
 		pause, history.Next = 0, 0
 	}
@@ -56,6 +57,8 @@ func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report
 	log.WarnContext(ctx, "build not completed", slog.String("reason", describeCause(cause)), slog.Any("cause", cause),
 		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", pause))
 
+	// Report the first fault, the decision to give up (pause is zero), or a fault that
+	// differs from the last reported one.
 	if history.Reports == 0 || pause == 0 || history.Reports < maxReports && (cause != history.Cause || a.hasNewFinding(j, report)) {
 		history.Reports, history.Cause = history.Reports+1, cause
 		signedReport = a.signFaultReport(ctx, j, report, history.Next)

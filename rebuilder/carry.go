@@ -26,6 +26,7 @@ import (
 // time, errOutlived if it has ended but the result is kept for the next attempt, or a
 // [faultError] for a fault of this machine.
 func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
+	// If the spool has no readable result for j, reuse one or build.
 	res, err := a.Spool.result(j.id)
 	if err == nil {
 		return res, nil
@@ -98,6 +99,8 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 			return err
 		}
 	}
+	// A failure is reused only if it was never signed, and if the policy still has the
+	// archives and tag rules under which the build failed.
 	if built.Outcome != attest.Built {
 		if earlier.hasStatement {
 			return errors.New("the build failed, and a failed build is repeated in each attempt")
@@ -106,6 +109,8 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 			return errors.New("the build has failed, and the policy has other archives or tag rules now")
 		}
 	}
+	// The earlier attempt got this vote under the same policy, and still expired. Repeat
+	// the vote only if that attempt lacked votes.
 	if earlier.hasStatement && earlier.opening.Policy == j.opening.Policy {
 		return a.checkLackedVotes(ctx, earlier.release)
 	}
@@ -140,9 +145,12 @@ type buildTerms struct {
 	archives []policy.Archive
 }
 
-// checkSameBuild returns an error unless a build for the opening earlier is also valid for
-// j. Back-end, recipe and image need no check: the request names them, and j's policy has
-// admitted the request. It returns the terms of the earlier opening.
+// checkSameBuild returns an error unless a build for an earlier attempt is also valid for
+// j. earlier is that attempt's opening, the coordinator's signed start of the release.
+// checkSameBuild returns the terms of the earlier attempt's policy.
+//
+// Back-end, recipe and image need no check: the request names them, and j's policy has
+// admitted the request.
 func (a *Agent) checkSameBuild(earlier attest.Opening, j *job) (buildTerms, error) {
 	if earlier.Request != j.opening.Request {
 		return buildTerms{}, errors.New("the next attempt is about another request")
@@ -194,7 +202,8 @@ func (t buildTerms) checkStillValidFor(j *job) error {
 	return nil
 }
 
-// extendsArchive reports whether now equals old, except that it may have additional keys.
+// extendsArchive reports whether current equals old, except that it may have additional
+// keys.
 func extendsArchive(current, old policy.Archive) bool {
 	if !containsAll(current.Keys, old.Keys) || !containsAll(current.SnapshotKeys, old.SnapshotKeys) {
 		return false
@@ -276,13 +285,16 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 		return nil // a slot has handled it in the meantime
 	}
 	switch {
+	// The release has ended, and the request has a new attempt.
 	case next != nil:
 		if _, ok := a.reuse(ctx, k, next); !ok {
 			return nil
 		}
 		return a.signStoredResult(ctx, next.id)
+	// The release is not known to have ended, and still needs its statement.
 	case noFurtherAttempt == nil && !k.hasStatement:
 		return a.signStoredResult(ctx, k.release)
+	// No further attempt will need the result, or the status request has failed.
 	case noFurtherAttempt != nil, status == nil, status.Final:
 		return a.Spool.dropResult(k)
 	}

@@ -35,6 +35,8 @@ func (a *Agent) deliverOutputs(ctx context.Context) error {
 	uploads.SetLimit(deliveriesAtOnce)
 	pauses := retry.Pauses{First: offerPause, Longest: 4 * time.Second}
 	for ctx.Err() == nil {
+		// If no publisher is waiting, the coordinator delays its reply for some seconds.
+		// So the loop needs no pause of its own in that case.
 		releases, err := a.Bus.RequestedReleases(ctx)
 		if err != nil {
 			a.Log.DebugContext(ctx, "asking for requested releases failed; older coordinators do not answer it", slog.Any("reason", err))
@@ -117,6 +119,7 @@ func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 			}
 			return nil
 		}
+		// The next offer tells the coordinators if this agent lacks the requested file.
 		o.Missing = ""
 		switch err := a.uploadArtifact(ctx, client, *next); {
 		case errors.Is(err, fs.ErrNotExist):

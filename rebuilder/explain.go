@@ -31,10 +31,13 @@ const (
 )
 
 // explainLoop uploads the files that the coordinators request to explain differing or
-// failed builds, such as build logs, until ctx ends. It polls for all releases every
-// ExplainPause, and sooner when the log shows a decision about one of them. It polls for a
-// release about a second after its statement, and then at growing intervals, because a
-// publisher may be waiting.
+// failed builds, such as build logs, until ctx ends. It asks for their requests on two
+// schedules:
+//
+//   - For all releases every ExplainPause, and sooner when the log shows a decision about
+//     one of them.
+//   - For a single release about a second after the agent's statement on it, and then at
+//     growing intervals, because a publisher may be waiting.
 func (a *Agent) explainLoop(ctx context.Context) error {
 	var lastAll, lastRecent time.Time // times of the last poll for all releases, and for recent ones
 	for {
@@ -57,7 +60,7 @@ func (a *Agent) explainLoop(ctx context.Context) error {
 }
 
 // allAreDue reports whether to poll for all releases. since is the time since the last such
-// poll.
+// poll. Unless that poll was too recent, it consumes a signal from a.decisionLogged.
 func (a *Agent) allAreDue(since time.Duration) bool {
 	if since < min(a.ExplainPause, leastExplainPause) {
 		return false

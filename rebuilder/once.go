@@ -69,10 +69,12 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	if err := r.prepare(ctx, o.Every); err != nil {
 		return Summary{}, err
 	}
+	// Both of these start in the background now. The deferred calls stop them.
 	defer a.startHeartbeats(ctx, bus.ScheduledAgent)()
 	defer a.sendCheckpoint(ctx)()
 	// Find the log position before voting. A new spool starts at the newest entry, which
-	// must precede the decisions on this run's votes.
+	// must precede the decisions on this run's votes. An error here does not prevent the
+	// builds, and is returned at the end.
 	reader, logErr := a.resumeLogReader(ctx)
 	if err := r.work(ctx); err != nil {
 		return r.summary, err
@@ -93,7 +95,7 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 // prepare announces the next run, and checks that the newest policy has this agent's key.
 // It runs before any task is taken, so that tasks are not consumed by an agent whose
 // statements cannot count. Then it sends the statements that an earlier run left in the
-// spool.
+// spool without a receipt. every is the time until the next run.
 func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	if err := r.Ready(ctx); err != nil {
 		return err
@@ -176,6 +178,7 @@ func (r *run) uploadWanted(ctx context.Context) error {
 	if r.Explainer == nil {
 		return nil
 	}
+	// Wait for the releases of this run to be logged, for at most embargoWait in total.
 	until := time.Now().Add(embargoWait)
 	for _, release := range r.built {
 		seconds := int(time.Until(until).Round(time.Second) / time.Second)
@@ -204,8 +207,8 @@ func (r *run) checkDecisions(ctx context.Context, reader *logReader) error {
 			return err
 		}
 		// Start over if a log with another origin has replaced this one. Otherwise stop
-		// once the entries have reached the checkpoint (log.next is then empty), because a
-		// busy log would always have more.
+		// once the entries have reached the checkpoint (reader.next is then empty), because
+		// a busy log would always have more.
 		more = reader.position.Origin != origin || len(reply.Entries) > 0 && reader.next.Size > 0
 	}
 	return r.deliverComplaints(ctx)

@@ -80,7 +80,11 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 		if err != nil {
 			return nil, err
 		}
+		// Delivered counts all tasks that are delivered and not acknowledged, including
+		// those that this run holds.
 		q.heldElsewhere = max(backlog.Delivered-int(q.held.Load()), 0)
+		// The bus has nothing more for this run, so continue with the tasks that it set
+		// aside.
 		if backlog.New+q.heldElsewhere == 0 {
 			return takeAny(&q.redelivered), nil
 		}
@@ -97,6 +101,8 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 			q.redelivered, idle = append(q.redelivered, task), time.Now()
 			continue
 		}
+		// The bus counts tasks, but delivered none. A case that does not return asks
+		// again; TakeTask waits for a moment each time.
 		switch waited := time.Since(idle); {
 		case backlog.New > 0 && waited > q.Patience:
 			return nil, bus.Errorf(bus.KindUnavailable, "the bus has tasks for rebuilder %s, but delivered none within %v", q.Name, q.Patience)

@@ -19,7 +19,7 @@ func (j *job) String() string {
 	return fmt.Sprintf("release %s (%s %s %s)", j.id.Short(), j.request.Source, j.request.Version, j.request.Architecture)
 }
 
-// runTask processes one task as far as this run, one call to [Agent.Once], can. ended is
+// runTask processes one task as far as this run, one call to [Agent.Once], can. taskDone is
 // true if no later run should get the task. An error ends the run. Canceling ctx cancels a
 // running build, but the statement about a finished build is still delivered.
 func (r *run) runTask(ctx context.Context, task bus.Task) (taskDone bool, err error) {
@@ -65,8 +65,8 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (taskDone bool, err er
 }
 
 // deliverFinalStatement delivers the rebuilder's one final statement about j's release: its
-// vote, or its report that the build failed or timed out. ended is false if the task must
-// be left to the next run. Canceling buildCtx cancels the build, but not the delivery.
+// vote, or its report that the build failed or timed out. taskDone is false if the task
+// must be left to the next run. Canceling buildCtx cancels the build, but not the delivery.
 //
 // A run may start with an empty spool (its directory of tasks and statements). So each
 // final statement is first deposited: the coordinator stores an encrypted copy, and the
@@ -81,6 +81,7 @@ func (r *run) deliverFinalStatement(buildCtx context.Context, j *job) (taskDone 
 	if hasFinal {
 		return r.sendAndReport(ctx, j, "an earlier run")
 	}
+	// The release was withdrawn or has expired, so no statement would count.
 	if r.ended(ctx, j.id) {
 		return false, errEnded
 	}
@@ -92,6 +93,7 @@ func (r *run) deliverFinalStatement(buildCtx context.Context, j *job) (taskDone 
 		return false, fmt.Errorf("asking for an earlier statement: %w", err)
 	}
 	isOwnDeposit := false
+	// Adopt the statement that a run has deposited before, or else make one.
 	if hasFinalStatement(stored) {
 		err = r.adoptDeposit(j, stored)
 	} else {
@@ -155,9 +157,11 @@ func (r *run) sendAndReport(ctx context.Context, j *job, by string) (taskDone bo
 }
 
 // reportFault counts a fault of this machine, after which the release is left to the next
-// run, and reports it to the coordinator. The coordinator accepts only a few statements per
-// release. So nothing is sent if reported, the causes that the coordinator already has,
-// contains this cause or has maxReports entries.
+// run, and reports it to the coordinator.
+//
+// reported lists the causes of the faults that the coordinator already has for this
+// release. The coordinator accepts only a few statements per release. So nothing is sent
+// if the list contains this cause or has maxReports entries.
 func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	r.countTask(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",
@@ -169,6 +173,7 @@ func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, re
 	// report without one means that the rebuilder gives up.
 	retryAt := min(attest.At(time.Now().Add(r.Retry)), j.opening.Deadline-1)
 	v := r.signFaultReport(ctx, j, report, retryAt)
+	// If the report was stored in the spool, it is waiting for its receipt there.
 	if r.Spool.Waiting(v.Statement()) {
 		return r.send(ctx, j.id)
 	}
@@ -199,8 +204,10 @@ func (r *run) send(ctx context.Context, release attest.Digest) error {
 			err = r.fetchReceipts(ctx, []attest.Digest{v.Statement()})
 		}
 		switch {
+		// fetchReceipts has stored the receipt or rejection.
 		case !r.Spool.Waiting(v.Statement()):
 			return nil
+		// Only an unavailable coordinator is retried, and only until the deadline.
 		case err != nil && (bus.KindOf(err) != bus.KindUnavailable || time.Now().After(deadline)):
 			return fmt.Errorf("delivering the statement: %w", err)
 		case time.Now().After(deadline):

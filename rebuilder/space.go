@@ -63,22 +63,27 @@ func isAboutFileIn(dir string, err error) bool {
 	return ok && strings.HasPrefix(failed.Path, filepath.Clean(dir)+"/")
 }
 
-// growSpace tries to double freeBefore, the free space with which a build started. It
-// reports whether files were deleted and one of those disks now has more space than that.
-// Deleting only the caches that the same build has filled gains nothing.
+// growSpace deletes files to double the free space with which a build started. freeBefore
+// is that space, for each disk. It reports whether files were deleted and one of those
+// disks now has more space than in freeBefore. Deleting only the caches that the same
+// build has filled gains nothing.
 //
 // deletionsBefore is the count of deletions when the build began. Deletions for other
-// builds since then count too, because builds that fill a disk together all need the space
-// that the first one frees.
+// builds since then count too, because builds that fill a disk together all need the
+// space that the first one frees.
 func (a *Agent) growSpace(ctx context.Context, freeBefore diskspace.Space, deletionsBefore int64) bool {
 	a.freeSpace(ctx, freeBefore.Doubled(sandbox.DefaultDiskBytes))
 	now := diskspace.Free(append([]string{a.Spool.dir}, a.Directories...)...)
 	return a.deletions.Load() > deletionsBefore && now.Exceeds(freeBefore)
 }
 
-// freeSpace deletes files on the disks that have less free space than wanted, which may be
-// nil, or than the reserve of [diskspace.IsShort]. It deletes the back-ends' caches first,
-// then build environments, and then the outputs of finished releases.
+// freeSpace deletes files on the disks that are short of space. A disk is short if it has
+// less free space than the reserve of [diskspace.IsShort], or less than wanted specifies
+// for it. wanted may be nil.
+//
+// freeSpace deletes the back-ends' caches first, then build environments, and then the
+// outputs of finished releases. If the spool's disk has its reserve afterwards, it
+// creates the spool's spare file.
 func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) {
 	a.freeing.Lock()
 	defer a.freeing.Unlock()

@@ -49,9 +49,13 @@ func (s *Spool) cleanRelease(release attest.Digest, now time.Time) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	// Remove the whole release once its receipt is old enough, unless a complaint about
+	// it is still unpublished.
 	if err == nil && now.Sub(receipt.ModTime()) > KeepStatements && !s.hasUnpublishedComplaint(release) {
 		return s.remove(release)
 	}
+	// Otherwise remove only the result and the build's files, once the deadline is long
+	// past.
 	task, err := s.Task(release)
 	if err != nil {
 		return err

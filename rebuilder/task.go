@@ -14,11 +14,11 @@ import (
 )
 
 // handleTask processes one task, the coordinator's message to build a release, and tells
-// the bus whether to deliver it again. It may then go to any agent, that is, any process of
-// this rebuilder.
+// the bus whether to deliver it again. It may then go to any agent, that is, any process
+// of this rebuilder.
 //
-// ctx belongs to the subscription. The work runs in the context builds, so that a running
-// build can finish after the subscription has ended.
+// ctx belongs to the subscription. The work runs in buildCtx, so that a running build can
+// finish after the subscription has ended.
 func (a *Agent) handleTask(ctx, buildCtx context.Context, m bus.TaskMessage) {
 	if ctx.Err() != nil {
 		// This agent is stopping. Another agent of the rebuilder may take the task.
@@ -58,6 +58,7 @@ func (a *Agent) processTask(ctx context.Context, m bus.TaskMessage, mode queuein
 	var later *retryLaterError
 	if errors.As(err, &later) {
 		log.InfoContext(ctx, "task postponed", slog.Any("reason", err))
+		// Retry quickly the first time, and slowly after that.
 		if m.Redelivered {
 			return longPause
 		}
@@ -167,10 +168,13 @@ func keepTaskAlive(m bus.TaskMessage) (stop func()) {
 	}
 }
 
-// runJob builds a release if necessary, and publishes the rebuilder's final statement about
-// it: its vote, or its report that the build failed or timed out. If again is not zero, as
-// after a fault of this machine, the task should be delivered again after that time.
+// runJob builds a release if necessary, and publishes the rebuilder's final statement
+// about it: its vote, or its report that the build failed or timed out. If again is not
+// zero, as after a fault of this machine, the task should be delivered again after that
+// time. If again is zero and err is nil, the task can be acknowledged, even if no
+// statement was made.
 func (a *Agent) runJob(ctx context.Context, j *job, mode queueing) (again time.Duration, err error) {
+	// A release with a final statement is never built again.
 	_, hasFinal, err := a.Spool.LastWord(j.id)
 	if err != nil {
 		return 0, err

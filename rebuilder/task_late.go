@@ -63,8 +63,8 @@ func (l *lateTasks) isEmpty() bool {
 	return len(l.tasks) == 0
 }
 
-// takeTasks works on tasks in all slots, until ctx ends. builds is the context for the
-// builds, which lasts longer so that they can finish.
+// takeTasks works on tasks in all slots, until ctx ends. The builds run in buildCtx,
+// which lasts longer so that they can finish.
 func (a *Agent) takeTasks(ctx, buildCtx context.Context) error {
 	subscribe := func(slots int) error {
 		return a.keepSubscribed(ctx, "tasks", func() error {
@@ -78,7 +78,8 @@ func (a *Agent) takeTasks(ctx, buildCtx context.Context) error {
 		return subscribe(a.Slots)
 	}
 	// Start one slot on the late tasks of the previous process now, because no new task may
-	// arrive for a long time.
+	// arrive for a long time. The other slots subscribe at once, and this one subscribes
+	// when no late task is left.
 	var others sync.WaitGroup
 	defer others.Wait()
 	if a.Slots > 1 {
@@ -108,6 +109,8 @@ func (a *Agent) drainLateTasks(ctx, buildCtx context.Context) {
 		if err != nil {
 			a.Log.DebugContext(ctx, "asking for a task failed", slog.Any("reason", err))
 		}
+		// Handle the task from the bus, or else build a late task. Pause if none is due
+		// yet.
 		if m != nil {
 			a.handleTask(ctx, buildCtx, *m)
 		} else if ctx.Err() != nil || !a.buildLate(buildCtx) {

@@ -82,8 +82,8 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 	return nil
 }
 
-// tracePolicies adds to trust the missing predecessors of its policies, taking them from
-// the untrusted list all, and stores them.
+// tracePolicies adds to trust the missing predecessors of its policies, and stores them.
+// It looks them up in candidates, which need not be trusted.
 func (s *Spool) tracePolicies(trust *policy.Chain, candidates []*attest.Envelope) error {
 	s.policyMu.Lock()
 	defer s.policyMu.Unlock()
@@ -93,10 +93,8 @@ func (s *Spool) tracePolicies(trust *policy.Chain, candidates []*attest.Envelope
 	return s.storeMissingPolicies(trust)
 }
 
-// storeMissingPolicies stores the policies of trust that are not stored yet, so that an earlier policy
-// can be pinned again later. It stops at a policy that is newer than all stored ones and
-// does not succeed the previous policy, because that may be a policy of another
-// installation that was pinned by mistake.
+// storeMissingPolicies stores the policies of trust that are not stored yet, so that an
+// earlier policy can be pinned again later.
 func (s *Spool) storeMissingPolicies(trust *policy.Chain) error {
 	serials, err := s.policies()
 	if err != nil {
@@ -108,6 +106,9 @@ func (s *Spool) storeMissingPolicies(trust *policy.Chain) error {
 		if stored {
 			continue
 		}
+		// Stop at a policy that is newer than all stored ones, if nothing links it to the
+		// policy before it. It may be a policy of another installation that was pinned by
+		// mistake.
 		if position == len(serials) && i > 0 && !v.Succeeds(known[i-1]) {
 			return nil
 		}
@@ -127,9 +128,11 @@ func isCompleteChain(trust *policy.Chain) bool {
 }
 
 // recallUnreadable retries the policy in unreadableFile, if there is one, because the
-// program may have been upgraded. It adds the policy to trust, unless its serial is below
-// pinned or it lacks admin signatures, and then removes the file. On an error, such as a
-// policy that is still unreadable, it keeps the file.
+// program may have been upgraded. pinned is the serial of the pinned policy.
+//
+// It adds the policy to trust and stores it, unless it is older than the pinned policy or
+// lacks admin signatures. In all these cases it then removes the file. On an error, such
+// as a policy that is still unreadable, it keeps the file.
 func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 	path := filepath.Join(s.dir, policiesDir, unreadableFile)
 	data, err := os.ReadFile(path)
@@ -143,6 +146,7 @@ func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 	if err != nil {
 		return fmt.Errorf("%s, which the rebuilder wrote, is damaged: %w; pin the newest policy and remove the file", path, err)
 	}
+	// Skip the policy only if its serial is readable, and is older than the pinned one.
 	if head, err := policy.ReadHead(e.Payload); err != nil || head.Serial >= pinned {
 		err := trust.Add(e)
 		if errors.Is(err, policy.ErrNotSigned) {

@@ -86,11 +86,17 @@ func (a *Agent) disputeAll() error {
 	return nil
 }
 
-// dispute makes a complaint about the stored decision on release, if the receipt confirms
-// the statement as counted and the decision had no valid reason to omit it. It stores the
-// complaint durably before it can be sent, and stores at most one for a release. If the
-// complaint would be unjustified, it drops the stored decision. If the receipt or the key
-// is not available yet, it returns nil, and is called again later.
+// dispute makes a complaint about the stored decision on release, which omits the
+// rebuilder's statement. There are three outcomes:
+//
+//   - The receipt or the key is not available yet. dispute returns nil, and is called
+//     again later.
+//   - The complaint would be unjustified, because the receipt does not confirm the
+//     statement as counted, or the decision had a valid reason to omit it. dispute drops
+//     the stored decision.
+//   - Otherwise dispute stores the complaint durably, and wakes complaintLoop to send it.
+//
+// It stores at most one complaint for a release.
 func (a *Agent) dispute(release attest.Digest) error {
 	a.complaintMu.Lock()
 	defer a.complaintMu.Unlock()

@@ -97,6 +97,8 @@ func (a *Agent) receiptDue() time.Duration {
 // that is merely slow is not flooded with duplicates.
 func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) error {
 	for begun := time.Now(); time.Since(begun) < a.Patience; pauses.Reset() {
+		// A statement is overdue once it has waited for pauses.First. Returning here
+		// skips the reset, so the next call pauses for longer.
 		if err := pauses.Wait(ctx); err != nil || len(a.Spool.Pending(pauses.First)) > 0 {
 			return err
 		}
@@ -106,7 +108,7 @@ func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) erro
 
 // resendPending asks for the receipts of the statements that have waited for at least
 // minWait, and resends the statements that still have none. It drops a fault report instead
-// if its release has ended.
+// of resending it if its release has ended.
 func (a *Agent) resendPending(ctx context.Context, minWait time.Duration) error {
 	overdue := a.Spool.Pending(minWait)
 	if err := a.fetchReceipts(ctx, slices.Collect(maps.Keys(overdue))); err != nil {
@@ -114,6 +116,8 @@ func (a *Agent) resendPending(ctx context.Context, minWait time.Duration) error 
 	}
 	var unsent []error
 	for statement, release := range overdue {
+		// Skip a statement whose receipt has just arrived, and a fault report that is
+		// dropped.
 		if !a.Spool.Waiting(statement) || a.dropObsoleteFaultReport(ctx, release) {
 			continue
 		}

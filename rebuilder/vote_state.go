@@ -80,6 +80,8 @@ func (a *Agent) signAndDeposit(ctx context.Context, j *job, res result, deadline
 	if err != nil {
 		return false, fmt.Errorf("depositing the statement: %w", err)
 	}
+	// The coordinator returns the first deposit. If that is not this one, it takes
+	// precedence.
 	if !bytes.Equal(stored.Sealed, sealed) {
 		return false, a.adoptDeposit(j, stored)
 	}

@@ -153,6 +153,8 @@ func (r *logReader) handleReply(ctx context.Context, reply bus.LogReply) error {
 	if newest.Size < r.tree.Size() {
 		return alarm("log has shrunk from %d entries to %d; was the database restored from a backup?", r.tree.Size(), newest.Size)
 	}
+	// Keep an earlier checkpoint as the target until the tree has reached it, even if the
+	// log has grown since.
 	if r.next.Size == 0 {
 		r.next = newest
 	}
@@ -184,6 +186,8 @@ func (r *logReader) handleReply(ctx context.Context, reply bus.LogReply) error {
 // verifyCheckpoint verifies the signed checkpoint note under the newest policy. If that
 // fails, it fetches newer policies and tries once more.
 func (r *logReader) verifyCheckpoint(ctx context.Context, note []byte) (translog.Checkpoint, error) {
+	// verify checks the log's signature and, if the policy has witnesses, their
+	// cosignatures.
 	verify := func() (translog.Checkpoint, error) {
 		p := r.agent.Trust.Newest()
 		c, err := translog.OpenCheckpoint(note, p.Log.Key)
@@ -202,9 +206,12 @@ func (r *logReader) verifyCheckpoint(ctx context.Context, note []byte) (translog
 	return verify()
 }
 
-// verifyProgress does nothing until the tree has the size of r.next. Then it compares their
-// roots and stores the position. newest becomes the next checkpoint to reach, unless the
-// tree already has its size, in which case its root is compared too.
+// verifyProgress verifies the entries that were read, once the tree has reached the size
+// of its target checkpoint, r.next. Until then it does nothing.
+//
+// It compares the tree's root with the target's, and stores the position. newest, the
+// checkpoint of the current reply, then becomes the target. If the tree already has the
+// size of newest, that root is compared too, and no target remains.
 func (r *logReader) verifyProgress(newest translog.Checkpoint) error {
 	if r.tree.Size() != r.next.Size {
 		return nil

@@ -136,6 +136,8 @@ func (archlinux) Check(job Job) error {
 	if _, err := startdirFiles(job); err != nil {
 		return err
 	}
+	// The PKGBUILD, the list of packages and each file that is to be executable must be
+	// sources.
 	for _, name := range append(strings.Fields(p["executable"]), pkgbuildName, buildenv.SourceName) {
 		if !slices.Contains(names, name) {
 			return refuse("no source is named %s", name)
@@ -208,13 +210,15 @@ func inDevtoolsDirectories(job Job) bool {
 func localeOf(job Job) string {
 	tool, version := job.Recipe.Parameters["buildtool"], job.Recipe.Parameters["buildtoolver"]
 	hasMakepkgConfig := slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == pacman.ConfigName })
+	// The versions that oldDevtools matches begin with a date, so they compare as
+	// strings.
 	if hasMakepkgConfig && (tool != "devtools" || oldDevtools.MatchString(version) && version < "20220609") {
 		return "en_US.UTF-8"
 	}
 	return "C.UTF-8"
 }
 
-// oldDevtools matches the versions before 1:1.0.0, which were dates.
+// oldDevtools matches the versions of devtools before 1:1.0.0, which were dates.
 var oldDevtools = fullMatch(`20[0-9]{6}.*`)
 
 // startdirFiles returns the arguments for archlinuxScript that describe the files beside
@@ -302,7 +306,9 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 }
 
 // workMounts returns mounts that give the build a private writable directory at the
-// top-level component of each path, unless it already has one there.
+// top-level component of each path, unless it already has one there. For /startdir and
+// /build/hello, for example, it returns one mount at /startdir, because /build is the
+// scratch directory.
 func (s *Site) workMounts(paths ...string) ([]sandbox.Mount, error) {
 	mounted := []string{s.scratch}
 	var mounts []sandbox.Mount

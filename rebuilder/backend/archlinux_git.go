@@ -21,7 +21,7 @@ import (
 const repositoriesDir = ".repositories"
 
 // isPin reports whether s is a pin: a source that names a Git repository for the rebuilder
-// to download. Its file name has that meaning only if the recipe sets the parameter git.
+// to download. Its file name has that meaning only if the recipe sets "git".
 func isPin(job Job, s attest.Source) bool {
 	return job.Recipe.Parameters["git"] != "" && strings.HasSuffix(s.Name, pacman.GitPin)
 }

@@ -126,8 +126,9 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	report.Outcome = attest.Built
 	if report.Err != nil {
 		report = report.Explain(report.Err)
-		// A bare exit status is given as the reason only for Git recipes. For the others,
-		// the build log must explain it.
+		// If the source is at fault, put the error's text into the statement. An error
+		// that has only the exit status is included only for Git recipes. For the other
+		// back-ends, the build log must explain it.
 		if job.Recipe.Backend == attest.GitBackend || !errors.Is(report.Err, errExitStatus) {
 			report.addSourceReason()
 		}
@@ -136,6 +137,8 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	return report
 }
 
+// run performs the steps of [Run], and fills in r as it goes. After an error, r still has
+// the results of the earlier steps, such as the environment and the inputs.
 func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options) error {
 	if o.Log == nil {
 		o.Log = io.Discard
@@ -184,6 +187,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	}
 	tail := &tailBuffer{}
 	result, err := b.Build(ctx, job, site, io.MultiWriter(o.Log, tail))
+	// If the command ran, record its log even if the build failed.
 	if !result.Finished.IsZero() {
 		r.Log, r.LogTruncated = result.LogDigest, result.LogTruncated
 		site.describe(r.Environment, result)

@@ -91,7 +91,8 @@ func (command) Check(job Job) error {
 	return err
 }
 
-// inputOf returns the name of the source that is passed to the executable as its argument.
+// inputOf returns the name of the source that is passed to the executable as its
+// argument. That is the parameter "input", which a recipe with only one source may omit.
 func inputOf(r attest.Recipe) (string, error) {
 	name := r.Parameters["input"]
 	if name == "" && len(r.Sources) == 1 {
@@ -152,7 +153,7 @@ func (e Executable) Check() error {
 	return err
 }
 
-// installPinned copies exe to the path to, and verifies the digest of the bytes that it
+// installPinned copies exe to destination, and verifies the digest of the bytes that it
 // copies, so that the verified bytes are the ones that run. It returns their size.
 func installPinned(exe Executable, destination string) (int64, error) {
 	// Block forks while the file is open for writing. A process that a concurrent build

@@ -150,6 +150,8 @@ func (d debian) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 	return inputs, checkDSC(job, site.In)
 }
 
+// checkDSC reads the .dsc in dir, and returns a build failure if it is malformed or
+// contradicts the request.
 func checkDSC(job Job, dir string) error {
 	name, err := dscOf(job.Recipe.Sources)
 	if err != nil {

@@ -32,8 +32,8 @@ const (
 //
 // Its keys include os, kernel, machine and cpu. If the recipe pins a list of packages or a
 // container image to build in, it also has that list's digest or that image's reference.
-// Otherwise it has the back-end's toolchain and, on hosts with dpkg, the key packages, a
-// digest of the installed packages.
+// Otherwise it has the back-end's toolchain and, on hosts with dpkg, a digest of the
+// installed packages under the key "packages".
 func environment(ctx context.Context, b Backend, job Job) (map[string]string, error) {
 	env := map[string]string{"machine": runtime.GOARCH}
 	var uname unix.Utsname

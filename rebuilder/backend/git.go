@@ -35,8 +35,7 @@ var gitParameters = map[string]parameter{
 }
 
 // checkoutDir is the directory for the tagged tree, below the build's scratch directory.
-// inputsDir is for the additional input files that the tree names, below the fetched
-// inputs.
+// inputsDir is for the additional input files that the tree names. It is below Site.In.
 const (
 	checkoutDir = "source"
 	inputsDir   = "inputs"
@@ -133,6 +132,7 @@ func checkGitSources(sources []attest.Source, commit string) error {
 		switch {
 		case s.Size > project.MaxInput:
 			return refuse("%s has %d bytes, at most %d allowed", s.Name, s.Size, int64(project.MaxInput))
+		// The remaining checks apply only to packs.
 		case !gitsource.IsPackName(s.Name):
 		case len(s.URLs) > 0:
 			return refuse("the pack %s has a URL, but must be uploaded with the request", s.Name)
@@ -162,9 +162,12 @@ func (git) Toolchain(context.Context, Job) (map[string]string, error) {
 	return map[string]string{}, nil
 }
 
-// Fetch verifies the packs first, so that it can check the recipe's further input files and
-// their URLs against the tree before it downloads them. Only the build environment's list
-// of packages is not named by the tree.
+// Fetch verifies the packs first, so that it can check the recipe's further input files
+// and their URLs against the tree before it downloads them. Only the build environment's
+// list of packages is not named by the tree.
+//
+// It also downloads the dependencies that the tree's lock files list, checks the tree
+// out, and sets site.checkout for Build.
 func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	var packs, lists, otherSources []attest.Source
 	for _, s := range job.Recipe.Sources {
@@ -238,6 +241,7 @@ func (g git) openTree(ctx context.Context, job Job, site *Site, packs []attest.S
 // signature does not cover.
 func admitTree(ctx context.Context, job Job, tree *gitsource.Tree) error {
 	chosen := choicesOf(job)
+	// Without tag keys there is nothing more to check, and refuseSource(nil) is nil.
 	if err := tree.CheckProject(chosen.Subdirectory); err != nil || len(job.TagKeys) == 0 {
 		return refuseSource(err)
 	}

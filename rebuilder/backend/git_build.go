@@ -63,6 +63,8 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		}
 		steps = append([]project.Step{{Script: programs}}, steps...) // while the checkout is clean
 	}
+	// The steps run in this order: replace Git LFS pointers, convert line endings, set up
+	// the locked dependencies, build. useLFS and useLocked also add variables to env.
 	calls, args := callsOf(slices.Concat(useLFS(checkedOut, env), checkedOut.CheckoutSteps(checkedOut.submodules), useLocked(site, checkedOut.Project, env), steps))
 	tail := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, tail), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
@@ -81,9 +83,12 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 			return result, err
 		}
 		return result, quoteLog(result, checkedOut.Project, tail.kept)
+	// The build did not succeed for another reason, such as a timeout or a fault of the
+	// machine.
 	case err != nil || !result.OK():
 		return result, err
 	}
+	// Even a successful build is refused if git needed history that the checkout lacks.
 	if err := checkHistorySufficed(site); err != nil {
 		return result, err
 	}
@@ -104,6 +109,10 @@ func useLFS(c *checkout, env map[string]string) []project.Step {
 // these lines refer to. Passing the steps as arguments avoids quoting text from the tree.
 // Each step runs in its own shell, so it cannot change the directory or the variables of
 // the next.
+//
+// For one step with one argument, the line is:
+//
+//	/bin/sh -e -c -- "${1}" sh "${2}"
 func callsOf(steps []project.Step) (lines, args []string) {
 	refer := func(arg string) string {
 		args = append(args, arg)

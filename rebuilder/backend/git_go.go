@@ -48,8 +48,8 @@ type goToolchain struct {
 	name, root string
 }
 
-// fetch downloads the dependencies of m into site.In, and the named Go toolchain unless
-// toolchain is empty.
+// fetch downloads the dependencies of m into site.In. Unless toolchain is empty, it also
+// downloads that Go toolchain, and records it in site.toolchain.
 func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module, toolchain string) (Inputs, error) {
 	downloader, root := gomodules.Downloader(d), filepath.Join(site.In, goRoot)
 	stored, err := downloader.Download(ctx, m, toolchain, root, filepath.Join(site.In, goProxy))
@@ -57,6 +57,7 @@ func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module,
 	switch {
 	case errors.Is(err, gomodules.ErrTooLarge):
 		return nil, &Failure{Outcome: attest.BuildFailed, Err: err}
+	// The servers sent files that do not match their checksums, which fails the build.
 	case isMissing && fetch.All(err, fetch.ErrMismatch):
 		return nil, failure(attest.BuildFailed, "%s", missing.Remedy) // this message is published, and err would name the proxies
 	case isMissing: // retried later, since a proxy may get a new version late

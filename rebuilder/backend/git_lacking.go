@@ -119,7 +119,10 @@ func diagnoseMissing(site *Site, p *project.Project, tail []byte, programMissing
 		if all == nil || site.Root == "" && (missing.kind == lacksPackage || missing.kind == lacksProgram && !programMissing) {
 			continue
 		}
+		// Fill in the template from the last match.
 		name := strings.TrimSpace(string(missing.pattern().Expand(nil, []byte(missing.template), tail, all[len(all)-1])))
+		// In a build environment the project must add the dependency. Otherwise the
+		// operator must install it.
 		if site.Root != "" {
 			return &Failure{Outcome: attest.BuildFailed, Err: missing.inEnvironment(p, name, tail)}
 		}
@@ -159,7 +162,8 @@ func requirementsIn(tail []byte, pattern *regexp.Regexp) []string {
 	return all
 }
 
-// inEnvironment returns the error for something that a build environment or an image lacks.
+// inEnvironment returns the error for a build whose build environment or image lacks
+// name. The error includes advice for the project.
 func (m missingPattern) inEnvironment(p *project.Project, name string, tail []byte) error {
 	place := "the build environment"
 	step := p.NewerTools()

@@ -19,8 +19,9 @@ import (
 // rebuilder downloads them beforehand.
 const locksDir = ".locks"
 
-// fetchLocked downloads the dependencies in locks, and those of the Go module m, into
-// site.In. m may be nil.
+// fetchLocked downloads the dependencies in locks into site.In. If m is not nil, it also
+// downloads the dependencies of that Go module, and the Go toolchain if the recipe names
+// one.
 func (c GitConfig) fetchLocked(ctx context.Context, job Job, site *Site, locks *lockfile.Set, m *gomodules.Module) (Inputs, error) {
 	d := lockfile.Downloader{Mirrors: c.Mirrors, HTTP: c.Fetcher.Client, Cache: c.Go.Dir, Downloading: c.Go.Downloading}
 	stored, err := d.Download(ctx, locks, job.Architecture, filepath.Join(site.In, locksDir))
@@ -82,7 +83,7 @@ func networkFailure(p *project.Project, tail []byte) error {
 	switch {
 	case !lacksNetwork.Match(tail) && !lacksLocked.Match(tail):
 		return nil
-	// Version 1 of the built-in rules does not support the setting locks.
+	// Version 1 of the built-in rules does not support the setting "locks".
 	case p.Rules == project.Rules1:
 		return failure(attest.BuildFailed, tried+"add what it downloads to the repository, or to inputs or packages in %s", project.FileName)
 	}

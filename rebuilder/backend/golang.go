@@ -143,6 +143,8 @@ func (g golang) proxy() proxy.Variables {
 	return proxy.Current()
 }
 
+// Fetch runs the go command in the sandbox, with a network, to download the modules. It
+// then copies them into site.In and verifies them.
 func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	dir, err := site.Slot.Dir("fetch", sandbox.BuildWrites)
 	if err != nil {
@@ -163,6 +165,7 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 		spec.Network = true
 		spec.Mounts = append(spec.Mounts, sandbox.Mount{Host: dir, Inside: fetchPath, Writable: true})
 		spec.Mounts = append(spec.Mounts, toolchain...)
+		// A module proxy may be a local directory, which the sandbox must then mount.
 		for p := range strings.FieldsFuncSeq(g.cfg.Proxy, func(r rune) bool { return r == ',' || r == '|' }) {
 			if dir, ok := strings.CutPrefix(p, "file://"); ok {
 				spec.Mounts = append(spec.Mounts, sandbox.Mount{Host: dir, Inside: dir})
@@ -264,6 +267,8 @@ func (g golang) env(job Job, dir string) map[string]string {
 	}
 }
 
+// args returns the arguments of golangFetch and golangBuild: the go command, the build
+// tags if there are any, and each package as PACKAGE@VERSION.
 func (g golang) args(job Job) []string {
 	p := job.Recipe.Parameters
 	args := []string{g.cfg.Go}

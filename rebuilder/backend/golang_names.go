@@ -10,7 +10,7 @@ import (
 )
 
 // otherArchitectures maps the architectures that goArchitectures lacks to the GOARCH that a
-// recipe for them must name in its parameter goarch. Unlike the values of goArchitectures,
+// recipe for them must name in its parameter "goarch". Unlike the values of goArchitectures,
 // these are not used as defaults: older rebuilders do not know them, and would disagree
 // with newer ones on whether a recipe without goarch can be built.
 var otherArchitectures = map[string]string{
@@ -47,9 +47,9 @@ func checkGoSource(job Job) error {
 	return nil
 }
 
-// versionedNames is the value of the parameter names that gives every version and
-// architecture of a program its own file name. A file name can have only one content in a
-// suite, so a plain name would belong to the first version forever.
+// versionedNames is the value of the recipe parameter "names" that gives every version
+// and architecture of a program its own file name. A file name can have only one content
+// in a suite, so a plain name would belong to the first version forever.
 const versionedNames = "versioned"
 
 // goSuffix returns the suffix that the recipe adds to the names of programs, before any

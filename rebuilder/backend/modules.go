@@ -75,6 +75,8 @@ func removeUnusedParents(inputs Inputs, proxy, mainZip string, sums map[string]s
 		// A sum for the zip file keeps all files of that version. A sum for go.mod alone
 		// keeps its .mod and .info files.
 		inGoSum := sums[stem+".zip"] != "" || ext != ".zip" && sums[stem+".mod"] != ""
+		// Keep a file that go.sum pins, and any file whose module is not a parent of the
+		// main module.
 		if inGoSum || !strings.HasPrefix(mainModule, mod+"/") {
 			kept = append(kept, in)
 			continue

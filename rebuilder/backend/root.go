@@ -27,7 +27,7 @@ func packageListOf(sources []attest.Source) (attest.Source, bool) {
 }
 
 // imageOf returns the container image that a Git recipe builds in, or "" if there is none.
-// It ignores the parameter image of other back-ends, where it has a different meaning.
+// It ignores the parameter "image" of other back-ends, where it has a different meaning.
 func imageOf(recipe attest.Recipe) string {
 	source, _ := recipe.Git()
 	return source.Image

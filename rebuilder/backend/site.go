@@ -88,8 +88,8 @@ func (s *Site) mounts() []sandbox.Mount {
 	}
 }
 
-// path translates the fixed path inside, such as inPath, to the path that this site's
-// commands must use.
+// path translates fixedPath, such as inPath, to the path that this site's commands must
+// use.
 func (s *Site) path(fixedPath string) string { return s.Slot.Path(s.mounts(), fixedPath) }
 
 // A shell's exit statuses for a program that cannot be executed or does not exist.
@@ -106,9 +106,9 @@ var notFoundByMake = regexp.MustCompile(`(?m)^g?make(\[\d+\])?: \*\*\* \[.*\] Er
 // reported in the result. run returns an error if the sandbox failed, or if a fault of the
 // machine explains how the script ended.
 func (s *Site) run(ctx context.Context, log io.Writer, script string, args []string, adapt func(*sandbox.Spec)) (sandbox.Result, error) {
-	// Create the home directory, with one exception: a non-uniform build whose root was
-	// installed from distribution packages. Such a build imitates the distribution's build
-	// daemons, which have no home directory.
+	// Create the home directory, unless the build imitates a distribution's build
+	// daemons, which have none. A build does that if its root directory was installed
+	// from the distribution's packages, and it is not uniform (see [Site.uniform]).
 	if s.Root == "" || s.image != nil || s.uniform() {
 		script = "mkdir -p \"$HOME\"\n" + script
 	}
@@ -141,6 +141,8 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	// In a build environment the recipe chooses the programs, so a missing one is no fault
 	// of the machine.
 	case s.Root != "":
+	// The build uses the host's programs, and the shell or make could not run one of
+	// them.
 	case result.ExitCode == notFound || result.ExitCode == notExecutable, failed(result) && notFoundByMake.Match(outputTail.kept):
 		err = Fault(attest.CauseDependencies, "install the program that the end of the build log names",
 			fmt.Errorf("command ended with status %d: a program is not installed", result.ExitCode))

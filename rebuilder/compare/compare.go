@@ -141,6 +141,8 @@ func (w *Worker) compareNext(ctx context.Context) (found bool, err error) {
 		w.saveState(ctx, c)
 	}
 	err = w.complete(ctx, c)
+	// Forget the comparison if it is complete, or if it failed for a reason other than a
+	// stop or an unavailable bus.
 	if err == nil || ctx.Err() == nil && bus.KindOf(err) != bus.KindUnavailable {
 		err = errors.Join(err, w.removeState())
 	}
@@ -246,6 +248,8 @@ func (w *Worker) compare(ctx context.Context, name string, first, second opener)
 		return "", nil, err
 	}
 	const notExecutable, notFound = 126, 127 // a shell's exit statuses
+	// A fault of the machine, or a diffoscope that cannot be started, is an error. A
+	// timeout takes precedence, and is an outcome.
 	if f := result.Fault; !result.TimedOut && (f.Cause != "" || result.ExitCode == notExecutable || result.ExitCode == notFound) {
 		return "", nil, fmt.Errorf("diffoscope failed because of this machine: status %d, %s %s: %.500s", result.ExitCode, f.Cause, f.Remedy, clean(printed.Bytes()))
 	}

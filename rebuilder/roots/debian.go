@@ -69,8 +69,8 @@ find /run/dpkg -mindepth 1 -delete
 cp -a /var/lib/dpkg/. /run/dpkg/
 `
 
-// debianInstaller installs Debian packages. The capturing group in its pattern packageLine
-// matches dpkg's error messages; see [packageLinePattern].
+// debianInstaller installs Debian packages. In packageLine, the capturing group matches
+// dpkg's error messages; see [packageLinePattern].
 var debianInstaller = installer{
 	relations:   debianRelations,
 	bases:       debianBases,
@@ -79,10 +79,13 @@ var debianInstaller = installer{
 	packageLine: packageLinePattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
 }
 
-// debianBases returns the packages of three bases: the essential packages, the packages
-// that every package build needs, and those that nearly every build needs. A base is the
-// cached root directory after one stage, which different package lists can share. The first
-// base also gets the packages that [usrLayout] looks at.
+// debianBases returns the package names for three bases. A base is the cached root
+// directory after one stage, which different package lists can share. The bases add, in
+// this order:
+//
+//  1. the essential packages, and the packages that [usrLayout] looks at;
+//  2. the packages that every package build needs;
+//  3. the packages that nearly every build needs.
 func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
 	if essential == nil {
 		return nil, fmt.Errorf("%w: no package is marked as essential; the list lacks the base system", ErrInstall)

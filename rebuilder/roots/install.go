@@ -54,7 +54,8 @@ type installer struct {
 	// open returns a reader for the files of a package, and a function that closes the
 	// reader.
 	open func(*io.SectionReader) (*tar.Reader, func(), error)
-	// packageLine matches the lines in which the package manager names a package; see [packageLinePattern].
+	// packageLine matches the lines in which the package manager names a package; see
+	// [packageLinePattern].
 	packageLine *regexp.Regexp
 	// signedPackages is true if the archive signs each package instead of an index. All
 	// packages are then downloaded in parallel before they are verified, which is faster
@@ -196,9 +197,9 @@ func (i *installation) writeTar(p buildenv.Package, name string, write tarWriter
 	return errors.Join(to.Chmod(0o644), write(to, io.NewSectionReader(from, 0, p.Size)), to.Close())
 }
 
-// run runs one command of the installation. The phrase what describes the command in
-// errors. If the command starts and then fails, run returns a [MachineError] for a timeout
-// or a fault of the machine, and otherwise an error that wraps [ErrInstall].
+// run runs one command of the installation. what is a phrase that describes the command
+// in errors. If the command starts and then fails, run returns a [MachineError] for a
+// timeout or a fault of the machine, and otherwise an error that wraps [ErrInstall].
 func (s *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
 	seen := &progress{packageLine: s.format.packageLine, packages: s.list.Packages}
 	spec.Log, spec.Timeout = io.MultiWriter(s.log, seen), installTimeout

@@ -43,8 +43,8 @@ fi
 rm -rf /var/log/pacman.log /var/cache/pacman/pkg/*
 `
 
-// pacmanInstaller installs pacman packages. [packageLinePattern] requires a regexp group that
-// matches error messages. Here that group is empty, so no line counts as an error.
+// pacmanInstaller installs pacman packages. [packageLinePattern] requires a regexp group
+// that matches error messages. Here that group is empty, so no line counts as an error.
 var pacmanInstaller = installer{
 	relations:      pacmanRelations,
 	bases:          pacmanBases,

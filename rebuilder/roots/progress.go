@@ -9,8 +9,8 @@ import (
 )
 
 // progress is an [io.Writer] that scans an installation's output to find the package at
-// which it failed. Packages can print anything, so it accepts only the names and digests of
-// those in the field packages.
+// which it failed. Packages can print anything, so it accepts only the names and digests
+// of the listed packages.
 type progress struct {
 	// packageLine is the result of [packageLinePattern].
 	packageLine *regexp.Regexp
@@ -22,9 +22,9 @@ type progress struct {
 	failed bool // an error was seen; dpkg continues, but the first error explains the rest
 }
 
-// packageLinePattern returns a pattern for the lines in which the script unpackFiles or a package
-// manager names a package or its file. prefix matches what the package manager prints before
-// the name, and must have exactly one group.
+// packageLinePattern returns a pattern for the lines in which the script unpackFiles or a
+// package manager names a package or its file. prefix matches what the package manager
+// prints before the name, and must have exactly one group.
 //
 // In a match, group 1 is not empty if the line reports an error. Group 2 is the package's
 // name, or its digest, which is the name of its file.

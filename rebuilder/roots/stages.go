@@ -42,6 +42,7 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 			essential = append(essential, p.Name)
 		}
 	}
+	// seeds has one list for each base: the names of the packages that it starts from.
 	seeds, err := i.format.bases(i.list, essential)
 	if err != nil {
 		return nil, err
@@ -70,8 +71,8 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 	return append(slices.DeleteFunc(stages[:len(seeds)], func(s []buildenv.Package) bool { return s == nil }), rest), nil
 }
 
-// satisfying maps each dependency name to the packages that such a dependency pulls into a
-// stage, as indexes into packages.
+// satisfying maps each dependency name to the packages that such a dependency pulls into
+// a stage, as indexes into packages. relationsOf has one element for each package.
 func (f installer) satisfying(packages []buildenv.Package, relationsOf []relations) map[string][]int {
 	named, providing := map[string][]int{}, map[string][]int{}
 	for n, p := range packages {
@@ -84,8 +85,9 @@ func (f installer) satisfying(packages []buildenv.Package, relationsOf []relatio
 		switch {
 		case f.checksVersions: // take all providers, since only one may have the right version
 			named[name] = append(named[name], providers...)
-		// Take one provider, a required one if possible. Otherwise a list that adds gawk
-		// next to mawk would get a different first base.
+		// No package has this name. Take one provider, a required one if possible. With
+		// all providers, a list that adds gawk next to mawk would get a different first
+		// base.
 		case named[name] == nil:
 			best := max(0, slices.IndexFunc(providers, func(n int) bool { return relationsOf[n].required }))
 			named[name] = providers[best : best+1]
@@ -115,6 +117,8 @@ func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, forma
 	}
 	var parent attest.Digest
 	for _, stage := range stages[:len(stages)-1] {
+		// Protect the base from eviction until this function returns. After that, a
+		// finished r protects it, because r is derived from it.
 		base, release := s.use(baseKey(parent, list, stage))
 		defer release() //nolint:gocritic // from then on r keeps it
 		if err := i.ensureBase(ctx, base, parent, stage); err != nil {
@@ -139,8 +143,8 @@ func (i *installation) ensureBase(ctx context.Context, base *root, parent attest
 	return i.store.makeRoot(ctx, base, rootMarker{Shared: true, Base: parent}, func(dir string) error { return i.fill(ctx, dir, parent, stage) })
 }
 
-// fill turns the empty directory dir into a root directory. It contains the packages of base,
-// unless base is zero, and the packages of one more stage.
+// fill turns the empty directory dir into a root directory. It starts from the base with
+// the key base, or from nothing if base is zero, and installs packages on top.
 func (i *installation) fill(ctx context.Context, dir string, base attest.Digest, packages []buildenv.Package) error {
 	install := func() error { return i.step(ctx, dir, packages, base.IsZero()) }
 	if base.IsZero() {

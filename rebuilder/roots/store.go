@@ -83,11 +83,11 @@ type root struct {
 	making *semaphore.Weighted
 	users  int // builds and installations that use it or wait for it
 	used   time.Time
-	// ready, shared and base are changed only while both making and Store.mu are held.
+	// ready, isBase and base are changed only while both making and Store.mu are held.
 	ready  bool
-	isBase bool          // it is a base
+	isBase bool
 	base   attest.Digest // key of the base it was derived from, or zero
-	// vouched is the digest of the rules against which the list was verified; see
+	// verifiedRules is the digest of the rules against which the list was verified; see
 	// [Wanted.rules]. Under other rules the list is verified again, because a policy may
 	// drop an archive.
 	verifiedRules attest.Digest
@@ -232,6 +232,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 	if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
 		return failure.InlineAdvice(err)
 	}
+	// Protect the list's files from eviction until this function returns.
 	defer s.files.pin(list)()
 	// If the archive signs each package, verification reads them all, so download them in
 	// parallel first.
@@ -241,6 +242,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 			return err
 		}
 	}
+	// Verify a new list, and a cached one whose rules have changed.
 	if !r.ready || r.verifiedRules != rules {
 		if err := s.check(ctx, list, w); err != nil {
 			s.files.discard(list)
@@ -274,6 +276,7 @@ func (s *Store) check(ctx context.Context, list buildenv.List, w Wanted) error {
 		r, openErr = s.open(ctx, f, list, w.Archives)
 		return r, openErr
 	}
+	// A source that states no requirements needs only the signatures.
 	if err := list.Vouch(w.Archives, open); err != nil || w.Packages == nil {
 		return err
 	}

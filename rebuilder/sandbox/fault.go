@@ -98,6 +98,8 @@ func (w *machineWatch) explain(r Result, symptom attest.Cause) Fault {
 	if r.ExitCode == 0 {
 		return Fault{}
 	}
+	// An out-of-memory kill during the command overrides the symptom. A kill signal
+	// counts only if there is no other explanation.
 	if oomKills(w.vmstat) > w.kills {
 		symptom = attest.CauseMemory
 	}

@@ -59,9 +59,9 @@ var shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 // The host's programs must not run inside the image while they have privileges, because its
 // /etc/ld.so.preload and nsswitch.conf would load its libraries into them. So they run
 // outside it. The last of them, unshare, changes the root directory and then the uid, which
-// drops all capabilities. The three that unshare needed stay in the bounding set, where
-// they grant nothing because no_new_privs is set. Only the image's shell sets the command's
-// environment variables, so none reaches the host's programs.
+// drops all capabilities. The three capabilities that unshare needed stay in the bounding
+// set, where they grant nothing because no_new_privs is set. Only the image's shell sets
+// the command's environment variables, so none reaches the host's programs.
 //
 // A command with Spec.Uniform enters its root directory in this way even if that is not an
 // image, but drops its privileges with [Slot.uniformArgs].
@@ -79,6 +79,8 @@ func (s *Slot) enterImage(spec Spec) []string {
 	// trampoline is shell code that reports that the sandbox is set up, and then executes
 	// the command.
 	argv = append(argv, "/bin/sh", "-c", exportVariables+trampoline, "sh")
+	// Later sources override earlier ones: the image's variables, the sandbox's fixed
+	// variables, and spec.Env. An image keeps its own PATH, or else gets imagePath.
 	env := baseEnvironment(spec)
 	if spec.Image != nil {
 		fixed := env
@@ -164,6 +166,7 @@ func completeImage(dir string) error {
 		}
 	}
 	for name, content := range map[string]string{"etc/passwd": "root:x:0:0:root:/root:/bin/sh\n", "etc/group": "root:x:0:\n", "etc/hosts": hostsFile} {
+		// Keep the image's own passwd and group, but always replace hosts.
 		if info, err := root.Lstat(name); err == nil && info.Mode().IsRegular() && name != "etc/hosts" {
 			continue
 		}

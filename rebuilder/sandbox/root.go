@@ -91,6 +91,7 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 		argv = append(append(argv, processArgs("")...), mountArgs("", spec.Mounts)...)
 		return append(argv, "--chdir", "/", "--"), nil
 	}
+	// spec.Root is an image, or the build is uniform.
 	if spec.chrooted() {
 		image, err := s.rootArgs(imageDir, spec)
 		return slices.Concat(argv, besideImage(), image, []string{"--remount-ro", imageDir, "--remount-ro", "/", "--chdir", "/", "--"}), err
@@ -186,6 +187,7 @@ func (b *Sandbox) CheckRoots(ctx context.Context) error {
 		}
 	}
 	err := b.probePrivileges(ctx)
+	// The cause is nil unless ctx is done, so this also returns success.
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -42,11 +42,14 @@ func (l *listener) hear(p []byte) {
 	if l.heard != "" {
 		return
 	}
+	// Search across the boundary with the earlier output first, and then in all of p.
 	edge := append(l.rest, p[:min(len(p), longestSymptom)]...)
 	l.heard = symptomIn(edge)
 	if l.heard == "" {
 		l.heard = symptomIn(p)
 	}
+	// Keep the last longestSymptom bytes of the output. If p is shorter, edge has all of
+	// p and the bytes before it.
 	if len(p) >= longestSymptom {
 		edge = p
 	}

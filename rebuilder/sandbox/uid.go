@@ -120,6 +120,8 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	if err := unix.Stat(dir, &stat); err != nil {
 		return err
 	}
+	// Builds get a uid of their own only from a rebuilder that is root, and only from the
+	// ranges that are permitted for builds.
 	if uids := (idRange{uint64(stat.Gid), 1}); os.Geteuid() != 0 || !uids.forBuilds() || thisHost().checkUIDs(uids) != nil {
 		return nil // the build had no uid of its own
 	}
