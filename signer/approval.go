@@ -12,15 +12,18 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// DecideApproved verifies an approval under the newest policy. An approval is a statement,
-// signed by several people, that permits signing a file or Git tag that nobody rebuilt.
-// state is the file's unfinished SHA-512 state, from which the signature is later computed,
-// and is empty for a tag.
+// DecideApproved verifies an approval under the newest policy. An approval is a
+// statement, signed by several people, that permits signing a file or Git tag that nobody
+// rebuilt. state is the file's unfinished SHA-512 state, from which the signature is
+// later computed, and is empty for a tag.
 //
-// If the approval passes the checks, the reply contains a new decision that the file or tag
-// may be signed. If the log already has a signature on this approval, or one over the same
-// bytes by the certificate that would sign, the reply names that signature's decision
-// instead, or is a refusal if that decision fails [checkNamedDecision].
+// If the approval passes the checks, the reply contains a new decision that the file or
+// tag may be signed.
+//
+// The log may already have a signature on this approval, or a signature over the same
+// bytes by the certificate that would sign. The reply then names that signature's
+// decision instead of a new one, or is a refusal if that decision fails
+// [checkNamedDecision].
 func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
 	var reply bus.SignReply
 	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) (err error) {

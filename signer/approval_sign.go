@@ -19,10 +19,10 @@ import (
 // decision about the approval is in the log. state is the file's hash state. A repeated
 // call that succeeds returns the same signature.
 //
-// Each signature names one decision. Before it signs, the signer stores a promise: a record
-// on disk of which decision that is for these bytes. If it has already promised an earlier
-// decision, the signature and the statement that reports it name that one, unless a restore
-// of the log has lost it.
+// Each signature names one decision. Before it signs, the signer records that decision on
+// disk for these bytes. This record is called a promise. If the signer has already promised
+// an earlier decision, the signature and the statement that reports it name the earlier
+// decision, unless a restore of the log has lost it.
 func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) bus.SignReply {
 	w, err := s.approvedWarrant(ctx, decision, state)
 	if err != nil {
@@ -135,6 +135,8 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 	if err != nil {
 		return nil, err
 	}
+	// If the signer has promised a decision for these bytes, the signature names that
+	// one.
 	earlier, promised, err := s.promisedApprovedDecision(v, d.Decision.Certificate, c.approval)
 	if err != nil {
 		return nil, err
@@ -196,6 +198,8 @@ func (s *Signer) certificateForNewSignature(v ledger.View, c *approvedCase, stat
 		return Certificate{}, err
 	}
 	d := state.Decision
+	// The decision must have been logged in time, and under the policy that is still the
+	// newest.
 	if state.Late || d.Policy != c.version.Digest {
 		return Certificate{}, refusal(bus.KindConflict, "policy %d of the decision has ended; the approval must be decided again under policy %d", d.PolicySerial, c.version.Serial)
 	}

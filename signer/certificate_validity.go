@@ -70,15 +70,15 @@ func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 	return nil
 }
 
-// usableCertificates returns the certificates in named that can sign now, on a decision
-// made at the time decided. They keep their order. On success it returns at least one, and
-// more than one only if several is true.
+// usableCertificates returns the listed certificates that can sign now, on a decision
+// made at the time decided. They keep their order. On success it returns at least one,
+// and more than one only if allowSeveral is true.
 //
 // A policy names more than one certificate while a key is replaced. usableCertificates
-// skips those that have expired or are revoked. The first remaining certificate is the one
-// that all clients have, so if the signer does not hold it or it is not valid yet, the
-// result is a refusal and the signature waits. A problem with a later certificate does not
-// delay the signature.
+// skips those that have expired or are revoked. The first remaining certificate is the
+// one that all clients have, so if the signer does not hold it or it is not valid yet,
+// the result is a refusal and the signature waits. A problem with a later certificate
+// does not delay the signature.
 func (s *Signer) usableCertificates(listed []policy.Certificate, allowSeveral bool, decided attest.Time) ([]Certificate, error) {
 	var signing []Certificate
 	var endedReasons []string
@@ -86,6 +86,7 @@ func (s *Signer) usableCertificates(listed []policy.Certificate, allowSeveral bo
 	for _, entry := range listed {
 		c, usable := s.certificate(entry.Fingerprint)
 		notHeld := !usable && !s.isRevoked(entry.Fingerprint)
+		// err says why this certificate cannot sign, and is nil if it can.
 		err := s.refuseCertificate(entry.Fingerprint)
 		if usable {
 			err = s.checkValid(entry.Fingerprint, decided, until)
@@ -99,6 +100,7 @@ func (s *Signer) usableCertificates(listed []policy.Certificate, allowSeveral bo
 			return nil, refusal(bus.KindUnavailable, "%w, or the admins remove it: reprosign policy edit --remove-certificate %s", err, entry.Fingerprint)
 		case notHeld, errors.Is(err, errNotYetValid):
 			return nil, err
+		// The certificate has expired or is revoked, so try the next one.
 		default:
 			endedReasons = append(endedReasons, err.Error())
 		}

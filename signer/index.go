@@ -100,10 +100,13 @@ type indexCase struct {
 	isRevoked     func(fingerprint string) bool
 }
 
-// openIndexCase verifies the index request in the envelope sealed against the newest log,
-// and returns its case. If check is not nil, it then calls check with the same view of the
-// log, while the ledger (the signer's copy of the log) is locked. If ready is not nil, it
-// first waits briefly for ready to return true, see [Signer.readLog].
+// openIndexCase verifies sealed, a signed index request, against the newest log, and
+// returns its case. ready and check may be nil:
+//
+//   - Before the verification, it waits briefly for ready to return true; see
+//     [Signer.readLog].
+//   - After the verification, it calls check with the same view of the log, while the
+//     ledger (the signer's copy of the log) is still locked.
 func (s *Signer) openIndexCase(ctx context.Context, sealed *attest.Envelope, ready func(ledger.View) bool, check func(*indexCase, ledger.View) error) (*indexCase, error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "request missing")
@@ -142,9 +145,10 @@ func (c *indexCase) verifyRequest(sealed *attest.Envelope, v ledger.View) error 
 	return c.findEarlierIndexes(v, c.newest.Statement)
 }
 
-// findEarlierIndexes sets c.before and c.signed, the two files that the requested index is
-// compared with. It walks back from the decision previous, which is zero for the first
-// index, to the last decision that was signed.
+// findEarlierIndexes sets c.previous, and the two files that the requested index is
+// compared with, c.before and c.signed. previous is the digest of the decision that the
+// requested index follows, or zero for the first index. findEarlierIndexes walks back
+// from there to the last decision that was signed.
 func (c *indexCase) findEarlierIndexes(v ledger.View, previous attest.Digest) error {
 	c.previous = previous
 	c.before = nil
@@ -201,8 +205,8 @@ func decidedIndexOf(v ledger.View, d attest.IndexDecision) (*decidedIndex, error
 // evaluate checks the packages of the requested index against the index's rule and the log
 // in v.
 func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earlierIndexes) coverage.Result {
-	// Versions are compared with those in the last signed index. Under the rule "new", the
-	// packages of that index may stay without a decision. See [coverage.Question].
+	// Versions are compared with those in the last signed index. Under the rule "new",
+	// the packages of that index may stay without a decision. See [coverage.Question].
 	q := coverage.Question{
 		Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher,
 		At: c.at, Previous: c.previous, MayStay: earlier.signed.listing, RefuseFallbacks: true,

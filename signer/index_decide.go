@@ -62,6 +62,7 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	judged := verdict.Of(c.rules.Rule, result)
 	stolen.RefuseIn(judged)
 	out := &bus.IndexAnswer{Verdict: judged.Message()}
+	// The index does not pass. The verdict says why, and there is no decision.
 	if result.Refused > 0 || len(stolen) > 0 {
 		return out, nil
 	}
@@ -103,9 +104,13 @@ func (c *indexCase) isNewest() bool { return c.decided && c.newest.Decision.File
 // checkNotSignedBefore returns an error if the log reports a signature over the requested
 // file for this index.
 //
-// With checkOnly, it accepts a file that is currently published: the newest index, or, if
-// that is pacman's NAME.files, the NAME.db that was signed before it. If the file is the
-// newest index and is not signed yet, it checks that its decision is still valid.
+// With checkOnly, there are three special cases:
+//
+//   - The file is the newest index, and is not signed yet. Its decision must still be
+//     valid.
+//   - The file is the newest index, and is signed. That signature is ignored.
+//   - The newest index is pacman's NAME.files. The NAME.db before it is still published
+//     too, so the signature on that decision is ignored.
 func (c *indexCase) checkNotSignedBefore(v ledger.View, earlier earlierIndexes, checkOnly bool) error {
 	var published attest.Digest // the one decision on which the file may have been signed
 	if checkOnly {

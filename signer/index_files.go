@@ -75,8 +75,9 @@ func (s *Signer) readEarlierIndex(ctx context.Context, index *decidedIndex, simi
 	return r, nil
 }
 
-// readIndex downloads and parses an index file and its lists. Entries that have the same bytes in the
-// similar listing are not parsed again. That saves time and memory, and does not change the result.
+// readIndex downloads and parses an index file and its lists, or returns them from the
+// cache. similar is the listing of an earlier index. Entries that have the same bytes
+// there are not parsed again. That saves time and memory, and does not change the result.
 func (s *Signer) readIndex(ctx context.Context, rules *policy.Index, file attest.IndexFile, similar *coverage.Listing) (*repository, error) {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {

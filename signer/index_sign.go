@@ -101,6 +101,8 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	if err != nil {
 		return nil, err
 	}
+	// findDecision has checked that the requested decision is the newest about this
+	// index.
 	w.decision = c.newest
 	w.suite = c.suite.Name
 	w.decided = c.newest.Decision.Decided
@@ -116,6 +118,7 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 			return nil
 		}
 		judgedLogSize = v.Size()
+		// Update the case to the present time and log, and repeat its checks.
 		c.at = attest.At(s.now())
 		if err := c.verifyRequest(request, v); err != nil {
 			return err

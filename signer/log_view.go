@@ -92,8 +92,10 @@ func (s *Signer) checkAgainstLog(ctx context.Context, ready func(ledger.View) bo
 	return refused
 }
 
-// viewLog copies from the log what concerns the release that opening starts, and checks the
-// names of its artifacts. If opening is nil or not in the log, only the logStatus is set.
+// viewLog returns a snapshot of the release that opening starts. It also checks whether
+// the release is stopped and whether the names of artifacts are free, and stores any
+// refusals in stopErr and nameErr. If opening is nil or not in the log, only the
+// logStatus is set.
 func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *logView {
 	log := &logView{logStatus: statusOf(v)}
 	if opening == nil {
@@ -132,7 +134,7 @@ func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, 
 }
 
 // checkInForce returns a refusal unless the policies are free of contradictions and the
-// newest is in force at the time at. If m has a time from the witnesses, it must also show
+// newest is in force at the time at. If the log has witnesses, their time must also show
 // that the signer's view of the log is recent, and that its clock is not behind. Every
 // decision and signature requires this check.
 func (status logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {

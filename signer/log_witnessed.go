@@ -34,8 +34,8 @@ func (v *logView) witnessedTimes(req bus.SignRequest, coordinatorName, signerNam
 	return seen, err
 }
 
-// witnessedTime verifies that given proves leaf to be in the log at index, and returns the
-// witnesses' time of the checkpoint in the proof. what names the entry in errors.
+// witnessedTime verifies that logProof proves leaf to be in the log at index, and returns
+// the witnesses' time of the checkpoint in the proof. what names the entry in errors.
 func (v *logView) witnessedTime(what string, leaf []byte, index int64, logProof bus.LogProof) (attest.Time, error) {
 	if logProof.Index != index {
 		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, logProof.Index)

@@ -56,9 +56,9 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 	return c, suite, nil
 }
 
-// openVotes verifies the votes in envelopes, and sets k.Votes to them without duplicates.
-// One bad vote makes the signer refuse the whole case, because an honest coordinator stores
-// and sends only votes that it has verified.
+// openVotes verifies the votes in envelopes, and sets policyCase.Votes to them without
+// duplicates. One bad vote makes the signer refuse the whole case, because an honest
+// coordinator stores and sends only votes that it has verified.
 func openVotes(policyCase *policy.Case, envelopes []*attest.Envelope) error {
 	policyCase.Votes = make([]policy.Vote, 0, len(envelopes))
 	seen := make(map[attest.Digest]bool, len(envelopes))

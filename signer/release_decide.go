@@ -178,10 +178,10 @@ func kindOf(v policy.Verdict) bus.Kind {
 	return bus.KindDenied
 }
 
-// checkMayDecide returns a refusal if the log already has a decision about the release, or
-// if the newest policy does not list the statement key own. It also refuses a release that
-// was opened under an older policy, because the admins may since have removed a rebuilder
-// or the publisher.
+// checkMayDecide returns a refusal if the log already has a decision about the release,
+// or if the newest policy does not list own, this signer's statement key. It also refuses
+// a release that was opened under an older policy, because the admins may since have
+// removed a rebuilder or the publisher.
 func (v *logView) checkMayDecide(own attest.SigningKey) error {
 	newest := v.newest
 	if newest.Digest != v.Policy.Digest {

@@ -259,6 +259,7 @@ func (w *releaseWarrant) addOrders(req bus.SignRequest, named map[attest.Digest5
 		w.artifacts = append(w.artifacts, a)
 		w.orders = append(w.orders, o)
 	}
+	// There must be something to sign, and each name in req.Only must have its own order.
 	if len(w.orders) == 0 || len(w.orders) < len(req.Only) {
 		return refusal(bus.KindInvalid, "a requested name is not in the artifact set, is listed twice, or is not signed by this certificate")
 	}
@@ -276,6 +277,7 @@ func artifactOrder(certificate string, a attest.Artifact, state attest.State, n 
 		promise:     promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: named.Release, Statement: named.Statement, ShortForm: n.short}},
 		created:     named.At,
 	}
+	// An OpenPGP signature names its decision in notations.
 	if o.kind != attest.Authenticode {
 		o.notations = evidence.Notations(named.Origin, named.Statement, named.Ground, a.SHA512)
 		if n.short {

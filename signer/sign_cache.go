@@ -45,6 +45,8 @@ func newSignatureCache() *signatureCache {
 func (c *signatureCache) signature(ctx context.Context, cacheKey string, sign func() ([]byte, error)) ([]byte, error) {
 	for {
 		s, isNew := c.findOrAdd(cacheKey)
+		// This request makes the signature. The deferred call also runs if sign panics,
+		// and then leaves errUnfinished for the waiting requests.
 		if isNew {
 			defer c.finish(cacheKey, s)
 			s.signature, s.err = sign()

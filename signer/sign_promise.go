@@ -47,8 +47,9 @@ func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest
 // selects that form for rpm headers.
 //
 // named is the decision that the signature names. A promise of that decision takes
-// precedence over the setting, because the setting may have changed since. Otherwise all
-// signers with the same setting choose alike.
+// precedence over the setting, because the setting may have changed since. Without a
+// promise, the choice depends on the decision's time, so that all signers with the same
+// setting choose alike.
 func (s *Signer) usesShortForm(certificate string, a attest.Artifact, named translog.Decided) bool {
 	promised, given := s.promises.Given(certificate, a.SHA512)
 	if given && promised.Statement == named.Statement {

@@ -185,10 +185,12 @@ func (d *Device) Close() error {
 	return nil
 }
 
-// readPIN returns the configured PIN for a key in storage. secret is empty if a person must
-// enter it. A key in a file has no limit on wrong tries, so for such a key the result
-// others holds further candidates, such as the configured text with and without surrounding
-// white space.
+// readPIN returns the configured PIN for a key in storage. secret is empty if a person
+// must enter it.
+//
+// A token locks after wrong PINs, so it gets only one candidate. A key in a file has no
+// such limit. For that key, others holds further candidates, such as the configured text
+// with and without surrounding white space.
 func (d *Device) readPIN(storage keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
 	candidates := secrettext.Passphrases(saved)
@@ -231,12 +233,16 @@ func (d *Device) withSession(ctx context.Context, f func(context.Context, *sessi
 		return nil
 	case errors.Is(ctx.Err(), context.Canceled):
 		return ctx.Err()
+	// The caller's deadline has passed.
 	case ctx.Err() != nil:
 		return fmt.Errorf("gpg-agent has not answered; %s: %w", causes, ctx.Err())
+	// The error already has a kind from package key.
 	case slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }):
 		return err
+	// Config.Patience has run out.
 	case callCtx.Err() != nil:
 		return fmt.Errorf("%w: gpg-agent has not answered in %v; %s", key.ErrUnavailable, d.config.Patience, causes)
+	// The agent has sent an error or an invalid response.
 	case agentErrorIn(err).code != 0, errors.Is(err, errProtocol):
 		return fmt.Errorf("%w: %w", key.ErrUnavailable, err)
 	default:
@@ -255,6 +261,7 @@ func (d *Device) connect(ctx context.Context, f func(context.Context, *session) 
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	s := newSession(conn)
+	// Read the agent's greeting.
 	if _, err := s.read(nil); err != nil {
 		return err
 	}

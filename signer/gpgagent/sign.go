@@ -102,6 +102,7 @@ type failure struct {
 func (d *Device) recentFailure(grip string, hasPIN bool) error {
 	stored, _ := d.failures.Load(grip)
 	f, ok := stored.(failure)
+	// Ignore an old failure, and a failure for lack of a PIN if a PIN is configured now.
 	if !ok || time.Since(f.time) > failureLifetime || hasPIN && errors.Is(f.err, errNeedsPIN) {
 		return nil
 	}
@@ -111,6 +112,8 @@ func (d *Device) recentFailure(grip string, hasPIN bool) error {
 // request is the state of one operation on a key that may need the PIN. A few wrong PINs
 // block a card, so the request records each try of the PIN with the device's [pin.Guard],
 // which withholds a PIN that was refused.
+//
+// An operation calls prepare, then command, and then conclude with the error of command.
 type request struct {
 	device  *Device
 	session *session
@@ -151,6 +154,8 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 func (r *request) command(ctx context.Context, line string) (reply, error) {
 	for {
 		answer, err := r.session.command(line, func(question string) ([]byte, error) { return r.answer(ctx, question) })
+		// Repeat the command only if a passphrase was sent and rejected, and another
+		// candidate remains.
 		if len(r.others) == 0 || !r.secretSent || !agentErrorIn(err).is(codeBadPassphrase) {
 			return answer, err
 		}
@@ -169,6 +174,7 @@ func (r *request) prepare(ctx context.Context) (err error) {
 	if r.secret, r.others, err = r.device.readPIN(r.storage); err != nil {
 		return err
 	}
+	// No PIN is configured, so the agent prompts a person if the key needs one.
 	if len(r.secret) == 0 {
 		if !r.storage.locked {
 			return nil
@@ -178,6 +184,7 @@ func (r *request) prepare(ctx context.Context) (err error) {
 	}
 	_, err = r.session.command("OPTION pinentry-mode=loopback", nil)
 	r.loopback = err == nil
+	// The agent forbids loopback mode. That matters only if the key needs its PIN.
 	if agentErrorIn(err).code == codeNotSupported {
 		if !r.storage.locked {
 			return nil
@@ -215,6 +222,8 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 	case r.secretSent: // it asks again, so the first answer was wrong
 		return nil, agentError{code: codeBadPassphrase}
 	}
+	// One more wrong PIN would block the card. Send nothing, and prefer the guard's error
+	// if it has one.
 	if r.storage.tries == 1 {
 		if err := classifyGuardError(r.device.guard.Check(ctx, r.secret)); err != nil {
 			return nil, err
@@ -254,8 +263,11 @@ func (r *request) conclude(ctx context.Context, commandErr error) (err error) {
 	switch agentErr := agentErrorIn(commandErr); {
 	case agentErr.code == codePINBlocked:
 		return errBlocked
+	// The pinentry has failed, or no PIN is configured and nobody has entered one.
 	case agentErr.source == sourcePinentry, len(r.secret) == 0 && agentErr.is(codeNoPinentry, codePinentry, codeCancelled, codeNoPassphrase):
 		return fmt.Errorf("%w: %w; write it to the file of gpg_agent.pin (init: --hsm-pin), or sign once with gpg so that the agent has it (%w)", key.ErrLocked, errNeedsPIN, commandErr)
+	// These codes are taken to mean that nobody touched the card. Some cards report "Bad
+	// PIN" for that.
 	case r.storage.token && agentErr.is(codeTimeout, codeBadPIN, codeConditions):
 		return fmt.Errorf("%w: %w (%w)", key.ErrUnavailable, errNoTouch, commandErr)
 	case r.storage.token && agentErr.code != 0:
@@ -283,6 +295,8 @@ func (r *request) outcome(commandErr error) pin.Outcome {
 	// Prefer the card's retry counter, because some cards report "Bad PIN" when nobody
 	// touches them.
 	if r.storage.tries != unknownTries && agentErr.code != 0 {
+		// If the counter has not fallen, the card did not count a wrong PIN. If it cannot
+		// be read now, the error code decides below.
 		if left := r.session.tries(r.grip); left >= r.storage.tries {
 			return pin.Unchecked
 		} else if left != unknownTries {

@@ -86,6 +86,8 @@ func (l *Ledger) clearAwaited() error {
 // The caller must have read the log to its end.
 func (l *Ledger) checkAwaited() error {
 	a := l.awaited
+	// Nothing is awaited. Pending returns an error until the log has reached the pinned
+	// policy.
 	if a.Checkpoint == nil && a.Policy == nil && a.Serial == 0 {
 		return l.follower.Pending()
 	}
@@ -104,9 +106,13 @@ func (l *Ledger) checkAwaited() error {
 	return l.follower.Pending()
 }
 
-// checkAwaitedPolicy checks e, a policy that was once unreadable, or nil. Unless the
-// operator has pinned a newer policy, it returns an error if this program cannot read e
-// either, or if the log lacks e although e follows from the log's policies.
+// checkAwaitedPolicy checks e, a policy that was once unreadable. It returns an error in
+// two cases:
+//
+//   - This program cannot read e either.
+//   - The log lacks e, although e follows from the log's policies.
+//
+// It returns nil if e is nil, or if the operator has pinned a newer policy.
 func (l *Ledger) checkAwaitedPolicy(e *attest.Envelope) error {
 	if e == nil {
 		return nil
@@ -123,6 +129,8 @@ func (l *Ledger) checkAwaitedPolicy(e *attest.Envelope) error {
 	if _, known := chain.ByDigest(e.Digest()); known {
 		return nil
 	}
+	// The log lacks e. Check returns nil or ErrStale if e is properly signed, and is
+	// newer or older than the log's newest policy.
 	err = chain.Check(e)
 	if err == nil || errors.Is(err, policy.ErrStale) {
 		return fmt.Errorf("%w: it does not show policy %d any more, which its admins signed", ErrShrunk, p.Serial)

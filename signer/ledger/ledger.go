@@ -189,6 +189,8 @@ func (l *Ledger) loadFile() error {
 	// An entry that was rejected under another pinned policy may be the policy that is
 	// pinned now, if the follower has not yet found that policy in the log.
 	mayLackPin := rejectedPolicy && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
+	// mayLackApproval is set if an earlier version of this program, which knew fewer
+	// types of approvals, has rejected one.
 	if mayLackEntry || mayLackApproval || mayLackPin {
 		// Read the log again, and provide no view until it has reached the old checkpoint.
 		if err := l.awaitAgain(l.note); err != nil {

@@ -45,6 +45,7 @@ func (v View) Lost(decision attest.Digest) bool { return v.lost != nil && v.lost
 // CheckLostName is like [translog.Follower.CheckName], but also considers the names in lost
 // decisions.
 func (v View) CheckLostName(suite, source, name string, sha256 attest.Digest) error {
+	// The set can be empty, because the follower knows the lost names; see findLost.
 	return lostnames.Set{}.CheckName(v.Follower, suite, source, name, sha256)
 }
 
@@ -90,6 +91,8 @@ func (l *Ledger) findLost() error {
 		}
 		all = append(all, ended)
 	}
+	// Keep the lost names and withdrawals that the present log does not record, and make
+	// the follower enforce them.
 	found.unlogged = l.follower.Lacks(lostnames.Merge(all...))
 	l.follower.Recall(found.unlogged)
 	l.lost = found

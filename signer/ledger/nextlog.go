@@ -26,12 +26,16 @@ func (l *Ledger) largestVerified() translog.Checkpoint {
 }
 
 // nextLogPolicy detects a next log, which the admins begin under a new origin (name) and
-// key, for example after restoring a backup. It returns the newest policy that the admins
-// signed, if that policy replaces the verified log by the log that signed the checkpoint in
-// note. Otherwise it returns nil. It returns an error if it found no such policy, but could
-// not fetch or read all policies.
+// key, for example after restoring a backup. note is the signed checkpoint that the
+// reader serves.
+//
+// It returns the newest policy that the admins signed, if that policy names the key that
+// signed note, and is newer than the policies of the verified log. Otherwise it returns
+// nil. It returns an error if it found no such policy, but could not fetch or read all
+// policies.
 func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Version, error) {
 	ended := l.largestVerified()
+	// A next log needs a verified log before it, and a checkpoint with another origin.
 	if ended.Size == 0 || note == nil || translog.Origin(note) == ended.Origin {
 		return nil, nil
 	}
@@ -60,10 +64,10 @@ func (l *Ledger) lastPolicyOf(origin string) *policy.Version {
 	return l.follower.InForce()
 }
 
-// changeLog switches to the log that the policy next names, although that log lacks entries
-// that the ledger has verified. It keeps a copy of the ledger's file and restarts the
-// ledger. If the operator has not named the log in [Config].NextLog, it halts the ledger
-// with [ErrNextLog] instead.
+// changeLog switches to a next log, although that log lacks entries that the ledger has
+// verified. next is the policy that names it. changeLog keeps a copy of the ledger's file
+// and restarts the ledger. If the operator has not named the log in [Config].NextLog, it
+// halts the ledger with [ErrNextLog] instead.
 //
 // The admins' signatures are not enough: a policy does not say which entries may be lost,
 // so a coordinator could drop withdrawals whenever the log changes.

@@ -114,6 +114,7 @@ func (l *Ledger) applyResponse(ctx context.Context, resp *readResponse) (done bo
 			err = lookupErr
 		} else if next != nil {
 			err = l.changeLog(ctx, next)
+			// changeLog has emptied the ledger, so read the next log from its start.
 			if err == nil {
 				return true, l.catchUp(ctx, nil)
 			}
@@ -139,8 +140,9 @@ func (l *Ledger) applyResponse(ctx context.Context, resp *readResponse) (done bo
 }
 
 // verifyResponse refuses a checkpoint that is smaller than an earlier checkpoint, or
-// contradicts it. It then appends the entries of resp, and confirms the checkpoint once the
-// ledger has all its entries.
+// contradicts it. It then appends the entries of resp, and confirms the checkpoint once
+// the ledger has all its entries. done is false and err is nil if more entries must be
+// fetched first.
 func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done bool, err error) {
 	confirmed := l.follower.Confirmed()
 	verifiedSize := l.largestVerified().Size
@@ -167,6 +169,7 @@ func (l *Ledger) verifyResponse(ctx context.Context, resp *readResponse) (done b
 	if err := l.appendEntries(ctx, checkpoint.Size, resp.entries); err != nil {
 		return false, err
 	}
+	// The checkpoint can be confirmed only when all its entries have been read.
 	if l.follower.Size() != checkpoint.Size {
 		return false, nil
 	}
@@ -216,15 +219,18 @@ func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []transl
 		}
 	}
 	l.metrics.entries.Add(float64(len(facts)))
+	// If this batch has brought the ledger back to the size that it had verified before,
+	// the root must be the same as then.
 	if l.follower.Size() == reached.Size && reached.Size > firstIndex && l.follower.Root() != reached.Root {
 		return fmt.Errorf("%w: its first %d entries differ from those that were verified before", ErrForked, reached.Size)
 	}
 	return err
 }
 
-// confirmCheckpoint verifies the signatures of the checkpoint note, compares its root with
-// the entries that the ledger has read, and commits both to disk. c is note, parsed. before
-// is the newest policy that was known before the last batch of entries.
+// confirmCheckpoint verifies the signatures of note, a signed checkpoint, compares its
+// root with the entries that the ledger has read, and commits both to disk. c is note,
+// parsed. policyBefore is the newest policy that was known before the last batch of
+// entries.
 func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, policyBefore *policy.Version) error {
 	seen, err := l.checkCheckpoint(note, l.follower.InForce())
 	if err != nil {
@@ -331,6 +337,8 @@ func (l *Ledger) chainsAhead(ctx context.Context) (chains []*policy.Chain, err e
 	for _, from := range slices.Compact([]*policy.Version{l.follower.InForce(), l.follower.Chain().Newest()}) {
 		chain := policy.ChainOf(from)
 		for _, e := range all {
+			// Policies that do not continue the chain are skipped. Only an unreadable one
+			// is reported.
 			addErr := chain.Add(e)
 			if errors.Is(addErr, ErrUnreadablePolicy) {
 				err = addErr

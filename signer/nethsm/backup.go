@@ -19,7 +19,8 @@ const maxBackupBytes = 256 << 20 // a key takes a few kilobytes
 // Backup returns an encrypted backup of the whole device, with all namespaces, of at most 256 MiB. It requires a user with
 // the role Backup outside of namespaces. A device without a backup passphrase gives [ErrNoBackupPassphrase].
 //
-// The device stores the counts of signatures once an hour, so those in a backup can be that much older than the backup.
+// The device stores the counts of signatures once an hour, so the counts in a backup can be
+// up to an hour out of date.
 func (a *Admin) Backup(ctx context.Context) ([]byte, error) {
 	got, err := a.client.do(ctx, request{
 		name: "backup", method: http.MethodPost, path: "system/backup", contentType: typeJSON, accept: typeBytes,

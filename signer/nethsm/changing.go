@@ -14,10 +14,10 @@ import (
 // nextSeparator precedes the second of two passphrases.
 const nextSeparator = "\nnext passphrase: "
 
-// Changing combines two passphrases into one value for [Config].Passphrase to return while
-// an administrator replaces the passphrase current by next. The client uses one until the
-// device refuses it, and then the other. So it does not matter when the passphrase is
-// changed on the device, or whether that happens at all.
+// Changing combines the current and the next passphrase into one value, which
+// [Config].Passphrase can return while an administrator changes the passphrase. The
+// client uses one until the device refuses it, and then the other. So it does not matter
+// when the passphrase is changed on the device, or whether that happens at all.
 func Changing(current, next string) string { return current + nextSeparator + next }
 
 // SplitChanging is the reverse of [Changing]. For a single passphrase, next is empty.
@@ -39,6 +39,7 @@ func (c *client) choosePassphrase(text string) (string, error) {
 	refusedLast, refusedBefore := c.refused, c.refusedBefore
 	c.mu.Unlock()
 	other := next
+	// Start with the first passphrase, and swap the two if the device refused it last.
 	if refusedLast == sha256.Sum256([]byte(chosen)) {
 		chosen, other = next, chosen
 	}

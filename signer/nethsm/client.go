@@ -273,8 +273,9 @@ func (c *client) newHTTPRequest(ctx context.Context, r request) (*http.Request, 
 	return req, passphrase, nil
 }
 
-// admitLogin returns an error for the passphrase that the device refused last. It still admits one request in each
-// [loginPause], because the device also refuses the right passphrase while it cannot read its users.
+// admitLogin returns an error if passphrase is the one that the device refused last, so
+// that it is not sent. It still admits one request in each [loginPause], because the
+// device also refuses the right passphrase while it cannot read its users.
 func (c *client) admitLogin(passphrase string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -337,6 +338,7 @@ func (c *client) recordStatus(ctx context.Context, status int, passphrase string
 			slog.Time("since", c.refusedSince), slog.Time("again", c.loginAt))
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		c.resumeAt = time.Now().Add(overloadBackoff)
+	// The device accepts a passphrase that it had refused, so forget that refusal.
 	case succeeded(status) && c.refusedBefore == sentDigest:
 		c.refusedBefore = [sha256.Size]byte{}
 	case succeeded(status) && c.refused == sentDigest:

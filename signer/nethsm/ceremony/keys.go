@@ -211,10 +211,11 @@ type OldKey interface {
 	Use(ctx context.Context, use func(crypto.Signer) error) error
 }
 
-// Import imports old into the device as id and stores its certificate there, unless the
-// device has that id already. It checks that the device's key matches old's certificate,
-// and signs a test text with it. Set alreadyTested if an earlier call succeeded: the test
-// signature is then skipped for an existing key, because the device counts each signature.
+// Import imports the key old into the device under id, and stores its certificate there,
+// unless the device has that id already. It checks that the device's key matches the
+// certificate, and signs a test text with it. Set alreadyTested if an earlier call
+// succeeded: the test signature is then skipped for an existing key, because the device
+// counts each signature.
 func (h *Held) Import(ctx context.Context, id string, old OldKey, alreadyTested bool) error {
 	existed, err := h.hasKey(ctx, id)
 	if err != nil {
