@@ -74,14 +74,14 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	return supersedes, nil
 }
 
-// listAhead starts to read, in the background, the entries that clients currently get. The
+// prefetchListed starts to read, in the background, the entries that clients currently get. The
 // returned function waits for them, and must be called before the directory's index is
 // replaced. The directory's index takes precedence over the last signed index, which may
 // never have been uploaded. If migration is not nil, the run replaces another tool's index,
 // and the entries are those of that index.
-func (b *base) listAhead(migration *migration) (await func() []repoindex.Entry) {
+func (b *base) prefetchListed(migration *migration) (await func() []repoindex.Entry) {
 	path := b.path
-	last := b.lastIfUnknownToDirectory()
+	last := b.lastIfDirectoryHasNoIndex()
 	if b.signedRPMs != nil { // Reuse the cached rpm index if the directory has the same file.
 		if isSame, _ := fileMatches(path, repositoryFile(b.signedRPMs.content)); isSame {
 			last = b.signedRPMs
@@ -101,10 +101,10 @@ func (b *base) listAhead(migration *migration) (await func() []repoindex.Entry) 
 	return await
 }
 
-// lastIfUnknownToDirectory returns b.last if the repository is a local directory without an
+// lastIfDirectoryHasNoIndex returns b.last if the repository is a local directory without an
 // index, because clients may then get the last signed index from elsewhere. Otherwise it
 // returns nil.
-func (b *base) lastIfUnknownToDirectory() *SignedIndex {
+func (b *base) lastIfDirectoryHasNoIndex() *SignedIndex {
 	if osfile.Exists(b.path) || b.request.site.isRemote() {
 		return nil
 	}

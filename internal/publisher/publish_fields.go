@@ -50,7 +50,7 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	// Inherit only in a directory without an index. A restore adopts the fields itself, and
 	// pacman (the format without ManyVersions) has none.
-	if b.lastIfUnknownToDirectory() == nil || b.request.Restore || !b.format.ManyVersions {
+	if b.lastIfDirectoryHasNoIndex() == nil || b.request.Restore || !b.format.ManyVersions {
 		return nil
 	}
 	fields, err := repository.ParseFields(b.last.content)
@@ -87,7 +87,7 @@ func (b *base) confirmReleaseInfo(ctx context.Context, before, next *repoindex.R
 
 // readServedRelease returns the Release file that clients have, or nil if there is none.
 func (b *base) readServedRelease() *repoindex.Release {
-	if last := b.lastIfUnknownToDirectory(); last != nil {
+	if last := b.lastIfDirectoryHasNoIndex(); last != nil {
 		release, _ := repoindex.ParseRelease(last.content) // The download has parsed it already.
 		return release
 	}

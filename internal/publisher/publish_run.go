@@ -146,7 +146,7 @@ func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, e
 		run.warnOfUnseenIndex(runBase)
 	}
 	fields := append(runBase.inheritedFields(ctx), run.request.fields...)
-	return &startingPoint{base: runBase, migration: m, supersedes: supersedes, fields: fields, awaitListed: runBase.listAhead(m)}, nil
+	return &startingPoint{base: runBase, migration: m, supersedes: supersedes, fields: fields, awaitListed: runBase.prefetchListed(m)}, nil
 }
 
 // attemptUntilDateFits calls attempt, and retries up to maxRedates times while the index is
