@@ -9,7 +9,7 @@ type ReasonCode struct {
 	Kind   ReasonKind `json:"kind"`            // empty if the sentence has no code
 	Differ bool       `json:"differ,omitzero"` // some operators built different files
 
-	// These fields describe the first failure report that the sentence mentions.
+	// These fields describe the first failure whose reason the sentence gives.
 	Failure  attest.Outcome `json:"failure,omitzero"`
 	Cause    attest.Cause   `json:"cause,omitzero"`
 	Detail   string         `json:"detail,omitzero"`   // the cause in human-readable form

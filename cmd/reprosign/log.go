@@ -143,7 +143,7 @@ func (a *app) logMonitorCommand() *cobra.Command {
 	defaults := logwatch.DefaultMonitor()
 	cmd := program.Command(environOf(a, defaults), "monitor [URL|DIR ...]", "Watch evidence logs and raise alarms", defaults,
 		func(ctx context.Context, s settings.Monitor) error {
-			// The command line is valid, so later errors need no usage hints.
+			// The command line has been parsed, so later errors are not syntax errors.
 			a.argsParsed = true
 			if err := console.OneOf("output", output, "text", "json"); err != nil {
 				return err

@@ -14,7 +14,7 @@ import (
 )
 
 // ExemptNames stores the admins' approval x and its log entry. The approval is an exemption
-// by name: for a limited time, the suite's indexes may list any version of its packages
+// by name: for a limited time, the suite's indexes may list new versions of its packages
 // although rebuilders have not agreed on them. d is the approval's digest, and policySerial
 // identifies the policy that verified it.
 //

@@ -37,7 +37,7 @@ type ChangeReader interface {
 }
 
 // NameExemptionReader lists the current exemptions by name. Such an exemption lets an index
-// list any version of a package without the rebuilders' agreement.
+// list new versions of a package without the rebuilders' agreement.
 type NameExemptionReader interface {
 	NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error)
 }

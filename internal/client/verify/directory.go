@@ -248,7 +248,7 @@ func (d *directory) checkArtifact(f *GateFile) error {
 }
 
 // matchingRelease returns the first of releases against which f verifies, or releases[0] if
-// there is none. It is used when no detached signature identifies f's release.
+// there is none. It is used when no armored signature identifies f's release.
 func (d *directory) matchingRelease(f *GateFile, releases []*GateRelease) *GateRelease {
 	if len(releases) > 1 {
 		for _, r := range releases {

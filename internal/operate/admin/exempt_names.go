@@ -15,7 +15,7 @@ import (
 )
 
 // kindNames is the [Approval].Kind of an exemption by name, which lets the indexes of a
-// suite list any version of some packages without a rebuild, for a limited time. The kind
+// suite list new versions of some packages without a rebuild, for a limited time. The kind
 // is internal, and occurs in no signed statement.
 const kindNames attest.ApprovalKind = "name-exemption"
 

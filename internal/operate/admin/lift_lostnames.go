@@ -20,9 +20,9 @@ import (
 // lost the decision about the file.
 //
 // If digest identifies a file, addByLostNames adds the file and its derived values, which
-// rebuilders compute from it, such as an rpm header. If digest identifies a lost withdrawal
-// that was lifted (canceled), it adds that withdrawal's files, which can have withdrawals
-// of their own.
+// rebuilders compute from it, such as an rpm header. It adds nothing for a file that is
+// known only from an index. If digest identifies a lost withdrawal that was lifted
+// (canceled), it adds that withdrawal's files, which can have withdrawals of their own.
 func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
 	lost, err := fetchLost(ctx, conn, digest)
 	if err != nil {

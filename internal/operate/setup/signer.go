@@ -28,7 +28,8 @@ import (
 // SignerFile is the name of the file with the signer's settings.
 const SignerFile = "signer.toml"
 
-// Signer holds a signer's settings as they are in its file, without defaults.
+// Signer holds the settings from a signer's file, with relative paths resolved but without
+// defaults.
 type Signer struct {
 	settings.Signer
 

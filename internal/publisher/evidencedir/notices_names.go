@@ -14,7 +14,7 @@ var errNameNotExempt = errors.New("it was not rebuilt, and the exemption of its 
 
 // addExemptNames adds to exemptions, the result of [update.exemptions], the files of index
 // that have no decision and depend on an exemption by name. Such an exemption is the
-// admins' temporary permission to list any version of a package without a rebuild. The
+// admins' temporary permission to list new versions of a package without a rebuild. The
 // value for a file is nil if clients accept the exemption, and otherwise the reason why
 // they do not. The iterator entries supplies the package names; if it is nil, nothing is
 // added.

@@ -166,7 +166,7 @@ func (k rpmKind) checkParts(r relation, count int) *Fault {
 	return nil
 }
 
-// Texts that several rules share.
+// Texts for the faults and doubts about rpm dependencies.
 const (
 	oneNameDoubt     = "they take it for one name"
 	simpleRule       = `write "name" or "name >= 1.0"`

@@ -160,7 +160,7 @@ func (p Published) stillCounts(version string, tries []Try) bool {
 }
 
 // publishedOf builds a Published from counted, the non-empty result of [Counted] for a
-// version whose tries have ended.
+// version. The first try in counted, which is the worst, must have ended.
 func publishedOf(counted []Try) Published {
 	p := Published{Version: counted[0].Version, Rating: counted[0].rating()}
 	for _, t := range counted {

@@ -11,8 +11,9 @@ import (
 )
 
 // StartNATS starts the bus at the address listen for the parties of p. It keeps any streams
-// that already exist in h.Dir. On failure it marks the test as failed but does not stop it,
-// because a coordinator's goroutine may be the caller.
+// that already exist in h.Dir. If the server does not start, StartNATS marks the test as
+// failed but does not stop it, because a coordinator's goroutine may be the caller. A policy
+// that gives no valid configuration is fatal.
 func (h *Installation) StartNATS(t *testing.T, listen string, p *policy.Policy) {
 	t.Helper()
 	nats, err := natsbox.Start(context.Background(), bustest.ServerConfig(t, p), natsbox.Options{Dir: h.Dir, Listen: listen})

@@ -37,7 +37,8 @@ func Prepare(root *cobra.Command, args []string) {
 	}
 }
 
-// manualWidth is the longest line that man(1) does not wrap on a terminal of 80 columns.
+// manualWidth is the width to which the help for flags is wrapped. With the indent that
+// man(1) adds, such lines fit a terminal of 80 columns.
 const manualWidth = 72
 
 // roff escapes text for man(7), in which a line that begins with a dot or an apostrophe is

@@ -75,7 +75,9 @@ func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 }
 
 // find locates wanted and returns it with its signature. The result's Index refers to
-// a.places. A package that no database lists is downloaded to learn its digest.
+// a.places. If no database lists the package, or the listed files are missing or signed by
+// a key that is not permitted, find tries guessed paths, and downloads the package to learn
+// its digest.
 //
 // If the mirrors of a place fail, find fails instead of trying the next place. The place
 // becomes part of the release request, so the same command would otherwise open a different
@@ -85,7 +87,7 @@ func (a *Catalog) find(ctx context.Context, wanted packaging.InstalledPackage) (
 	for _, c := range a.candidates(wanted) {
 		p, err := a.locate(ctx, c)
 		switch {
-		// No database lists the package, so its digest is still unknown.
+		// The candidate does not come from a database entry, so its digest is still unknown.
 		case err == nil && p.File == buildenv.File{}:
 			file, err := a.download(ctx, p, a.sharedDir())
 			if err == nil {
