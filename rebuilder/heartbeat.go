@@ -48,6 +48,8 @@ func (a *Agent) agentName(ctx context.Context) string {
 // until stop is called. Like builds, heartbeats continue after ctx has ended. They do not
 // influence any decision.
 func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) {
+	// Heartbeats use the bus service that also receives the logs of builds. If the agent
+	// has no [Config.Explainer] for those uploads, it reaches the service through a.Bus.
 	var conn bus.Explainer = a.Bus
 	if a.Explainer != nil {
 		conn = a.Explainer
@@ -58,6 +60,8 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 	sendCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
 	loopCtx, cancel := context.WithCancel(sendCtx)
 	send := func(stopped bool) error {
+		// Frequent promises a heartbeat at least every health.ReportPause, so that the
+		// coordinator can notice sooner when the agent is gone.
 		state := &bus.AgentState{Version: a.Version, Slots: a.Slots, FreeBytes: a.freeBytes(), Stopped: stopped, Frequent: true}
 		state.WrongKey = !stopped && a.CheckKey(loopCtx) != nil
 		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sendCtx, bus.Working{Agent: name, Releases: a.activeReleases(), State: state})
@@ -69,6 +73,8 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 	var sender sync.WaitGroup
 	sender.Go(func() {
 		for loopCtx.Err() == nil {
+			// awaitChange waits one second longer than pause, so even a pause of 0 does
+			// not make this a busy loop.
 			pause := retry.Jitter(health.ReportPause - time.Second)
 			if bus.KindOf(send(false)) == bus.KindUnavailable {
 				pause = 0 // the coordinator may be starting, or another replica may respond

@@ -15,7 +15,8 @@ import (
 )
 
 // handleReceipt handles a receipt or rejection, the coordinator's signed response to a
-// statement. The agent (the rebuilder's process) keeps each statement on disk, in its
+// statement. A statement is the signed result of a build: a vote, or a report that the
+// build failed. The agent (the rebuilder's process) keeps each statement on disk, in its
 // spool, and resends it until it has such a response.
 //
 // A message counts only if a coordinator of the newest policy has signed it and it is
@@ -70,8 +71,8 @@ func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 			a.metrics.failures.WithLabelValues("policies").Inc()
 			a.Log.WarnContext(ctx, "refreshing policies failed, retrying", slog.Any("reason", err))
 		}
-		// Skip recent statements, whose receipts may be on their way, but never those from
-		// before the start.
+		// Skip recent statements, whose receipts may be on their way. Statements from
+		// before the start are not skipped: they have waited longer than the agent has run.
 		minWait := min(time.Since(started), pauses.First)
 		if err := a.resendPending(ctx, minWait); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("chase").Inc()
@@ -84,9 +85,9 @@ func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 	}
 }
 
-// receiptDue returns the age at which a statement without a receipt is presumed lost. That
-// is three seconds for each whole DefaultPatience in [Config.Patience], but at least three
-// seconds, and never more than Patience.
+// receiptDue returns the age at which a statement without a receipt is presumed lost. It is
+// usually three seconds. It scales with [Config.Patience], the longest pause between two
+// retries: twice the default gives six seconds. It never exceeds that pause.
 func (a *Agent) receiptDue() time.Duration {
 	const base = 3 * time.Second
 	return min(a.Patience, base*max(1, a.Patience/DefaultPatience))
@@ -97,8 +98,9 @@ func (a *Agent) receiptDue() time.Duration {
 // that is merely slow is not flooded with duplicates.
 func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) error {
 	for begun := time.Now(); time.Since(begun) < a.Patience; pauses.Reset() {
-		// A statement is overdue once it has waited for pauses.First. Returning here
-		// skips the reset, so the next call pauses for longer.
+		// Return if ctx has ended, or with a nil error if a statement has waited for
+		// pauses.First and so is overdue. Returning here skips the reset, so the next
+		// call pauses for longer.
 		if err := pauses.Wait(ctx); err != nil || len(a.Spool.Pending(pauses.First)) > 0 {
 			return err
 		}

@@ -106,7 +106,10 @@ const (
 )
 
 // summarizeRebuilders returns a summary for each rebuilder that is in the newest policy or
-// was invited to a release in o, sorted by operator and name.
+// was asked to build a release in o, sorted by operator and name.
+//
+// The status is found in two steps. A rebuilder is silent at first if it has left a release
+// unanswered for too long. [RebuilderSummary.addAgents] then lets heartbeats overrule that.
 func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	byName := map[string]*RebuilderSummary{}
 	for i := range o.policy.Rebuilders {
@@ -115,6 +118,8 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	}
 	took := map[string][]policy.Seconds{}
 	for _, r := range o.releases { // newest first
+		// o.votes has an entry for each rebuilder that was asked. Its time is zero until
+		// the rebuilder answers.
 		anyAnswered := slices.ContainsFunc(o.votes[r.Release], func(v coordinator.VoteView) bool { return !v.At.IsZero() })
 		for _, v := range o.votes[r.Release] {
 			s := byName[v.Rebuilder]
@@ -168,9 +173,9 @@ func (s *RebuilderSummary) addAgents(w coordinator.WorkView, now attest.Time) {
 	}
 }
 
-// sendsHeartbeats reports whether the rebuilder has sent a heartbeat, and its last answer
-// did not come long after the last heartbeat. If it did, the answer is from one of the
-// oldest versions of the agent, which send none.
+// sendsHeartbeats reports whether the rebuilder's agents send heartbeats. The oldest
+// versions of the agent send none, so an answer that came long after the last heartbeat
+// shows that the rebuilder now runs such a version.
 func (s *RebuilderSummary) sendsHeartbeats() bool {
 	return !s.Seen.IsZero() && s.LastAnswer <= s.Seen.Add(coordinator.MissingAfter)
 }

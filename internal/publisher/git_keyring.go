@@ -27,7 +27,8 @@ import (
 //
 // checkKeyring refuses the request q if keyring/ would give customers a key that the
 // installation does not vouch for, and warns if keyring/ is outdated. It skips a commit
-// that was requested before, so that old tags can be signed again after a revocation.
+// that was requested before. Otherwise an old tag, whose keyring/ still has a key that was
+// revoked since, could not be signed again.
 func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS) error {
 	if !hasExportedKeyring(tree) {
 		return nil
@@ -49,9 +50,11 @@ func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS)
 		return refuseKeyring(err)
 	}
 	owner, hasScript := keyringOwner(tree)
+	// The script builds the keyring package only for another product.
 	if owner != "" && policy.NormalName(owner) != policy.NormalName(q.Source) {
 		return nil // This tag builds no keyring package, so the notes and warnings below do not apply.
 	}
+	// The script builds the keyring package for every product.
 	if hasScript && owner == "" {
 		c.Progress.warnOfRivalKeyrings(c.Policy, q.Suite)
 	}
@@ -61,6 +64,7 @@ func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS)
 	if len(accepted.Subkeys) > 0 {
 		c.Progress.Notef("dnf and zypper will also trust these subkeys of your primary key, which no policy names: %s", words.And(accepted.Subkeys))
 	}
+	// Both warnings advise a new export, so one of them is enough.
 	if !c.Progress.warnOfChangedKeys(tree, c.Policy, q.Suite) {
 		c.warnOfExtendedKeys(ctx, accepted)
 	}
@@ -199,6 +203,8 @@ func (c *Client) warnOfExtendedKeys(ctx context.Context, accepted keyringdir.Acc
 	}
 	var extended []string
 	for _, f := range report.Findings {
+		// A finding about a certificate has its fingerprint in Name, and the expiry of the
+		// signer's copy in Ends.
 		end, expires := accepted.Expires[f.Name]
 		if f.Topic == health.Certificate && expires && f.Ends > attest.At(end) {
 			extended = append(extended, "key "+f.Name)
@@ -214,10 +220,10 @@ func (p Progress) warnOfOldKeyring(reason string) {
 	p.Hintf("have an admin run reprosign trust export, commit its keyring/, and release another version")
 }
 
-// WarnOfMissingTagKey warns if, in the policy in tree's keyring/, all Git suites require
-// signed tags, and list keys for signing tags only for sources other than source. This
-// happens when the name comes from a Go module or from goreleaser, but the admin used the
-// name of the repository.
+// WarnOfMissingTagKey warns if no Git suite would accept a tag of source, because the keys
+// that may sign tags are listed under other names. It reads the policy in tree's keyring/.
+// The names can differ if source comes from a Go module or from goreleaser, but the admin
+// used the name of the repository.
 func (p Progress) WarnOfMissingTagKey(tree fs.FS, source string) {
 	exported, err := readCommittedPolicy(tree)
 	if err != nil {

@@ -10,7 +10,9 @@ import (
 
 // findNewPackages returns the packages that must be uploaded with the index, because the
 // signer compares each new entry of an rpm index with its package file. An entry is new if
-// the last signed index lacks it. For other formats, findNewPackages returns nil.
+// the last signed index lacks it. If the repository is on another host, findNewPackages
+// downloads the new packages that are only there. For other formats than rpm, it returns
+// nil.
 func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if !q.index.format.SignerReadsPackages {
 		return nil, nil
@@ -23,6 +25,7 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
+	// e.Text is a hash of the entry's text, so an entry that has changed in any way is new.
 	isSigned := make(map[repoindex.TextID]bool, len(signed))
 	for _, e := range signed {
 		isSigned[e.Text] = true
@@ -47,9 +50,9 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if q.publication == nil {
 		return packages, nil
 	}
-	// The index comes from [Client.Publish], whose repository may be on another host. The
-	// signer may need a package that is only there. That happens if the last signed index
-	// dropped the package, but that index was never uploaded.
+	// Download the new packages that are only on the repository's host. A package can be
+	// there and yet be new: an earlier run had an index without the package signed, but
+	// never uploaded that index, and this run continues the older index on the host.
 	return packages, q.publication.site.fetch(ctx, paths)
 }
 
@@ -57,8 +60,8 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 // caches the last download in c, because a publication calls it several times.
 //
 // The index is not verified. A wrong response can cause the signer to lack a package, or
-// change which file [publishRun.attachSignatures] adds for a package. The signer still
-// checks the resulting index.
+// change which file [publishRun.attachSignatures] adds for a package. It cannot bypass the
+// suite's rule, because the signer checks the resulting index itself.
 func (c *Client) lastSignedRPMs(ctx context.Context, t IndexTarget) ([]repoindex.Entry, error) {
 	last, err := c.lastStatus(ctx, t.Name())
 	if err != nil || last == nil {

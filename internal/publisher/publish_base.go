@@ -57,7 +57,8 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	if b.request.Restore {
 		return false, b.findRestorePoint(ctx)
 	}
-	// The repository is a remote, and the run starts from the index that it serves.
+	// b.continuation is set in the first round of a run on a remote. The run then starts
+	// from the index that the remote serves.
 	if b.continuation != nil {
 		return b.beginFromServed()
 	}
@@ -74,11 +75,14 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	return supersedes, nil
 }
 
-// prefetchListed starts to read, in the background, the entries that clients currently get. The
-// returned function waits for them, and must be called before the directory's index is
-// replaced. The directory's index takes precedence over the last signed index, which may
-// never have been uploaded. If migration is not nil, the run replaces another tool's index,
-// and the entries are those of that index.
+// prefetchListed starts to read, in the background, the entries that clients currently get.
+// The returned function waits for them, and must be called before the directory's index is
+// replaced.
+//
+// The entries usually come from the directory's index, because the last signed index may
+// never have been uploaded. Only a local directory without an index falls back to the last
+// signed index. If migration is not nil, the run replaces another tool's index, and the
+// entries come from that index.
 func (b *base) prefetchListed(migration *migration) (await func() []repoindex.Entry) {
 	path := b.path
 	last := b.lastIfDirectoryHasNoIndex()
@@ -101,8 +105,8 @@ func (b *base) prefetchListed(migration *migration) (await func() []repoindex.En
 	return await
 }
 
-// lastIfDirectoryHasNoIndex returns b.last if the repository is a local directory without an
-// index, because clients may then get the last signed index from elsewhere. Otherwise it
+// lastIfDirectoryHasNoIndex returns b.last if the repository is a local directory without
+// an index, because clients may then get the last signed index from elsewhere. Otherwise it
 // returns nil.
 func (b *base) lastIfDirectoryHasNoIndex() *SignedIndex {
 	if osfile.Exists(b.path) || b.request.site.isRemote() {
@@ -156,6 +160,10 @@ func (b *base) checkContinues(ctx context.Context, last *bus.IndexStatus) error 
 // checkHasLast returns nil if the index at b.path is the last signed index, or is known to
 // contain all its changes. If another run has changed the index since, or may have, the
 // error wraps [ErrStale].
+//
+// Usually the two files are identical. Two exceptions pass as well: the index is newer than
+// the coordinators' last signed index, because their database was restored from a backup;
+// or it is a pacman database, and only its own files database was signed after it.
 func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	errUndoes := b.stalef("another run has updated %v, and this run would undo its changes", b.indexName)
 	x, err := ReadIndex(b.path)
@@ -180,6 +188,7 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	if err != nil && bus.KindOf(err) != bus.KindNotFound {
 		return AdviseRetry(err)
 	}
+	// If the request was not found, status is zero, and so counts as not signed.
 	if status.State != bus.IndexSigned && last.Requested <= decided {
 		// The coordinators do not know x as signed, and their last signed index was
 		// requested before x was decided. So a restore from backup has lost x, and no run
@@ -291,6 +300,8 @@ func (q *indexRequest) submit(ctx context.Context) error {
 		err = q.poll(ctx, func() (string, error) {
 			// The last argument lets the coordinator wait a second for a change.
 			ahead, err := q.Conn.IndexStatus(ctx, reply.Ahead, 1)
+			// An empty reason ends the polling. If the other request has ended, the error
+			// is nil, and the loop submits again.
 			if err != nil || ahead.State != bus.IndexWaiting {
 				return "", AdviseRetry(err)
 			}

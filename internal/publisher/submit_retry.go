@@ -14,9 +14,12 @@ import (
 )
 
 // Retry submits a new request for a release that has ended without a signature, for example
-// because it expired or ended in conflict. The coordinator may have opened several
-// releases, called attempts, for the old request. The new request depends only on the
-// newest attempt, so a second call opens no further release.
+// because it expired or ended in conflict.
+//
+// The coordinator treats an identical request as a duplicate, so the new request differs
+// from the old request in its field Inputs. The coordinator may have opened several
+// releases, called attempts, for the old request. The new Inputs are derived from the
+// newest attempt, so a second call makes the same request and opens no further release.
 //
 // If the newest attempt is open, signed or withdrawn, Retry makes no new request, and
 // returns that attempt. If c.Urgent is set, a queued or open release becomes urgent.
@@ -34,8 +37,8 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	if err != nil {
 		return Submitted{}, err
 	}
-	// The newest attempt is open, signed or withdrawn, so it is returned. Sending the same
-	// request again only marks it as urgent.
+	// If the newest attempt is open, signed or withdrawn, return it. Sending the same
+	// request again only marks it as urgent. submitFailed returns nil for a nil error.
 	if d := query.Describe(old.status); !d.EndedUnsigned() || d.State == "withdrawn" {
 		statement, err := attest.ParseRequest(old.request.Payload)
 		newest := bus.SubmitReply{Release: d.Release, Attempt: d.Attempt}
@@ -205,9 +208,10 @@ func (e earlierRelease) fitsClaimOf(r *Request) bool {
 	return r.Statement.Claim.IsZero() || e.request.Claim == r.Statement.Claim
 }
 
-// againGit implements [Client.continueGit] if Source.Again is set. earlier holds the
-// releases of the commit, in the order of [Client.earlierReleases]. withEnvironment is true
-// if r will get pinned packages as its build environment.
+// againGit looks for an earlier release that can serve r, a request from reprosign submit
+// --again. earlier holds the releases of the commit: queued requests, and then the others,
+// newest first. withEnvironment is true if r will get pinned packages, a list of exact
+// package versions, as its build environment.
 //
 // againGit reuses only a matching release that is still open. Otherwise, if the newest
 // release matches and was signed, and the user has given no inputs, it requests that

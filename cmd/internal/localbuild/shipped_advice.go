@@ -53,6 +53,8 @@ func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []
 	if d.SameMembers() {
 		return []string{"only the packing differs; ship the built file, or pack yours as the build does (docs/guides/release-from-git.md#make-your-own-tarball-match)"}
 	}
+	// An added member that equals a file of the Git commit has a known origin. Any other
+	// added member is suspect.
 	committed := d.CountCommitted()
 	if len(d.Added) > committed {
 		advice = append(advice, "find out what made each added member; if a step of your release did, add that step to "+j.buildStepsLocation()+
@@ -79,6 +81,9 @@ func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []
 	return advice
 }
 
+// adviceOnTool returns advice for a tool, such as a compiler, whose version differs between
+// the two files. tool.Version made the shipped file, and tool.ReferenceVersion made the
+// built file.
 func (j *job) adviceOnTool(tool archivediff.Tool) string {
 	if tool.Name == archivediff.Go && j.plan != nil && j.plan.Recipe.Parameters[project.ParamGo] != "" {
 		return fmt.Sprintf("to build with %s too, set go.toolchain in %s, and compare again: go: {toolchain: %[1]s}", tool.Version, project.FileName)

@@ -168,7 +168,7 @@ func raisedThresholds(before, after *policy.Policy) (warnings []string) {
 }
 
 // exemptNamesWarnings returns a warning for each index that stops honoring exemptions by
-// name, which let it list any version of a package without a rebuild.
+// name, which let it list new versions of a package without a rebuild.
 func exemptNamesWarnings(before, after *policy.Policy) (warnings []string) {
 	for _, suite := range after.Suites {
 		for _, x := range suite.Indexes {

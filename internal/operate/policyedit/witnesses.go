@@ -49,11 +49,16 @@ func addOutsideWitness(p *policy.Policy, flagValue string) error {
 // setQuorumAndLogOperator adjusts the witness quorum to the number of witnesses, and sets
 // the log's operator, which a policy with witnesses requires. wasMajority is true if the
 // quorum was a simple majority before the change, or if there were no witnesses.
+//
+// The options in o, if set, override both values. Otherwise a majority stays a majority,
+// and another quorum is kept unless too few witnesses remain for it. A missing operator is
+// derived from the log's name.
 func (o Operators) setQuorumAndLogOperator(p *policy.Policy, wasMajority bool) {
 	w := &p.Witnesses
 	p.Log.Operator = cmp.Or(o.LogOperator, p.Log.Operator)
 	if len(w.Keys) == 0 {
-		*w = policy.Witnesses{Quorum: o.WitnessQuorum} // a nonzero quorum makes the policy's validation fail
+		// Keep a requested quorum on purpose, so that the policy's validation refuses it.
+		*w = policy.Witnesses{Quorum: o.WitnessQuorum}
 		return
 	}
 	if wasMajority || w.Quorum > len(w.Keys) {
