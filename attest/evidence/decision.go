@@ -139,7 +139,7 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 		v.earlier = append(v.earlier, decided{Decision: d, digest: s.Envelope.Digest(), index: proof.Index, origin: p.Log.Origin})
 	}
 	if len(v.earlier) == 0 {
-		return "none needed", nil
+		return "none; the release reuses no signature of an earlier release", nil
 	}
 	v.report.decidedBefore = v.filesDecidedBefore()
 	return fmt.Sprintf("%d in the log, before this one%s", len(v.earlier), olderNotes.String()), nil

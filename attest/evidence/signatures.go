@@ -48,7 +48,7 @@ func (v *verifier) openCertificates() (string, error) {
 	if len(v.certificates) == 0 {
 		return "none", nil
 	}
-	return fmt.Sprintf("%d, for artifacts of suite %s", len(v.certificates), v.suite.Name), nil
+	return fmt.Sprintf("%d in this evidence; the policy allows each to sign the files of suite %s", len(v.certificates), v.suite.Name), nil
 }
 
 // openSignatures checks that each signature is by a permitted certificate and names a

@@ -144,7 +144,7 @@ func TestReportNamesTheOlderPolicyOfASignature(t *testing.T) {
 		detail   string
 		insecure bool
 	}{
-		{young, "none needed", false},
+		{young, "none; the release reuses no signature of an earlier release", false},
 		{reused, "1 in the log, before this one; entry 1 was decided under policy 1, older than the pinned policy 2", true},
 	} {
 		b, err := evidence.Build(c.parts)

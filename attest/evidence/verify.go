@@ -174,7 +174,7 @@ func (v *verifier) checkOpening() (string, error) {
 	v.policyCase.Opening = o
 	v.policyCase.Release = v.bundle.Opening.Digest()
 	v.report.Release = v.bundle.Opening.Digest()
-	return fmt.Sprintf("coordinator %s opened attempt %d at %v, until %v", o.Coordinator, o.Attempt, o.Opened, o.Deadline), nil
+	return fmt.Sprintf("coordinator %s opened attempt %d at %v, with the deadline %v", o.Coordinator, o.Attempt, o.Opened, o.Deadline), nil
 }
 
 // checkOpeningLogged checks that the opening is in the log, and records when the witnesses saw it.
@@ -211,7 +211,7 @@ func (v *verifier) checkClaim() (string, error) {
 	salted, claim := v.policyCase.Request.Claim, v.bundle.Claim
 	switch {
 	case salted.IsZero() && claim == nil:
-		return "the publisher made no claim", nil
+		return "none; the publisher did not state which files it expects", nil
 	case salted.IsZero():
 		return "", errors.New("the bundle contains a claim, but the request has no digest of a claim")
 	case claim == nil:
@@ -256,5 +256,5 @@ func (v *verifier) checkArtifacts() (string, error) {
 		return "", err
 	}
 	v.report.signing = v.suite.SigningCertificates(v.bundle.Artifacts)
-	return fmt.Sprintf("%d, of kinds that the suite allows", len(v.bundle.Artifacts.Files())), nil
+	return fmt.Sprintf("%d in the release; the suite allows each type of file", len(v.bundle.Artifacts.Files())), nil
 }

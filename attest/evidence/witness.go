@@ -38,6 +38,6 @@ func (v *verifier) checkWitnessTime() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("the opening was seen at %v and the decision at %v, by %d of %d witnesses; the decision was in time, and the keys were valid throughout",
+	return fmt.Sprintf("the opening was seen at %v and the decision at %v, by %d of %d witnesses; by their clocks too, the release had not expired, and the keys were valid throughout",
 		v.report.Seen.Opening, v.report.Seen.Decision, v.witnesses.Quorum, len(v.witnesses.Keys)), nil
 }

@@ -93,7 +93,7 @@ class Evidence(Decided):
             if "files" in self.claim:
                 need(self.claim["salt"].startswith(b"partial:".hex()), "the publisher claims all files, the bundle names some")
                 need(read_artifacts(self.claim["files"]) == self.claim["set"], "the claimed files are not the claimed set")
-        self.step("claim", "opened" if self.claim else "the publisher made no claim")
+        self.step("claim", "matches its digest in the request" if self.claim else "none")
 
         self.votes: list[Object] = []
         for value in b["votes"]:
@@ -108,7 +108,7 @@ class Evidence(Decided):
         self.set = read_artifacts(b["artifacts"])
         self.files = derived.files(b["artifacts"])
         self.check_artifacts(self.suite)
-        self.step("artifacts", f"{len(self.files)}, of kinds that the suite allows")
+        self.step("artifacts", f"{len(self.files)} in the release; the suite allows each type of file")
 
     def check_artifacts(self, suite: Object) -> None:
         derived.check_set(suite, self.b["artifacts"])
