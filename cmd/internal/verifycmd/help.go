@@ -1,8 +1,11 @@
 package verifycmd
 
-const description = `Verify a file and its evidence, offline, and print each check: the pinned policy, the request, the opening, every
-vote, the decision, its entry in the log, and the OpenPGP signature over the file. Nothing in the bundle is trusted
-without a check, and no network is used.
+const description = `Verify a file and its evidence, offline. The evidence shows who built the file, and why it was signed. The command
+compares it with the trust file, which contains the policy: the keys and rules that you rely on.
+
+Each check prints a line. The checks cover the policy, the publisher's request, the coordinator's opening (the
+statement that started the release), each rebuilder's vote, the signer's decision, the decision's entry in the log,
+and the OpenPGP signature over the file. Nothing in the evidence is trusted without a check.
 
 BUNDLE is the file with the evidence of one release, and all files must belong to that release. If you leave it out,
 the command looks beside the file for FILE.evidence.json, or for the RELEASE.evidence.json that submit --out and
@@ -33,15 +36,17 @@ NAME.evidence.json, where each / in the tag's name is replaced by _. With --dir,
 NAME.evidence.json beside it.
 
 Witnesses are servers that confirm that the log only grows. If the trust file names witnesses, enough of them must
-have cosigned the log in time. The verdict is "unwitnessed" if the required witnesses could all belong to the log's
-operator and a single other operator. With --witnessed, that verdict is an error.
+have cosigned the log with the decision before the release expired. The verdict is "unwitnessed" if the required
+witnesses could all belong to the log's operator and a single other operator. With --witnessed, that verdict is an
+error.
 
 Pass --suite, --source and --version to make sure that the files belong to the release that you expect. --operators
 N requires that at least N operators built the same files, not counting keys that the trust file declares stolen. An
 index or an approved file always fails with --operators, because its evidence contains no votes.
 
 The newest trust file verifies older evidence too, and the last line then names the policy of the decision. If keys or
-rules have changed since, the evidence needs a proof, which reprosign evidence update adds.`
+rules have changed since, the evidence must also prove that the decision was logged before its policy ended. The
+command reprosign evidence update adds that proof.`
 
 // examples is a format string whose argument is the name of the command.
 const examples = `  %[1]s hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json
