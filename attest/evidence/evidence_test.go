@@ -124,6 +124,15 @@ func TestClaimHoldsFilesOnlyIfOthersWereBuiltToo(t *testing.T) {
 	}
 }
 
+func TestReportExplainsThatAReleaseHasNoClaim(t *testing.T) {
+	t.Parallel()
+	report := verify(t, evidencetest.New(t, evidencetest.Options{Unclaimed: true}).Release(t, 1))
+	want := evidence.Step{What: "claim", Detail: "none; the publisher did not state which files it expects"}
+	if !slices.Contains(report.Steps, want) {
+		t.Errorf("steps %q, want %q among them", report.Steps, want)
+	}
+}
+
 func TestPartsInAnyOrderMakeTheSameBundle(t *testing.T) {
 	r := evidencetest.New(t, evidencetest.Options{Rebuilders: 7, Artifacts: 5}).Release(t, 1)
 	want, err := r.Bundle(t).Encode()

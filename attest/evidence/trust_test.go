@@ -3,6 +3,7 @@ package evidence_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -91,6 +92,19 @@ func TestReportSaysWhoWitnessedAndWhen(t *testing.T) {
 	}
 	if report.Unwitnessed || len(report.Caveats()) != 0 {
 		t.Errorf("caveats %q", report.Caveats())
+	}
+}
+
+func TestReportSaysWhatTheClocksOfTheWitnessesConfirm(t *testing.T) {
+	t.Parallel()
+	report := verify(t, evidencetest.New(t, evidencetest.Options{Witnesses: 3}).Release(t, 1))
+	times := fmt.Sprintf("the opening was seen at %v and the decision at %v", report.Seen.Opening, report.Seen.Decision)
+	want := evidence.Step{
+		What:   "witness time",
+		Detail: times + ", by 2 of 3 witnesses; by their clocks too, the release had not expired, and the keys were valid throughout",
+	}
+	if !slices.Contains(report.Steps, want) {
+		t.Errorf("steps %q, want %q among them", report.Steps, want)
 	}
 }
 
