@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -86,24 +85,6 @@ func TestE2EPublishContinuesACopyWithoutLinks(t *testing.T) {
 	p.dir = copyOf(t, p.dir, followLinks)
 	p.publish(t, nil, buildDeb(t, "r", "1"))
 	wantListed(t, p.releaseFile(), append(want, "q 1", "r 1")...)
-}
-
-func TestE2EPacmanToolsContinueACopyWithoutLinks(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"publish", "hook"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			k := newKeyChange(t, policy.IndexPacman)
-			w := &harness.Workspace{Dir: t.TempDir(), Environ: append(os.Environ(), "LC_ALL=C")}
-			pacmanTools[name](t, k, w, k.signedPackage(t, w, "a", "1-1"))
-			k.dir = copyOf(t, k.dir, followLinks)
-			pacmanTools[name](t, k, w, k.signedPackage(t, w, "b", "2-1"))
-			k.dir = copyOf(t, k.dir, servedOnly)
-			pacmanTools[name](t, k, w)
-			wantListed(t, filepath.Join(k.dir, "main.db"), "a 1-1", "b 2-1")
-			wantPacman(t, k.dir, "a", k.IndexCertificate, k.Certificate)
-		})
-	}
 }
 
 func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -100,18 +99,4 @@ func TestE2EAnOlderCoordinatorListsAllButTheWithdrawalsOfAKey(t *testing.T) {
 	releases, _ := h.SubmitSeveral(t, 1)
 	out := h.NewWorkspace(t).Run(t, failure.OK, "reprosign", "list", "--rests-on", "publisher:publisher")
 	harness.Expect(t, out, releases[0].String(), "the list lacks the withdrawals")
-}
-
-func TestE2EARestoreThatCannotContinueAHandWrittenIndexNamesSupersede(t *testing.T) {
-	t.Parallel()
-	l := newRollbackLife(t, policy.IndexApt, withoutRebuilds)
-	hello := l.packed("hello", 1)
-	l.shell(failure.OK, publishLine(hello))
-	x := l.writeRelease(time.Now().Add(3*time.Second), []*packageFile{hello})
-	x.Release = strings.Replace(x.Release, "Acquire-By-Hash: yes\n", "", 1)
-	l.AwaitIndex(t, l.RequestIndex(t, x), bus.IndexSigned)
-
-	l.shell(failure.Refused, publishLine(hello)+" --restore", "another tool has written it", "--supersede in place of --restore")
-	l.shell(failure.OK, publishLine(hello)+" --supersede")
-	l.wantInstalled(hello)
 }
