@@ -1,7 +1,7 @@
 package verifycmd
 
 const description = `Verify a file and its evidence, offline. The evidence shows who built the file, and why it was signed. The command
-compares it with the trust file, which contains the policy: the keys and rules that you rely on.
+compares the evidence with the trust file, which contains the policy: the keys and rules that you rely on.
 
 Each check prints a line. The checks cover the policy, the publisher's request, the coordinator's opening (the
 statement that started the release), each rebuilder's vote, the signer's decision, the decision's entry in the log,
