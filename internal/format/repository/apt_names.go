@@ -172,7 +172,7 @@ func (r *Repository) isCopiedLink(dir string) bool {
 	if isLink(dir) {
 		return false
 	}
-	if osfile.Exists(filepath.Join(dir, r.writer.indexName())) {
+	if !r.lacksIndexFile(dir) {
 		return r.writer.isOwnIndex(dir)
 	}
 	return len(listsByDigest(dir)) > 0

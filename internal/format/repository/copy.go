@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -40,7 +43,7 @@ func (r *Repository) restoreLinks() error {
 		return err
 	}
 	// Parts of an index are at the clients' paths, but the index file is not.
-	if len(copied) > 0 && !osfile.Exists(filepath.Join(r.servedDir(), r.writer.indexName())) {
+	if len(copied) > 0 && r.lacksIndexFile(r.servedDir()) {
 		if err := r.setAsideIncomplete(copied); err != nil {
 			return err
 		}
@@ -125,6 +128,25 @@ func (r *Repository) servedDir() string { return filepath.Join(r.dir, r.writer.s
 // index was signed.
 func (r *Repository) hasEvidence(dir string) bool {
 	return osfile.Exists(r.format.EvidencePath(filepath.Join(dir, r.writer.indexName())))
+}
+
+// lacksIndexFile reports whether the index file in dir is missing, or was cut off during an
+// upload. Only a file beside our evidence counts as cut off, so that another tool's index is
+// never discarded.
+func (r *Repository) lacksIndexFile(dir string) bool {
+	content, err := os.ReadFile(filepath.Join(dir, r.writer.indexName()))
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if !r.hasEvidence(dir) {
+		return false
+	}
+	if r.format.Name == policy.IndexApt {
+		_, err := repoindex.ParseRelease(content)
+		return err != nil
+	}
+	// A damaged database of pacman is detected when it is read.
+	return r.format.Name == policy.IndexRPM && !bytes.Contains(content, []byte("</repomd>"))
 }
 
 // setAsideIncomplete moves the paths in copied away, to make room for a restored index. It
