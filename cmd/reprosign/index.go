@@ -25,6 +25,9 @@ func (a *app) indexCommand() *cobra.Command {
 		a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand(), a.indexAddCommand(), a.indexRuleCommand())
 }
 
+// minRemoteTimeout leaves time for a transfer from or to a remote even if --timeout is very short.
+const minRemoteTimeout = 15 * time.Second
+
 // indexSignFlags holds the flags of commands that check an index or request its signature.
 type indexSignFlags struct {
 	name    publisher.IndexName
@@ -55,6 +58,7 @@ func (a *app) indexClient(ctx context.Context, flags indexSignFlags) (*publisher
 	}
 	a.setDeadline(&flags.timeout)
 	c.AwaitPackages = flags.wait
+	c.RemoteTimeout = max(flags.timeout, minRemoteTimeout)
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return nil, err
 	}

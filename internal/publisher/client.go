@@ -54,6 +54,8 @@ type Client struct {
 	// Deadline limits how long the client waits for releases, indexes and files. It does
 	// not cancel a request in flight, or an upload that makes progress.
 	Deadline time.Time
+	// RemoteTimeout limits each transfer from or to a bucket or a Git branch, unless it is zero.
+	RemoteTimeout time.Duration
 	// AwaitPackages makes the client request an index again, until Deadline, while the
 	// index is refused because of packages that it may not list.
 	AwaitPackages bool

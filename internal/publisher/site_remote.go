@@ -33,6 +33,7 @@ func (c *Client) OnRemote(ctx context.Context, address string, change func(*Site
 	if err != nil {
 		return err
 	}
+	parsed.Timeout = c.RemoteTimeout
 	tempDir, err := os.MkdirTemp("", "reprosign-site-")
 	if err != nil {
 		return err

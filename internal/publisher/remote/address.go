@@ -3,6 +3,7 @@ package remote
 import (
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
@@ -30,6 +31,10 @@ var (
 // an rclone path, which may also be a local directory, or a directory in a Git branch,
 // written as git+URL#BRANCH:PATH.
 type Address struct {
+	// Timeout limits each transfer from or to the host, unless it is zero. A limit for each
+	// transfer, unlike a deadline, leaves time for the upload after a long wait for a signature.
+	Timeout time.Duration
+
 	text string
 
 	// These fields are empty for a bucket. path is also empty for the top of a branch.

@@ -41,7 +41,7 @@ func newBranch(a Address, work string) (host, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &branch{address: a, clone: clone{git: git, dir: filepath.Join(work, "clone")}}, nil
+	return &branch{address: a, clone: clone{git: git, dir: filepath.Join(work, "clone"), timeout: a.Timeout}}, nil
 }
 
 func (b *branch) ref() string { return "refs/heads/" + b.address.branch }
@@ -54,6 +54,12 @@ func (b *branch) open(ctx context.Context) error {
 	if b.tree != nil {
 		return nil
 	}
+	return b.reopen(ctx)
+}
+
+// reopen fetches the branch into a new clone.
+func (b *branch) reopen(ctx context.Context) error {
+	b.tree = nil
 	if err := b.clone.create(ctx, b.address.url); err != nil {
 		return fmt.Errorf("creating a clone of %s: %w", b.address, err)
 	}
@@ -63,6 +69,10 @@ func (b *branch) open(ctx context.Context) error {
 // fetch updates tip and tree from the server.
 func (b *branch) fetch(ctx context.Context) error {
 	tip, err := b.clone.fetchTip(ctx, b.ref())
+	if b.clone.needsSHA256(err) {
+		b.clone.isSHA256 = true
+		return b.reopen(ctx)
+	}
 	if err != nil {
 		return b.cannotRead(err)
 	}
@@ -145,7 +155,7 @@ func (b *branch) get(ctx context.Context, names []string, dir string) error {
 	if gitErrorContains(err, "unadvertised object") && !b.clone.isComplete {
 		// With version 0 of Git's protocol, a server may support filters, but refuse
 		// requests for single blobs. Start again with a clone that fetches all blobs.
-		b.clone = clone{git: b.clone.git, dir: b.clone.dir + "-complete", isComplete: true}
+		b.clone.isComplete = true
 		b.tree = nil
 		return b.get(ctx, names, dir)
 	}
@@ -225,7 +235,7 @@ func (b *branch) draft(ctx context.Context, edit change) (map[string]treeEntry, 
 
 // pushDraft commits and pushes the draft. edit is the change that produced the draft, and
 // tree is its content. If the push fails, it fetches the branch, and returns errMoved if
-// another job has moved the tip.
+// another job has moved the tip, or if the draft has the wrong object format.
 func (b *branch) pushDraft(ctx context.Context, edit change, tree map[string]treeEntry) error {
 	parent := b.tip
 	commit, err := b.clone.commitDraft(ctx, parent, edit.subject)
@@ -237,6 +247,14 @@ func (b *branch) pushDraft(ctx context.Context, edit change, tree map[string]tre
 		b.tip = commit
 		b.tree = tree
 		return nil
+	}
+	// The fetch of a missing branch has not revealed the server's object format.
+	if b.clone.needsSHA256(pushErr) {
+		b.clone.isSHA256 = true
+		if err := b.reopen(ctx); err != nil {
+			return err
+		}
+		return errMoved
 	}
 	// Servers word their refusals differently, so only the branch itself shows why the push
 	// has failed. If the tip is unchanged or cannot be fetched, report the push error.

@@ -2,7 +2,9 @@ package remote_test
 
 import (
 	"crypto/rand"
+	"fmt"
 	"net/http"
+	"net/http/cgi"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -53,6 +55,39 @@ func TestABranchWorksWithOtherServers(t *testing.T) {
 			home := t.TempDir()
 			writeFiles(t, home, files{"gitconfig": setting})
 			t.Setenv("GIT_CONFIG_GLOBAL", home+"/gitconfig")
+			h.fill().publish(files{index: "index 2", oldPackage: "other content"})
+			wantFiles(t, h.served(), files{index: "index 2", oldPackage: "other content"})
+		})
+	}
+}
+
+// GIT_DEFAULT_HASH=sha256 gives any version of Git the default of Git 3.0.
+func TestABranchHasTheObjectFormatOfItsServer(t *testing.T) {
+	const otherBranch = "git update-ref refs/heads/main $(git -c user.name=V -c user.email=v@example.org commit-tree -m Code $(git mktree </dev/null))"
+	for name, test := range map[string]struct {
+		ours, theirs, script string
+		protocol             int
+	}{
+		"SHA-1 with Git 3.0":                {"sha256", "sha1", "", 2},
+		"SHA-256 in an empty repository":    {"sha1", "sha256", "", 2},
+		"SHA-256 beside another branch":     {"sha256", "sha256", otherBranch, 2},
+		"SHA-256 with the earlier protocol": {"sha1", "sha256", "", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := &testHost{t: t, dir: t.TempDir()}
+			h.shell("git init -q --bare -b pages --object-format=" + test.theirs + `
+				git config uploadpack.allowFilter true; git config http.receivepack true
+				` + test.script)
+			server := httptest.NewServer(&cgi.Handler{
+				Path: testkit.Must(exec.LookPath("git")), Args: []string{"http-backend"},
+				Env: []string{"GIT_PROJECT_ROOT=" + h.dir, "GIT_HTTP_EXPORT_ALL=1"},
+			})
+			defer server.Close()
+			h.address = testkit.Must(remote.Parse("git+" + server.URL + "#pages:apt"))
+			writeFiles(t, h.dir, files{"gitconfig": fmt.Sprintf("[protocol]\nversion = %d\n", test.protocol)})
+			t.Setenv("GIT_CONFIG_GLOBAL", h.dir+"/gitconfig")
+			t.Setenv("GIT_DEFAULT_HASH", test.ours)
+
 			h.fill().publish(files{index: "index 2", oldPackage: "other content"})
 			wantFiles(t, h.served(), files{index: "index 2", oldPackage: "other content"})
 		})

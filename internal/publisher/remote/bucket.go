@@ -41,6 +41,8 @@ type bucket struct {
 	rclone  string // the program's path
 	// work is the directory for temporary files.
 	work string
+	// features is nil until [bucket.open] has succeeded.
+	features *features
 }
 
 func newBucket(a Address, work string) (host, error) {
@@ -52,8 +54,16 @@ func newBucket(a Address, work string) (host, error) {
 }
 
 func (b *bucket) list(ctx context.Context) (listing, error) {
+	if err := b.open(ctx); err != nil {
+		return nil, err
+	}
+	args := []string{"lsf", "--recursive", "--files-only"}
+	if b.features.writesInPlace() {
+		// The listing would fail if another job deleted its staging directory meanwhile.
+		args = append(args, "--exclude", "/"+stagingPrefix+"*/**")
+	}
 	stdout := &cappedBuffer{limit: maxListing}
-	if err := b.run(ctx, nil, stdout, "lsf", "--recursive", "--files-only", "--", b.address.text); err != nil {
+	if err := b.run(ctx, nil, stdout, append(args, "--", b.address.text)...); err != nil {
 		return nil, b.cannotRead(err)
 	}
 	text, err := stdout.whole()
@@ -92,8 +102,23 @@ func (b *bucket) get(ctx context.Context, names []string, dir string) error {
 // apply uploads the files of c in groups (see [step]), so that a file arrives before the
 // index that refers to it. It deletes files last.
 func (b *bucket) apply(ctx context.Context, c change) error {
+	if err := b.open(ctx); err != nil {
+		return err
+	}
+	upload := b.upload
+	if b.features.writesInPlace() {
+		upload = b.uploadStaged
+	}
+	if err := upload(ctx, c.files); err != nil {
+		return err
+	}
+	return b.delete(ctx, c.deleted)
+}
+
+// upload sends files, which maps names on the host to local paths, one [step] after the other.
+func (b *bucket) upload(ctx context.Context, files map[string]string) error {
 	var steps [stepCount]map[string]string
-	for name, path := range c.files {
+	for name, path := range files {
 		s := stepOf(name)
 		if steps[s] == nil {
 			steps[s] = map[string]string{}
@@ -101,16 +126,16 @@ func (b *bucket) apply(ctx context.Context, c change) error {
 		steps[s][name] = path
 	}
 	for s, files := range steps {
-		if err := b.send(ctx, files, step(s).cacheControl()); err != nil {
+		if err := b.send(ctx, files, b.address.text, step(s)); err != nil {
 			return err
 		}
 	}
-	return b.delete(ctx, c.deleted)
+	return nil
 }
 
-// send uploads files, which maps names on the host to local paths. It passes rclone a directory of
-// symlinks, so that one call can upload a file under two names.
-func (b *bucket) send(ctx context.Context, files map[string]string, cacheControl string) error {
+// send uploads files, which maps names below the rclone path to to local paths, with the headers of s.
+// It passes rclone a directory of symlinks, so that one call can upload a file under two names.
+func (b *bucket) send(ctx context.Context, files map[string]string, to string, s step) error {
 	if len(files) == 0 {
 		return nil
 	}
@@ -127,7 +152,7 @@ func (b *bucket) send(ctx context.Context, files map[string]string, cacheControl
 			return err
 		}
 	}
-	err = b.run(ctx, nil, nil, "copy", "--copy-links", "--no-check-dest", "--header-upload", "Cache-Control: "+cacheControl, "--", links, b.address.text)
+	err = b.run(ctx, nil, nil, "copy", "--copy-links", "--no-check-dest", "--header-upload", "Cache-Control: "+s.cacheControl(), "--", links, to)
 	if err != nil {
 		return b.cannotWrite(err)
 	}
@@ -161,7 +186,7 @@ func (b *bucket) run(ctx context.Context, stdin io.Reader, stdout io.Writer, arg
 		Args:    append([]string{"-c", `umask 022 && exec "$0" "$@"`, b.rclone}, args...),
 		Env:     append(os.Environ(), rcloneSettings...),
 		Streams: process.Streams{Stdin: stdin, Stdout: stdout},
-	})
+	}, b.address.Timeout)
 }
 
 func (b *bucket) cannotRead(err error) error {

@@ -2,13 +2,18 @@ package remote_test
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher/remote"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -78,7 +83,7 @@ func TestAMissingDirectoryIsNamedWithoutRclonesPrefixes(t *testing.T) {
 
 func TestANameThatLeavesTheBucketIsRefused(t *testing.T) {
 	tools := t.TempDir()
-	writeFiles(t, tools, files{"rclone": "#!/bin/sh\necho /outside.deb\n"})
+	writeFiles(t, tools, files{"rclone": "#!/bin/sh\nif [ $1 = lsf ]; then echo /outside.deb; else echo {}; fi\n"})
 	t.Setenv("PATH", tools)
 	_, err := remote.DownloadIndexes(t.Context(), emptyBucket(t).address, t.TempDir())
 	wantError(t, err, `"/outside.deb" is not a plain file name`)
@@ -106,5 +111,47 @@ func TestTheRecordHasTheFormatOfTheReleasedScript(t *testing.T) {
 	got := string(testkit.Must(os.ReadFile(filepath.Join(dir, ".reprosign-upload/record"))))
 	if want := h.shell("find . -type f -printf '%P\\n' | xargs sha256sum | LC_ALL=C sort") + "\n"; got != want {
 		t.Errorf("the record is\n%swant\n%s", got, want)
+	}
+}
+
+// A job that dies while it writes into a served file would leave half of that file.
+func TestAnUploadToADirectoryNeverWritesIntoAServedFile(t *testing.T) {
+	t.Parallel()
+	h := emptyBucket(t)
+	h.publish(files{index: "index 1", "notices.json": "notices 1"})
+	downloads := map[*os.File]string{}
+	for name, content := range h.served() {
+		file := testkit.Must(os.Open(filepath.Join(h.dir, name)))
+		defer file.Close()
+		downloads[file] = content
+	}
+	next := files{index: "index 2", "notices.json": "notices 2"}
+	h.publish(next)
+	for file, want := range downloads {
+		if got := string(testkit.Must(io.ReadAll(file))); got != want {
+			t.Errorf("a client that had opened %s reads %q, want %q", file.Name(), got, want)
+		}
+	}
+	wantFiles(t, h.served(), next)
+	if left := h.shell("find . -mindepth 1 -type d -name '.*'"); left != "" {
+		t.Errorf("the upload has left %s", left)
+	}
+}
+
+func TestAHostThatNeverRespondsTimesOut(t *testing.T) {
+	t.Parallel()
+	for name, address := range map[string]string{"bucket": ":webdav,url='%s':apt", "branch": "git+%s/site#pages"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() }))
+			t.Cleanup(server.Close)
+			hanging := testkit.Must(remote.Parse(fmt.Sprintf(address, server.URL)))
+			hanging.Timeout = time.Second
+			_, err := remote.DownloadIndexes(t.Context(), hanging, t.TempDir())
+			wantError(t, err, "within 1s", "pass a longer --timeout")
+			if status := failure.StatusOf(err); status != failure.Timeout {
+				t.Errorf("the status is %v, want that of a timeout", status)
+			}
+		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/term"
 
@@ -39,8 +40,12 @@ var gitSettings = []string{
 type clone struct {
 	git string // the program's path
 	dir string
+	// timeout limits each call of git, unless it is zero.
+	timeout time.Duration
 	// isComplete makes each fetch include all blobs.
 	isComplete bool
+	// isSHA256 selects the object format SHA-256 instead of SHA-1. It must be the origin's format.
+	isSHA256 bool
 }
 
 // run runs git in the clone. Git prompts for passwords only if standard input is a
@@ -62,7 +67,7 @@ func (c clone) run(ctx context.Context, stdin io.Reader, stdout io.Writer, args 
 	if tool.Detached {
 		tool.Env = append(tool.Env, "GIT_TERMINAL_PROMPT=0", "GCM_INTERACTIVE=never")
 	}
-	return runTool(ctx, tool)
+	return runTool(ctx, tool, c.timeout)
 }
 
 // output runs git, and returns its standard output without the last line feed.
@@ -75,12 +80,27 @@ func (c clone) output(ctx context.Context, args ...string) (string, error) {
 	return strings.TrimSuffix(text, "\n"), err
 }
 
-// create creates the clone, with url as its origin.
+// create creates an empty clone, with url as its origin. It replaces an earlier clone.
 func (c clone) create(ctx context.Context, url string) error {
-	if err := c.run(ctx, nil, nil, "init", "--quiet", "--bare", "--template="); err != nil {
+	if err := os.RemoveAll(c.dir); err != nil {
+		return err
+	}
+	// Git's default depends on its version and on the user's configuration.
+	format := "sha1"
+	if c.isSHA256 {
+		format = "sha256"
+	}
+	if err := c.run(ctx, nil, nil, "init", "--quiet", "--bare", "--template=", "--object-format="+format); err != nil {
 		return err
 	}
 	return c.run(ctx, nil, nil, "config", "--", "remote.origin.url", url)
+}
+
+// needsSHA256 reports whether the origin has refused a fetch or a push with err because the
+// clone has the object format SHA-1. Only this refusal reveals the format of an empty
+// repository to every version of Git.
+func (c clone) needsSHA256(err error) bool {
+	return !c.isSHA256 && gitErrorContains(err, "mismatched algorithms", "repository's object format", "repository's hash algorithm")
 }
 
 // filter returns the option of git fetch that selects the objects.
@@ -113,10 +133,10 @@ func (c clone) fetchBlobs(ctx context.Context, ids []string) error {
 }
 
 // gitErrorContains reports whether err is a failure of git whose error output contains
-// text.
-func gitErrorContains(err error, text string) bool {
+// one of texts.
+func gitErrorContains(err error, texts ...string) bool {
 	failed, ok := errors.AsType[*toolError](err)
-	return ok && strings.Contains(failed.messages, text)
+	return ok && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(failed.messages, text) })
 }
 
 // treeEntry is a file, a symlink or a submodule in a commit.

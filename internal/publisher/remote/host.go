@@ -13,7 +13,8 @@ import (
 // changes there.
 var ErrChanged = errors.New("another job has changed the remote")
 
-// errMoved means that a write had no effect, because another commit has reached the branch first.
+// errMoved means that a write had no effect and can be repeated, usually because another
+// commit has reached the branch first.
 var errMoved = errors.New("the branch has moved")
 
 // maxAttempts is how often a write is tried while the branch keeps moving.

@@ -14,8 +14,8 @@ func TestAddressesAreParsed(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]Address{
 		"store:packages/apt/":              {text: "store:packages/apt"},
-		"git+git@example.org:a/b#pages":    {"git+git@example.org:a/b#pages", "git@example.org:a/b", "pages", ""},
-		"git+ssh://h:22/a#site/pages:a/b/": {"git+ssh://h:22/a#site/pages:a/b", "ssh://h:22/a", "site/pages", "a/b"},
+		"git+git@example.org:a/b#pages":    {text: "git+git@example.org:a/b#pages", url: "git@example.org:a/b", branch: "pages", path: ""},
+		"git+ssh://h:22/a#site/pages:a/b/": {text: "git+ssh://h:22/a#site/pages:a/b", url: "ssh://h:22/a", branch: "site/pages", path: "a/b"},
 	} {
 		if got, err := Parse(text); got != want {
 			t.Errorf("%s: got %#v and %v, want %#v", text, got, err, want)

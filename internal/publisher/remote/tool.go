@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
@@ -58,8 +59,14 @@ func (e *toolError) Error() string {
 
 func (e *toolError) Unwrap() error { return e.cause }
 
-// runTool runs a tool. If the tool fails, the error is a *toolError, unless ctx has ended.
-func runTool(ctx context.Context, tool process.Tool) error {
+// runTool runs a tool. If the tool fails, the error is a *toolError, unless ctx has
+// ended or the tool was killed after timeout. A timeout of zero sets no limit.
+func runTool(ctx context.Context, tool process.Tool, timeout time.Duration) error {
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, errTimedOut(timeout))
+		defer cancel()
+	}
 	stderr := &cappedBuffer{limit: maxMessages}
 	tool.Stderr = stderr
 	err := tool.Run(ctx)
@@ -67,6 +74,11 @@ func runTool(ctx context.Context, tool process.Tool) error {
 		return err
 	}
 	return &toolError{messages: tidyMessages(stderr.lines()), cause: err}
+}
+
+func errTimedOut(timeout time.Duration) error {
+	return failure.Advise(failure.Newf(failure.Timeout, "the host has not finished the transfer within %v", timeout),
+		"run this command again when the host responds; if the transfer is only slow, pass a longer --timeout")
 }
 
 // tidyMessages returns the last distinct messages of a tool's standard error as one line.
