@@ -29,7 +29,6 @@ overrides:
   deb:
     depends:
       - bubblewrap
-      - passwd # userdel
       - uidmap
       - util-linux (>= 2.38) # unshare --map-auto
       - xz-utils
