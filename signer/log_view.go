@@ -44,6 +44,8 @@ type logView struct {
 	opened  bool  // the log has the opening, the signed statement that starts the release
 	stopErr error // not nil if the release is stopped, as by a withdrawal, or a later attempt was opened
 	nameErr error // not nil if the name of an artifact is taken
+
+	hasNewRPMHeader bool // see [Signer.hasNewRPMHeader]
 }
 
 // logStatus is a snapshot of the log's state that applies to every kind of signature.
@@ -106,6 +108,7 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 	if !log.opened {
 		return log
 	}
+	log.hasNewRPMHeader = s.hasNewRPMHeader(v, log.Release, artifacts)
 	for _, a := range artifacts {
 		if err := s.checkName(v, id, log.Release, a); err != nil {
 			log.nameErr = refusal(bus.KindDenied, "%w", err)

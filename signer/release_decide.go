@@ -148,6 +148,11 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	if err := s.checkValidForFiles(suite, at); err != nil {
 		return nil, err
 	}
+	if log.hasNewRPMHeader {
+		if err := s.short.require(log.newest, at); err != nil {
+			return nil, err
+		}
+	}
 	// This is the last check, because it reserves the names.
 	if err := s.pending.reserve(suite.Name, policyCase.Request.Source, policyCase.Request.Version, c.Artifacts, at); err != nil {
 		return nil, err

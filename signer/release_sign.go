@@ -68,8 +68,8 @@ type releaseWarrant struct {
 
 // namedDecision is the decision that the signature over one artifact names, and whether the
 // signature has the short form. It can be an older decision than the one in the request,
-// because the same bytes get only one signature. err is set if no decision can be named,
-// and matters only if the artifact is to be signed.
+// because the same bytes get only one signature. err is set if no decision or form can be
+// chosen, and matters only if the artifact is to be signed.
 type namedDecision struct {
 	decision translog.Decided
 	short    bool
@@ -83,7 +83,8 @@ func (s *Signer) nameDecision(v ledger.View, certificate string, a attest.Artifa
 	if err != nil {
 		return namedDecision{err: err}
 	}
-	return namedDecision{decision: decision, short: s.usesShortForm(certificate, a, decision)}
+	short, err := s.usesShortForm(v, certificate, a, decision)
+	return namedDecision{decision: decision, short: short, err: err}
 }
 
 // releaseWarrant verifies a request for signatures, and returns a warrant with one order

@@ -42,23 +42,6 @@ func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest
 	return *r.Decision, nil
 }
 
-// usesShortForm reports whether the certificate's signature over a has the short form, with
-// fewer notations so that old versions of rpm accept it. [Config].ShortRPMSignaturesFrom
-// selects that form for rpm headers.
-//
-// named is the decision that the signature names. A promise of that decision takes
-// precedence over the setting, because the setting may have changed since. Without a
-// promise, the choice depends on the decision's time, so that all signers with the same
-// setting choose alike.
-func (s *Signer) usesShortForm(certificate string, a attest.Artifact, named translog.Decided) bool {
-	promised, given := s.promises.Given(certificate, a.SHA512)
-	if given && promised.Statement == named.Statement {
-		return promised.ShortForm
-	}
-	isHeader := a.Derivation() == attest.DeriveRPMHeader
-	return isHeader && !s.shortFrom.IsZero() && named.At >= s.shortFrom
-}
-
 // replaceLostPromises lets orders, the signatures that are about to be made, replace
 // promises whose decisions a restore has lost. No evidence can show such a decision, so the
 // promised bytes could otherwise never be published again.

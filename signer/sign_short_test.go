@@ -2,10 +2,15 @@ package signer_test
 
 import (
 	"bytes"
+	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Values of short_rpm_signatures_from.
@@ -83,4 +88,76 @@ func TestASignerWithoutThePromiseRepeatsTheLoggedSignatureOfAHeader(t *testing.T
 		b.reopen(t)
 		wantSameBytes(t, name, reply.Signatures, b.sign(t))
 	}
+}
+
+// withSecondSigner adds another signer to a policy.
+func withSecondSigner(t *testing.T) func(*policy.Policy) {
+	t.Helper()
+	return func(p *policy.Policy) {
+		second := policy.Party{Key: evidencetest.P256Key(t, "signer2", "signer2").VerifierKey, NATS: evidencetest.NATSUser("signer2")}
+		p.Signers = append(p.Signers, second)
+	}
+}
+
+func (b *bench) wantShortHeader(t *testing.T) {
+	t.Helper()
+	if !bytes.Equal(b.signHeader(t), b.release.ShortSignature(t, evidencetest.RPMHeaderAt)) {
+		t.Error("the header has not got a short signature")
+	}
+}
+
+func TestASingleSignerSwitchesAtItsNextDecisionAndKeepsTheTime(t *testing.T) {
+	b := newHeaderBench(t, never)
+	b.wantDecided(t, b.decide(t, b.decideCase()))
+	decided := b.clock
+
+	b.clock += 60
+	b.restart(t)
+	if got := b.signer.ShortRPMSignaturesFrom(); got != decided {
+		t.Errorf("the switch is at %v, want %v", got, decided)
+	}
+	b.wantShortHeader(t)
+}
+
+func TestSeveralSignersHoldANewRPMUntilTheyHaveTheAdvisedTime(t *testing.T) {
+	b := newBench(t, evidencetest.Options{Derived: true, Change: withSecondSigner(t)})
+	held := b.decide(t, b.decideCase()).Error
+	wantRefusal(t, held, bus.KindNotReady, "new rpm packages wait")
+
+	advised := regexp.MustCompile("`short_rpm_signatures_from = \"(.*)\"`").FindStringSubmatch(held.Error())
+	testkit.Check(t, b.shortFrom.UnmarshalText([]byte(advised[1])))
+	b.restart(t)
+	wantRefusal(t, b.decide(t, b.decideCase()).Error, bus.KindNotReady, "wait until "+advised[1])
+
+	b.clock = b.shortFrom
+	if err := b.decide(t, b.decideCase()).Error; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestASignerWithoutATimeLeavesAnUnsignedHeaderToTheOthers(t *testing.T) {
+	b := newBench(t, evidencetest.Options{Derived: true, Change: withSecondSigner(t)})
+	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindNotReady, "no time for the switch")
+
+	b.shortFrom = longAgo
+	b.restart(t)
+	b.wantShortHeader(t)
+}
+
+func TestSeveralSignersWithoutATimeStillRebuildASignedRPM(t *testing.T) {
+	b := newBench(t, evidencetest.Options{Derived: true, Change: withSecondSigner(t)})
+	b.shortFrom = b.clock + 1 // signs as an earlier version did
+	b.restart(t)
+	reply := b.signer.Sign(t.Context(), b.signRequest(t))
+	if reply.Error != nil {
+		t.Fatal(reply.Error)
+	}
+	b.Log.Append(t, reply.Made, b.Signer.VerifierKey)
+
+	b.shortFrom = never
+	b.signer = b.newSigner(t, b.Envelope)
+	b.reopen(t)
+	b.reader.note, b.reader.entries = b.release.OpeningProof.Checkpoint, slices.Clone(b.Log.Entries[:b.release.OpeningIndex+1])
+	b.wantDecided(t, b.decide(t, b.decideCase()))
+	wantSameBytes(t, "rebuilt", reply.Signatures, b.sign(t))
 }

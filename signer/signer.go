@@ -81,8 +81,9 @@ type Config struct {
 	// Certificates are the OpenPGP certificates that the signer signs with.
 	Certificates []Certificate
 	// ShortRPMSignaturesFrom selects short signatures for rpm headers that are decided at
-	// or after this time, see evidence.ShortNotations. Zero means never. All signers of an
-	// installation need the same value.
+	// or after this time, see evidence.ShortNotations. All signers of an installation need
+	// the same value. If it is zero, a single signer switches at its next decision about a
+	// new header, and stores that time in State. Several signers then decide on none.
 	ShortRPMSignaturesFrom attest.Time
 	// Now returns the current time, which the signer also records in its decisions.
 	Now func() time.Time
@@ -108,10 +109,10 @@ type Signer struct {
 	signedIndexes sync.Map
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
-	certificates  sync.Map    // Certificate or secureBoot, by fingerprint
-	revokedInLog  sync.Map    // revoked fingerprints of certificates and primary keys; kept when a new log continues the old one
-	rsaKeys       sync.Map    // maps an RSA modulus to the fingerprint of its first certificate
-	shortFrom     attest.Time // see Config.ShortRPMSignaturesFrom
+	certificates  sync.Map // Certificate or secureBoot, by fingerprint
+	revokedInLog  sync.Map // revoked fingerprints of certificates and primary keys; kept when a new log continues the old one
+	rsaKeys       sync.Map // maps an RSA modulus to the fingerprint of its first certificate
+	short         *shortSwitch
 	now           func() time.Time
 	logger        *slog.Logger
 	metrics       *metrics
@@ -130,9 +131,13 @@ func New(c Config) (*Signer, error) {
 		c.Log.Warn("statement key is not in the newest policy known so far; nothing is decided until a later policy adds it",
 			slog.String("signer", c.Key.Name()), slog.Uint64("policy", newest.Serial))
 	}
+	short, err := newShortSwitch(c)
+	if err != nil {
+		return nil, err
+	}
 	s := &Signer{
 		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]reservation{}}, cache: newSignatureCache(), files: c.Files, key: c.Key,
-		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, shortFrom: c.ShortRPMSignaturesFrom,
+		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, short: short,
 		now: c.Now, logger: c.Log, metrics: newMetrics(),
 	}
 	if c.State != "" {

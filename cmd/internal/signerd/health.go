@@ -68,9 +68,6 @@ func (e *examiner) revocations() [][]byte {
 func (e *examiner) examine(ctx context.Context) []health.Finding {
 	logFinding, hasRPMHeaders := e.examineLog(ctx)
 	findings := []health.Finding{logFinding, health.OfDisk(health.SignerDisk, e.settings.State)}
-	if hasRPMHeaders {
-		findings = append(findings, health.OfRPMSignatures(attest.Time(e.settings.ShortRPMSignaturesFrom), time.Now()))
-	}
 	// Certificates can be added while the signer runs, so prefer the current settings file to
 	// the settings from startup.
 	configured := e.settings
@@ -93,6 +90,10 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	checkpoint, newest, err := e.logCopy.Verified(ctx)
 	if err == nil {
 		e.checkpoint.Store(&checkpoint)
+	}
+	// A single signer switches to short signatures by itself.
+	if err == nil && hasRPMHeaders && len(newest.Signers) > 1 {
+		findings = append(findings, health.OfRPMSignatures(e.service.ShortRPMSignaturesFrom(), time.Now()))
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, certificates, now),

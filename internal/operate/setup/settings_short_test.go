@@ -3,6 +3,8 @@ package setup
 import (
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/rpmswitch"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -24,6 +26,13 @@ func TestAJoiningSignerGetsTheTimeOfTheSwitchAndInventsNone(t *testing.T) {
 		testkit.Must(joinSigner(t, in, p, secretsOf(t, in, isMove)))
 		if got := settingOf(t, p, SignerFile, shortSetting); got != "" {
 			t.Errorf("move %v: before the switch, the signer has %q", isMove, got)
+		}
+
+		const chosen attest.Time = 1_900_000_000
+		testkit.Check(t, rpmswitch.Write(in.state(signerName), chosen))
+		testkit.Must(joinSigner(t, in, p, secretsOf(t, in, isMove)))
+		if got := settingOf(t, p, SignerFile, shortSetting); got != chosen.String() {
+			t.Errorf("move %v: after the first signer has switched by itself, the signer has %q", isMove, got)
 		}
 
 		const switched = "2031-05-06T07:00:00Z"

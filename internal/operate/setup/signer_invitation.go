@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
+	"github.com/reprosign/reprosign/internal/format/rpmswitch"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
@@ -36,7 +38,8 @@ type signerSecrets struct {
 	// Move is true if the invitation is for a move.
 	Move bool `json:"move,omitzero"`
 	// NextLog and ShortFrom are the signer's settings next_log and
-	// short_rpm_signatures_from.
+	// short_rpm_signatures_from. Without the latter, ShortFrom is the time that the signer
+	// has chosen, if any.
 	NextLog      string       `json:"nextLog,omitzero"`
 	ShortFrom    config.Time  `json:"shortRPMSignaturesFrom,omitzero"`
 	Keys         []invitedKey `json:"keys"`
@@ -130,9 +133,13 @@ func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
 	if osfile.NameExists(p.HSMRotating()) {
 		return nil, failure.Advise(errors.New("a rotation of the HSM's passphrases is unfinished"), "run reprosign hsm rotate first")
 	}
+	switched, err := rpmswitch.Read(s.State)
+	if err != nil {
+		return nil, err
+	}
 	x := &signerSecrets{
 		HSM: s.hsmAnswer(), Trust: s.NetHSM.Trust, User: s.NetHSM.User, Tag: s.NetHSM.Tag, Boot: s.NetHSM.Boot, NextLog: s.NextLog, Move: move,
-		ShortFrom: s.ShortRPMSignaturesFrom, Certificates: namedFiles{}, Revocations: namedFiles{}, Items: namedFiles{},
+		ShortFrom: cmp.Or(s.ShortRPMSignaturesFrom, config.Time(switched)), Certificates: namedFiles{}, Revocations: namedFiles{}, Items: namedFiles{},
 	}
 	if err := x.readKeys(s.Uses()); err != nil {
 		return nil, err

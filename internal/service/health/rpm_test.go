@@ -13,17 +13,17 @@ import (
 
 var advisedTime = regexp.MustCompile("`short_rpm_signatures_from = \"(.*)\"`")
 
-func TestTheAdvisedSwitchLeavesAnHourToRestartTheSigners(t *testing.T) {
+func TestTheAdvisedSwitchFollowsAllDecisionsSoFar(t *testing.T) {
 	t.Parallel()
-	now := time.Date(2031, 5, 6, 7, 59, 59, 0, time.UTC)
+	now := time.Date(2031, 5, 6, 8, 0, 0, 0, time.UTC)
 	f := OfRPMSignatures(0, now)
 	if f.Level != Warning {
 		t.Errorf("got %+v", f)
 	}
 	var advised attest.Time
 	testkit.Check(t, advised.UnmarshalText([]byte(advisedTime.FindStringSubmatch(f.Advice)[1])))
-	if left := advised.Time().Sub(now); left < time.Hour {
-		t.Errorf("only %v are left", left)
+	if !advised.Time().After(now) {
+		t.Errorf("the advised time is %v", advised)
 	}
 	if after := OfRPMSignatures(advised, now); after.Level != OK {
 		t.Errorf("after the step: %+v", after)
