@@ -19,6 +19,7 @@ func (a *app) initCommand() *cobra.Command {
 	var o setup.InitOptions
 	hsm := hsmFlags{quiet: true}
 	var output string
+	var dashboard dashboardChoice
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Install coordinator, signer, dashboard and one rebuilder on this machine",
@@ -27,6 +28,9 @@ keys, settings, database, message bus and a first policy. The command asks at th
 
 As root on a machine with systemd, the processes become services, with their settings in /etc/reprosign. Otherwise,
 or with --dir, everything is in one directory, and reprosign run starts the processes.
+
+--address opens only the bus to other machines. The dashboard has no login, and its build logs can quote your source,
+so it listens on 127.0.0.1 unless you pass --public-dashboard.
 
 With --repository the installation also signs the index of a repository, for reprosign publish or the hooks of your
 repository's tool. rpm is for dnf and zypper, and apt,rpm makes both indexes. An index starts with the rule report,
@@ -76,6 +80,7 @@ fingerprint, or the key's user id and type.`,
   reprosign init --name test --user-id Test --hsm software --dir ./reprosign --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
+			o.Answers.Dashboard = dashboard.visibility()
 			return a.withResult(output, func() (any, error) {
 				if err := a.readHolders(&hsm); err != nil {
 					return nil, err
@@ -109,7 +114,8 @@ fingerprint, or the key's user id and type.`,
 	flags.StringVar(&o.Answers.Name, "name", "", "host name by which the log is known, such as log.example.org")
 	flags.StringVar(&o.Answers.HSM, "hsm", "", setup.DeviceChoices()+"; none installs no signer")
 	flags.StringVar(&o.Answers.Suite, "suite", "", "name of the first suite (default stable)")
-	flags.StringVar(&o.Answers.Address, "address", "", "host name or IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
+	flags.StringVar(&o.Answers.Address, "address", "", "host name or IP address of this machine for the bus (default 127.0.0.1, which others cannot reach)")
+	dashboard.define(cmd)
 	secretFileFlag(cmd, &o.Database, "database", databaseHelp+" (default: the coordinator runs its own)")
 	busFlags(cmd, &o.Answers.Bus, &o.BusCA)
 	hsm.defineFirstKeyFlags(cmd, &o.Answers, &o.Import)

@@ -97,6 +97,9 @@ func (a *app) explainFirstTag(in setup.Installation, command string) {
 	a.Printf("  reprosign build --init")
 	a.Printf("Commit the new files with the release workflow (docs/start/quick-start.md), and push a signed tag.")
 	a.Printf("CI must reach this server at %s. The release then appears at %s.", in.BusURL(), in.PagesURL())
+	if in.Dashboard != setup.DashboardPublic && !in.Local() {
+		a.Printf("Only this machine reaches that dashboard. An open-source project can open it with %s address --public-dashboard.", command)
+	}
 	a.warnOfLocalBus(in, command)
 }
 

@@ -109,6 +109,9 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 	defineRoleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Address, "address", "", "host name or IP address at which others reach this machine")
 	}, "coordinator", "witness")
+	defineRoleFlags(cmd, func(*cobra.Command) {
+		flags.BoolVar(&f.PublicDashboard, publicDashboardFlag, false, publicDashboardHelp)
+	}, "coordinator")
 	defineRoleFlags(cmd, f.identity.define, "coordinator", "rebuilder", "signer")
 	defineRoleFlags(cmd, f.defineBus, "bus")
 	defineRoleFlags(cmd, f.defineMonitor, "monitor")

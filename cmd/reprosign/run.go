@@ -41,6 +41,9 @@ The file processes.toml in the directory lists the processes. Name some of them 
 			if err != nil {
 				return err
 			}
+			if _, err := a.closeDashboard(setup.Place{Dir: args[0]}); err != nil {
+				return err
+			}
 			a.Notef("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
 			if console.IsTerminal(a.Stdout) {
 				a.Notef("their logs are in %s", filepath.Dir(string(setup.LogOf(args[0], programs[0].Name))))

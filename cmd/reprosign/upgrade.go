@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +16,9 @@ func (a *app) upgradeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Update the services or the database that an earlier version created",
-		Long: `Update the systemd services that an earlier version of reprosign init created: the dashboard gets its own user.
+		Long: `Update the systemd services that an earlier version of reprosign init created: the dashboard gets its own user,
+and listens only on 127.0.0.1 unless you have opened it yourself. reprosign run does the latter for its directory.
+
 The package runs this command when it is upgraded. Run it as root if you installed the programs in another way.
 
 With --database, bring the tables on a separate PostgreSQL server to this version instead. Run that once, on any machine
@@ -52,13 +55,22 @@ func (a *app) upgradeDatabase(ctx context.Context, file string) error {
 }
 
 func (a *app) upgradeServices() error {
+	closed, closeErr := a.closeDashboard(setup.Place{})
 	changed, err := setup.SeparateDashboard()
-	if err != nil || len(changed) == 0 {
-		return err
-	}
 	for _, file := range changed {
 		a.PrintStep("ok", "updated "+file)
 	}
-	a.Hintf("to apply this: systemctl daemon-reload && systemctl try-restart reprosign-coordinator reprosign-dashboard")
-	return nil
+	if closed || len(changed) > 0 {
+		a.Hintf("to apply this: systemctl daemon-reload && systemctl try-restart reprosign-coordinator reprosign-dashboard")
+	}
+	return errors.Join(closeErr, err)
+}
+
+// closeDashboard calls [setup.Place.CloseDashboard], and tells the user of a change.
+func (a *app) closeDashboard(p setup.Place) (closed bool, err error) {
+	closed, err = p.CloseDashboard()
+	if closed {
+		a.Warnf("%s", setup.DashboardClosed)
+	}
+	return closed, err
 }

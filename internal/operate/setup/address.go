@@ -30,6 +30,8 @@ type AddressOptions struct {
 	// WebSocket is the bus's additional listen address for WebSocket, as [IP]:PORT, or
 	// "none". Empty changes nothing.
 	WebSocket string
+	// Dashboard opens or closes the dashboard. Empty changes nothing.
+	Dashboard Visibility
 
 	// Bus and BusCA are for [Installer.MoveBus]: the URLs of the servers, and the file with
 	// their CA certificate.
@@ -43,7 +45,7 @@ type Moved struct {
 	Changed   []string // the files that were rewritten; none if an earlier call has done everything
 	Bus       string   // URL; empty if the bus has not moved
 	WebSocket string   // the bus's listen address for WebSocket; empty if it has none
-	Dashboard string   // URL; empty if the dashboard does not listen at the address
+	Dashboard string   // URL; empty if the dashboard's listen address was left alone
 	Units     []string // the systemd units to restart
 }
 
@@ -54,9 +56,9 @@ const busRenewal = 90 * 24 * time.Hour
 // coordinator. It must sort after [dropIn], which clears the list of credentials.
 const busDropIn = "tls.conf"
 
-// ChangeAddress moves the bus and the dashboard of an installation created by
-// [Installer.Init] to another address of this machine. A bus on separate servers stays
-// where it is. The coordinator's own bus uses TLS, unless the address is loopback and the
+// ChangeAddress moves the bus of an installation created by [Installer.Init] to another
+// address of this machine, and the dashboard too if it is public. A bus on separate servers
+// stays where it is. The coordinator's own bus uses TLS, unless the address is loopback and the
 // operator has provided no certificate. The ports of the bus and the dashboard do not
 // change. Neither do settings that name a host other than the installation's; i.Warn
 // reports these.
@@ -107,6 +109,8 @@ type move struct {
 
 	warn        func(format string, args ...any)
 	coordinator *settingsFile
+	dashboard   *settingsFile // nil if this machine has no dashboard
+	chosen      Visibility    // the user's choice for the dashboard, if any
 	// formerHosts lists the hosts that count as the installation's address in a setting,
 	// where "" stands for all interfaces. The first is the address that init has stored.
 	// The list also has the new address, and the host on which the coordinator's bus
@@ -114,8 +118,9 @@ type move struct {
 	// settings are written before the other settings.
 	formerHosts     []string
 	listeners       []string // new listen addresses, whose ports must be free
+	closesDashboard bool     // the dashboard moves from another address to loopback
 	formerWebSocket string
-	localBus        string // URL for the processes of this machine
+	localBus        string // URL for the processes of this machine; empty if the bus does not move
 	ca              string // file with the certificate of the bus; empty without TLS
 	certificate     []byte // the content of ca, unless the operator provides the certificate
 	files           []fileContent
@@ -161,6 +166,7 @@ func beginMove(o AddressOptions) (m *move, err error) {
 		return nil, err
 	}
 	m.WebSocket = o.WebSocket
+	m.chosen = o.Dashboard
 	m.formerHosts = []string{m.Address, listenHost(m.Address), address, listenHost(address)}
 	if host, _, err := net.SplitHostPort(m.coordinator.get("nats.listen")); err == nil && m.ownBus() {
 		m.formerHosts = append(m.formerHosts, host)
@@ -177,7 +183,7 @@ func beginMove(o AddressOptions) (m *move, err error) {
 
 // plan collects the files in the order in which they must be written.
 func (m *move) plan() error {
-	for _, step := range []func() error{m.moveWebSocket, m.moveBus, m.moveOthers, m.renewInvitations, m.updateAnswers} {
+	for _, step := range []func() error{m.moveWebSocket, m.moveDashboard, m.moveBus, m.moveOthers, m.renewInvitations, m.updateAnswers} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -196,7 +202,6 @@ func (m *move) ownBus() bool { return m.coordinator.get("nats.url") == "" }
 // needs one. A certificate that the operator has provided is kept.
 func (m *move) moveBus() error {
 	c := m.coordinator
-	m.moveURL(c, "public_url")
 	if !m.ownBus() {
 		m.warn("the bus has a server of its own, %s, and keeps its address", c.get("nats.url"))
 		return m.addFile(c)
@@ -286,18 +291,18 @@ func generatedBusCertificate(key []byte) *x509.Certificate {
 
 // moveOthers plans the changes to the settings of the dashboard and of the bus's clients.
 func (m *move) moveOthers() error {
-	files, err := m.readExisting(append(m.busClients(), "dashboard.toml"))
+	if m.dashboard != nil {
+		if err := m.addFile(m.dashboard); err != nil {
+			return err
+		}
+	}
+	files, err := m.readExisting(m.busClients())
 	if err != nil {
 		return err
 	}
 	for _, f := range files {
-		if filepath.Base(f.path) == "dashboard.toml" {
-			if port := m.moveListener(f, "listen", listenHost(m.Address)); port != "" {
-				m.Dashboard = "http://" + net.JoinHostPort(m.Address, port)
-			}
-		}
-		m.moveURL(f, "dashboard")
-		if m.ownBus() && m.usesBus(f) {
+		m.moveURL(f, "dashboard", m.dashboardHost())
+		if m.localBus != "" && m.usesBus(f) {
 			f.set("nats.url", m.localBus)
 			f.set("nats.ca", m.ca)
 		}
@@ -326,6 +331,13 @@ func (m *move) moveListener(f *settingsFile, name, newHost string) string {
 	if err != nil || !m.isFormerHost(f, name, oldHost) {
 		return ""
 	}
+	m.setListener(f, name, oldHost, newHost, port)
+	return port
+}
+
+// setListener sets the setting called name, which has listened on oldHost so far, to
+// newHost and port.
+func (m *move) setListener(f *settingsFile, name, oldHost, newHost, port string) {
 	listen := net.JoinHostPort(newHost, port)
 	// If the hosts overlap, the running process may hold the port itself, so checkPorts
 	// cannot require it to be free.
@@ -333,7 +345,6 @@ func (m *move) moveListener(f *settingsFile, name, newHost string) string {
 		m.listeners = append(m.listeners, listen)
 	}
 	f.set(name, listen)
-	return port
 }
 
 // mayOverlap reports whether listeners on the hosts a and b may conflict over the same
@@ -343,15 +354,15 @@ func mayOverlap(a, b string) bool {
 	return a == b || isNameOrWildcard(a) || isNameOrWildcard(b)
 }
 
-// moveURL changes the host of the URL in the setting called name to the new address, if
-// that host is a former address. It keeps an https URL with a host name.
-func (m *move) moveURL(f *settingsFile, name string) {
+// moveURL changes the host of the URL in the setting called name to newHost, if that
+// host is a former address or loopback. It keeps an https URL with a host name.
+func (m *move) moveURL(f *settingsFile, name, newHost string) {
 	u, err := url.Parse(f.get(name))
-	if err != nil || u.Host == "" || !m.isFormerHost(f, name, u.Hostname()) {
+	if err != nil || u.Host == "" || u.Hostname() != loopback && !m.isFormerHost(f, name, u.Hostname()) {
 		return
 	}
 	if u.Scheme != "https" || !isHostName(u.Hostname()) { // a TLS proxy's certificate is tied to that name
-		u.Host = strings.TrimSuffix(net.JoinHostPort(m.Address, u.Port()), ":")
+		u.Host = strings.TrimSuffix(net.JoinHostPort(newHost, u.Port()), ":")
 		f.set(name, u.String())
 	}
 }
@@ -362,8 +373,12 @@ func (m *move) isFormerHost(f *settingsFile, name, host string) bool {
 	if slices.Contains(m.formerHosts, host) {
 		return true
 	}
-	m.warn("%s: %s stays %s, because that is not the installation's address", f.path, name, f.get(name))
+	m.warnOfKept(f, name)
 	return false
+}
+
+func (m *move) warnOfKept(f *settingsFile, name string) {
+	m.warn("%s: %s stays %s, because that is not the installation's address", f.path, name, f.get(name))
 }
 
 // addFile adds f to the files to write, and returns the first error from editing it.
@@ -374,10 +389,10 @@ func (m *move) addFile(f *settingsFile) error {
 
 // renewInvitations plans new invitations, the files with which other machines join, if the
 // bus has moved. They contain the coordinator's trusted policy, or the policy of the
-// existing invitation if that is newer.
+// existing invitation if that is newer. Otherwise it updates only their dashboard.
 func (m *move) renewInvitations() error {
 	if m.Bus == "" {
-		return nil
+		return m.relinkInvitations()
 	}
 	pinned, err := config.LoadPolicy(m.coordinator.inputPath("policy"))
 	if err != nil {
@@ -395,14 +410,23 @@ func (m *move) renewInvitations() error {
 			return err
 		}
 	}
-	invitation.Dashboard = m.coordinator.get("public_url")
 	for _, role := range openRoles {
-		data, err := invitation.EncodeFor(role)
-		if err != nil {
+		if err := m.addInvitation(invitation, role); err != nil {
 			return err
 		}
-		m.files = append(m.files, fileContent{Path: m.InvitationFor(role), Data: data, Mode: public})
 	}
+	return nil
+}
+
+// addInvitation adds the invitation for role, with the coordinator's public URL, to the
+// files to write.
+func (m *move) addInvitation(invitation Invitation, role string) error {
+	invitation.Dashboard = m.coordinator.get("public_url")
+	data, err := invitation.EncodeFor(role)
+	if err != nil {
+		return err
+	}
+	m.files = append(m.files, fileContent{Path: m.InvitationFor(role), Data: data, Mode: public})
 	return nil
 }
 
@@ -414,6 +438,7 @@ func (m *move) updateAnswers() error {
 		return err
 	}
 	f.set("address", m.Address)
+	f.set("dashboard", string(m.Answers.Dashboard))
 	// Only [Installer.MoveBus] changes this value.
 	f.set("bus", m.Answers.Bus)
 	return m.addFile(f)

@@ -29,8 +29,8 @@ func TestAHostNameIsOnlyForOtherMachines(t *testing.T) {
 			{local, "tls://127.0.0.1:4222"},
 			{in.PublicBus(local), invitation.Bus},
 			{settingOf(t, in.Place, "coordinator.toml", "nats.listen"), ":4222"},
-			{settingOf(t, in.Place, "coordinator.toml", "public_url"), "http://log.example.org:8080"},
-			{settingOf(t, in.Place, "dashboard.toml", "listen"), ":8080"},
+			{settingOf(t, in.Place, "coordinator.toml", "public_url"), ""},
+			{settingOf(t, in.Place, "dashboard.toml", "listen"), "127.0.0.1:8080"},
 		} {
 			if c[0] != c[1] {
 				t.Errorf("got %s, want %s", c[0], c[1])

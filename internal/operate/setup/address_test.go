@@ -28,6 +28,7 @@ func installed(t *testing.T) Installation {
 	t.Helper()
 	in := newInstallation(t)
 	in.Address = "127.24.0.1"
+	in.Dashboard = DashboardPrivate
 	_, err := in.Plan().Make(t.Context())
 	testkit.Check(t, err)
 	return in
@@ -109,7 +110,12 @@ func TestAMoveLeavesWhatIsElsewhere(t *testing.T) {
 	var warnings []string
 	m, err := quiet(&warnings).ChangeAddress(t.Context(), AddressOptions{Dir: in.Dir, Address: "127.24.0.2"})
 	testkit.Check(t, err)
-	if want := []string{in.Public("dashboard.toml"), in.Public(AnswersFile)}; !cmp.Equal(m.Changed, want) || len(warnings) != 2 {
+	want := []string{in.Public("dashboard.toml")}
+	for _, role := range openRoles[1:] { // these name the dashboard
+		want = append(want, in.InvitationFor(role))
+	}
+	want = append(want, in.Public(AnswersFile))
+	if !cmp.Equal(m.Changed, want) || len(warnings) != 2 {
 		t.Errorf("changed %q with the warnings %q", m.Changed, warnings)
 	}
 	if got := contents(t, in.Dir)["signer.toml"]; got != before["signer.toml"] {

@@ -30,7 +30,9 @@ type Answers struct {
 	Suite    string `toml:"suite"`     // name of the first suite
 	HSM      string `toml:"hsm"`       // NoHSM, or one of [DeviceChoices]
 	HSMTrust string `toml:"hsm_trust"` // how the signer authenticates a NetHSM
-	Address  string `toml:"address"`   // host name or IP address for the bus and the dashboard
+	Address  string `toml:"address"`   // host name or IP address for the bus and a public dashboard
+
+	Dashboard Visibility `toml:"dashboard,omitempty"`
 
 	// OperatorName is the operator's name in the policy. It is empty if that name is the
 	// [policyedit.SecondLevelLabel] of Name, so that the file stays readable for older
@@ -88,6 +90,9 @@ func (a Answers) Check() error {
 	if err := checkAddress(a.Address); err != nil {
 		return err
 	}
+	if a.Dashboard != "" && a.Dashboard != DashboardPrivate && a.Dashboard != DashboardPublic {
+		return fmt.Errorf("dashboard is %q, expected %s or %s", a.Dashboard, DashboardPrivate, DashboardPublic)
+	}
 	if a.Kind() == NetHSM && a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
 		return fmt.Errorf("HSM %q is no device; pass %s", a.HSM, DeviceChoices())
 	}
@@ -141,9 +146,6 @@ func (a Answers) BusURL() string {
 	}
 	return "tls://" + a.publicAddr(a.Ports.Bus)
 }
-
-// PagesURL returns the address of the dashboard.
-func (a Answers) PagesURL() string { return "http://" + a.publicAddr(a.Ports.Dashboard) }
 
 // HSMURL returns the address of the device.
 func (a Answers) HSMURL() string {

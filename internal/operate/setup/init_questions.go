@@ -73,6 +73,7 @@ func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptio
 	}
 	a.Imported = o.Import.given()
 	a.Address = cmp.Or(a.Address, loopback)
+	a.Dashboard = cmp.Or(a.Dashboard, DashboardPrivate)
 	if err := a.Check(); err != nil {
 		return a, failure.New(failure.Usage, err)
 	}
@@ -99,6 +100,9 @@ func (a Answers) checkFlags(given Answers) error {
 	}
 	if given.Address != "" && given.Address != a.Address {
 		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
+	}
+	if given.Dashboard != "" && given.Dashboard != a.Dashboard {
+		return failure.Advise(failure.Usagef("--public-dashboard differs from what this installation has"), "pass the flag to reprosign address")
 	}
 	if err := a.checkSuiteFlags(given); err != nil {
 		return err

@@ -211,7 +211,7 @@ func (in Installation) services() []Service {
 	list = append(list,
 		Service{coordinatorName, "reprosign-coordinator.service", coordinator},
 		Service{signerName, signerUnit, []string{in.internalAddr(in.Ports.Signer)}},
-		Service{dashboardName, "reprosign-dashboard.service", []string{in.listenAt(in.Ports.Dashboard), in.internalAddr(in.Ports.Pages)}},
+		Service{dashboardName, "reprosign-dashboard.service", []string{in.dashboardListener(), in.internalAddr(in.Ports.Pages)}},
 		Service{rebuilderName, "reprosign-rebuilder@1.service", []string{in.internalAddr(in.Ports.Rebuilder)}},
 	)
 	return slices.DeleteFunc(list, func(s Service) bool { return in.lacks(s.Name) })

@@ -81,7 +81,7 @@ func (in Installation) invitation(role string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	i.Dashboard = in.PagesURL()
+	i.Dashboard = in.publicURL()
 	return i.EncodeFor(role)
 }
 

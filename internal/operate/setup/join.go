@@ -40,7 +40,8 @@ type JoinOptions struct {
 
 	Architecture string // that a rebuilder builds for; empty means this machine's architecture
 
-	Address string // at which others reach this machine
+	Address         string // at which others reach this machine
+	PublicDashboard bool   // a coordinator's dashboard listens at Address
 
 	Bus     BusOptions
 	Monitor MonitorOptions

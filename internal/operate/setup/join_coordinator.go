@@ -38,6 +38,12 @@ func planCoordinator(ctx context.Context, j joiner) (plan rolePlan, err error) {
 	if err := checkAddress(a.Address); err != nil {
 		return plan, failure.New(failure.Usage, err)
 	}
+	if j.options.PublicDashboard {
+		if j.options.Address == "" {
+			return plan, failure.Usagef("--public-dashboard requires --address, at which others reach this machine")
+		}
+		a.Dashboard = DashboardPublic
+	}
 	if a.Ports, err = freePorts(ctx, a.Address); err != nil {
 		return plan, err
 	}
@@ -111,7 +117,7 @@ func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
 	s.NATS.CA = c.caFile()
 	s.Anchor = settings.Anchor{}
 	s.Webhooks = nil
-	if c.options.Address != "" && !isProxy(s.PublicURL) {
+	if c.options.PublicDashboard && !isProxy(s.PublicURL) {
 		s.PublicURL = local.PublicURL
 	}
 	return s, nil
@@ -159,10 +165,11 @@ func (c furtherCoordinator) update(ctx context.Context) ([]fileContent, error) {
 }
 
 // followAddress applies --address, if given, to the dashboard's listen address and, unless
-// a proxy is in use, to the coordinator's public URL. It keeps the dashboard's port.
+// a proxy is in use, to the coordinator's public URL. It keeps the dashboard's port, and
+// opens a dashboard on loopback only with --public-dashboard.
 func (c furtherCoordinator) followAddress(coordinator, dashboard *settingsFile) {
-	_, port, err := net.SplitHostPort(dashboard.get("listen"))
-	if err != nil || c.options.Address == "" {
+	host, port, err := net.SplitHostPort(dashboard.get("listen"))
+	if err != nil || c.options.Address == "" || isLocal(host) && !c.options.PublicDashboard {
 		return
 	}
 	dashboard.set("listen", net.JoinHostPort(listenHost(c.options.Address), port))

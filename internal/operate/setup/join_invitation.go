@@ -49,6 +49,7 @@ func (i Invitation) forRole(role string) Invitation {
 		return Invitation{Bus: i.Bus, CA: i.CA, Policy: i.Policy, Rebuilder: i.Rebuilder}
 	}
 	i.Role = role
+	i.Dashboard = reachableDashboard(i.Dashboard, i.Bus)
 	return i
 }
 

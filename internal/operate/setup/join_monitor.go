@@ -53,7 +53,8 @@ func planMonitor(ctx context.Context, g joiner) (none rolePlan, err error) {
 	o := g.options.Monitor
 	install := monitorInstall{joiner: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}
 	if len(install.dashboards) == 0 && !osfile.NameExists(g.Public(monitorSettings)) {
-		return none, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; pass --dashboard URL")
+		return none, failure.Advise(failure.Usagef("the invitation names no dashboard, where a monitor reads the log"),
+			"pass --dashboard URL, or ask an admin to run `reprosign address --public-dashboard` and to send the invitation again")
 	}
 	if err := checkSources("--dashboard", install.dashboards); err != nil {
 		return none, err

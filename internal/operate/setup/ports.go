@@ -43,14 +43,18 @@ func freePorts(ctx context.Context, address string) (p Ports, err error) {
 	return p, nil
 }
 
-// freePort returns the lowest port, starting at first, that is free at address and not
-// listed in taken.
+// freePort returns the lowest port, starting at first, that is not listed in taken, and
+// is free at address. If address is not local, the port must be free on loopback too.
 func freePort(ctx context.Context, address string, first int, taken ...int) (int, error) {
 	for port := first; ; port++ {
 		if slices.Contains(taken, port) {
 			continue
 		}
-		switch err := tryListen(ctx, net.JoinHostPort(listenHost(address), strconv.Itoa(port))); {
+		err := tryListen(ctx, net.JoinHostPort(listenHost(address), strconv.Itoa(port)))
+		if err == nil && !isLocal(address) { // most processes listen on loopback
+			err = tryListen(ctx, net.JoinHostPort(loopback, strconv.Itoa(port)))
+		}
+		switch {
 		case err == nil:
 			return port, nil
 		case errors.Is(err, syscall.EADDRNOTAVAIL):

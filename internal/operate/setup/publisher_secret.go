@@ -33,6 +33,7 @@ func CISecret(s settings.CLI, trust evidence.Trust) (string, error) {
 	}
 	secret := ciSecret{agentAdvice: publisherAdvice}
 	packed := s
+	packed.Dashboard = reachableDashboard(s.Dashboard, s.NATS.URL)
 	packed.Key = secret.addKey(packedKey, s.Key)
 	packed.NATS.Seed = secret.addKey(packedSeed, s.NATS.Seed)
 	packed.NATS.CA = secret.addAuthority(s.NATS.CA)

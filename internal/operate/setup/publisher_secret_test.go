@@ -169,3 +169,12 @@ func TestTheCISecretRefusesKeysThatItMustNotOrCannotPack(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSecretForAnotherMachineNamesNoDashboardOnLoopback(t *testing.T) {
+	t.Parallel()
+	s := loadCLI(t, installedAt(t, "192.0.2.1", DashboardPrivate).Dir)
+	s.Dashboard = "http://127.0.0.1:8080"
+	if got := loadCLI(t, unpackSecret(t, s, trustOf(t, s))).Dashboard; got != "" {
+		t.Errorf("CI gets the dashboard %s", got)
+	}
+}

@@ -71,7 +71,7 @@ func (in Installation) CoordinatorSettings() settings.Coordinator {
 		Name: coordinatorName, Policy: in.PolicyFile(), State: in.state(coordinatorName), Listen: in.internalAddr(in.Ports.Coordinator),
 		OpeningKey: in.secretSetting(coordinatorName, "opening.pem", "opening"),
 		LogKey:     in.secretSetting(coordinatorName, "log.pem", "log"),
-		PublicURL:  in.PagesURL(),
+		PublicURL:  in.publicURL(),
 	}
 	s.NATS.Bus = settings.Bus{Seed: in.secretSetting(coordinatorName, seedFile, "nats"), CA: in.busCertificate()}
 	if !in.OwnDatabase() {
@@ -144,7 +144,7 @@ func (in Installation) dashboard() part {
 
 // DashboardSettings returns what init writes to dashboard.toml.
 func (in Installation) DashboardSettings() settings.Dashboard {
-	s := settings.Dashboard{Listen: in.listenAt(in.Ports.Dashboard), Metrics: in.internalAddr(in.Ports.Pages), Owner: in.owner()}
+	s := settings.Dashboard{Listen: in.dashboardListener(), Metrics: in.internalAddr(in.Ports.Pages), Owner: in.owner()}
 	switch {
 	case !in.OwnDatabase():
 		s.Database.DSN = in.dsn(in.Database, dashboardName)
