@@ -218,8 +218,14 @@ func appendTo(path, text string) error {
 // for a comparison is limited separately.
 const inquiryTimeout = 20 * time.Second
 
+// inquiry returns an inquiry over conn. The coordinator does not name a private dashboard, so
+// the result links to one only if the configuration file lies beside that dashboard's.
 func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
-	return query.Inquiry{Conn: conn, Dashboard: a.settings.Dashboard}
+	q := query.Inquiry{Conn: conn, Dashboard: a.settings.Dashboard}
+	if file, err := a.configFile(); err == nil && file != "" && q.Dashboard == "" {
+		q.Dashboard = setup.Place{Dir: filepath.Dir(file)}.PrivateDashboard()
+	}
+	return q
 }
 
 // explainResults adds the likely cause and the dashboard page to the results of releases

@@ -67,6 +67,19 @@ func (a Answers) publicURL() string {
 	return a.PagesURL()
 }
 
+// PrivateDashboard returns the URL of the dashboard at p if it listens on loopback and has
+// no public URL, and "" otherwise. Only a user on this machine can follow that URL.
+func (p Place) PrivateDashboard() string {
+	f, err := readSettings(p.Public(dashboardSettings))
+	if err != nil || p.PublicDashboard() != "" {
+		return ""
+	}
+	if address := "http://" + f.get("listen"); isLoopbackURL(address) {
+		return address
+	}
+	return ""
+}
+
 // reachableDashboard returns the URL dashboard for a party that connects to the bus at
 // busURLs. It returns "" if only the dashboard is on loopback, because that party may be on
 // another machine.

@@ -143,6 +143,15 @@ func TestAnInterruptedUpgradeStillClosesTheDashboard(t *testing.T) {
 	}
 }
 
+func TestTheServersOwnCommandsLinkToAPrivateDashboard(t *testing.T) {
+	t.Parallel()
+	for v, want := range map[Visibility]string{DashboardPrivate: "http://127.0.0.1:8080", DashboardPublic: ""} {
+		if got := installedAt(t, "192.0.2.1", v).PrivateDashboard(); got != want {
+			t.Errorf("%s: got %q, want %q", v, got, want)
+		}
+	}
+}
+
 func TestOtherMachinesGetNoDashboardOnLoopback(t *testing.T) {
 	t.Parallel()
 	const local, public = "http://127.0.0.1:8080", "https://log.example.org"
