@@ -66,7 +66,7 @@ func TestLongSeveralMachinesAreRestoredAsThePageSays(t *testing.T) {
 
 func (s restoredSite) install(t *testing.T) {
 	startOpenPostgreSQL(t, s.servers)
-	s.first.Run(t, "D="+firstDir+"\n"+initWithSoftHSM+"--rule all --address 192.0.2.1"+separateBus+`ca.pem
+	s.first.Run(t, "D="+firstDir+"\n"+initWithSoftHSM+"--rule all --address 192.0.2.1 --public-dashboard"+separateBus+`ca.pem
 cp $D/invitations/bus.json .
 for key in identity second signer; do age-keygen -o $key.key; age-keygen -y $key.key >$key.pub; done
 mv identity.key identity.txt

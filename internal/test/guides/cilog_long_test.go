@@ -159,9 +159,9 @@ func TestLongReleaseJobPrintsEachFactOnce(t *testing.T) {
 			j.Run(t, asAdmin+"reprosign submit hello@v1.0 --suite stable --again --wait --no-environment")
 			log = j.wantShortLog(t, "v1.2")
 			wantCount(t, log, 1, "built 9 files", "the tag is signed by SSH key", "until 2", "not blind", "unwitnessed",
-				"3 of 3 operators agree: delta, example and gamma; see http://192.0.2.1:8080/releases/",
+				"3 of 3 operators agree: delta, example and gamma",
 				"hello: 1.1 -> 1.2 (all)", "hello: 1.1-1 -> 1.2-1 (noarch)")
-			wantCount(t, log, 0, "insecure", "reprosign-verify refuse")
+			wantCount(t, log, 0, ":8080", "insecure", "reprosign-verify refuse")
 
 			// From the sixth version on, each release takes the oldest version out of both indexes.
 			j.wantShortLog(t, "v1.3")

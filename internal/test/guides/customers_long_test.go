@@ -42,7 +42,7 @@ func TestLongUnattendedCustomersOfAReleasedVersionGetEveryReleaseForTenYears(t *
 	early.each(t, func(c *customer) error { return c.run(page.usualLines(t, c.program) + "widget | grep 1.1.0") })
 	late.using("dnf", "zypper").each(t, func(c *customer) error { return c.refuse(page.usualLines(t, c.program)) })
 
-	// doctor advises short signatures from an hour that has yet to come, and trust export advises the keyring rpm.
+	// The signer switches to short signatures by itself, and trust export advises the keyring rpm.
 	s.advanceDays(t, daysBetweenVisits)
 	s.followDoctor(t)
 	s.advanceDays(t, 1)

@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -175,7 +174,6 @@ func (s *clockedVendor) page(t *testing.T) installationPage {
 var (
 	warningWithAdvice = regexp.MustCompile(`(?m)^warning: .*\n(  .*\n)*`)
 	advisedCommand    = regexp.MustCompile("`(reprosign[^`]*)`")
-	advisedSetting    = regexp.MustCompile("set `([^`]*)` at the top of signer.toml")
 	addedCertificate  = regexp.MustCompile(`certificates/((stable[.\w]*)-[-\d]+)\.asc`)
 )
 
@@ -187,16 +185,11 @@ func (s *clockedVendor) followDoctor(t *testing.T) {
 	}
 }
 
-// followAdvice changes the setting and runs the commands that a warning names. It fills in the admin's
+// followAdvice runs the commands that a warning names. It fills in the admin's
 // key, and as FILE the certificate that an earlier command has created.
 func (s *clockedVendor) followAdvice(t *testing.T, warning string) {
 	t.Helper()
 	t.Log(warning)
-	if match := advisedSetting.FindStringSubmatch(warning); match != nil {
-		s.run(t, "sed -i "+words.ShellQuote("1i "+match[1])+" reprosign/signer.toml")
-		s.server.Interrupt(t)
-		s.start(t)
-	}
 	var file string
 	for _, match := range advisedCommand.FindAllStringSubmatch(warning, -1) {
 		command := strings.NewReplacer(" --key KEY", "", "FILE", file).Replace(match[1])

@@ -65,7 +65,7 @@ func download(name, file string) string {
 func (d *decadeFixture) install(t *testing.T) {
 	t.Helper()
 	d.one.Run(t, `mkdir /home/www /home/built
-reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --repository apt --rule all --dir /srv/one --address 192.0.2.1
+reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --repository apt --rule all --dir /srv/one --address 192.0.2.1 --public-dashboard
 cp /srv/one/invitation.json /home`)
 	d.one.Env = []string{"REPROSIGN_CONFIG=/srv/one/config.toml"}
 	d.one.Start(t, "reprosign run /srv/one")

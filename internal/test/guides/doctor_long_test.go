@@ -13,7 +13,7 @@ import (
 func TestLongDoctorNamesReplicasAndMonitorsOnEachMachine(t *testing.T) {
 	t.Parallel()
 	p := doctorFixture{harness.NewGuide(t, "one").Machines["one"]}
-	p.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir /srv/r --address "+p.Address)
+	p.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir /srv/r --public-dashboard --address "+p.Address)
 	const edit = "reprosign --config /srv/r/config.toml policy edit --key /srv/r/private/admin/example.pem "
 	p.Start(t, "reprosign run /srv/r softhsm coordinator dashboard rebuilder")
 	p.awaitOutput(t, "reprosign doctor /srv/r", "stopped: process signer", "ok: the database answers", "ok: the bus answers")

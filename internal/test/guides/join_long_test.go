@@ -138,6 +138,6 @@ cp reprosign/invitation.json .`)
 	_, printed := g.Follow(t, "start/run-a-rebuilder.md#leave", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "rebuilder gamma is removed")
 	harness.Expect(t, one.In(t, "/home/reprosign", `reprosign trust export --dir trust
-reprosign evidence update evidence/*.evidence.json --dashboard http://192.0.2.1:8080 --trust trust/trust.json
+reprosign evidence update evidence/*.evidence.json --dashboard http://127.0.0.1:8080 --trust trust/trust.json
 reprosign verify packages/*.deb evidence/*.evidence.json --trust trust/trust.json`), "2 of 2 operators agree")
 }

@@ -12,7 +12,7 @@ func TestLongAPublisherAndAMonitorJoinWorkAndFollowToANewAddress(t *testing.T) {
 	g := harness.NewGuide(t, "one", "two")
 	one := g.Machines["one"]
 	two := g.Machines["two"]
-	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign --address 192.0.2.1")
+	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign --address 192.0.2.1 --public-dashboard")
 	one.Start(t, "reprosign run ./reprosign")
 	one.Ready(t)
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}

@@ -39,8 +39,8 @@ func TestLongAVendorSignsOnTwoMachinesAndTheServerAloneCannot(t *testing.T) {
 	follow("start/production.md#back-up-and-watch")
 	signer.Run(t, "reprosign doctor")
 
-	if ports := strings.TrimSpace(server.Run(t, publicPorts)); ports != "4222 8080" {
-		t.Errorf("the server listens on the ports %q, want 4222 and 8080", ports)
+	if ports := strings.TrimSpace(server.Run(t, publicPorts)); ports != "4222" {
+		t.Errorf("the server listens on the ports %q, want only 4222", ports)
 	}
 	if ports := strings.TrimSpace(signer.Run(t, publicPorts)); ports != "" {
 		t.Errorf("the signer listens on the ports %q, want none", ports)

@@ -78,8 +78,8 @@ func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
 	v.laptop.Run(t, "git -C widget commit -qam Next")
 	v.follow(t, partnersPage+"6-release")
 	job := v.wantWorkflowToSucceed(t, "v2.0.0")
-	harness.Expect(t, job, "3 of 3 operators agree: delta, example and gamma", "http://192.0.2.1:8080/releases/")
-	wantAbsent(t, job, "insecure", "refuse", "differs")
+	harness.Expect(t, job, "3 of 3 operators agree: delta, example and gamma")
+	wantAbsent(t, job, ":8080", "insecure", "refuse", "differs")
 
 	wantAbsent(t, v.follow(t, partnersPage+"7-upload-the-new-installation-page"), "warning")
 

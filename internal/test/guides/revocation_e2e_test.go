@@ -49,7 +49,7 @@ gpg --with-colons --show-keys from-copy/stable.asc`)
 	second.Start(t, run)
 	coordinator.In(t, dir, "reprosign submit $D/sample/*.dsc --suite stable")
 	awaitOutput(t, coordinator, reprosign+"status reprosign-sample", "is revoked; the admins must add the next one")
-	coordinator.Run(t, "reprosign log verify http://192.0.2.1:8080 --trust /srv/reprosign/policy.json")
+	coordinator.Run(t, "reprosign log verify http://127.0.0.1:8080 --trust /srv/reprosign/policy.json")
 
 	// The backup lacks the revocation, and the first signer stays away.
 	second.Interrupt(t)
@@ -58,15 +58,15 @@ gpg --with-colons --show-keys from-copy/stable.asc`)
 	coordinator.Start(t, run)
 	second.Run(t, "reprosign restore --in-place --trust restored.json --dir /srv/reprosign")
 	second.Start(t, run)
-	awaitOutput(t, coordinator, "curl -fsS http://192.0.2.1:8080/log", "was revoked")
+	awaitOutput(t, coordinator, "curl -fsS http://127.0.0.1:8080/log", "was revoked")
 
 	// Both signers are away, and only the published certificates know the revocation.
-	coordinator.Run(t, reprosign+"trust export --dir published --dashboard http://192.0.2.1:8080")
+	coordinator.Run(t, reprosign+"trust export --dir published --dashboard http://127.0.0.1:8080")
 	second.Interrupt(t)
 	coordinator.Interrupt(t)
 	printed = coordinator.Run(t, "rm -r /srv/reprosign\nreprosign restore before.age -i backup.key --dir /srv/reprosign --evidence published")
 	harness.Expect(t, printed, "Carried over: the revocation of certificate", "before restore --resume")
 	coordinator.Start(t, run)
-	awaitOutput(t, coordinator, "curl -fsS http://192.0.2.1:8080/log", "was revoked")
+	awaitOutput(t, coordinator, "curl -fsS http://127.0.0.1:8080/log", "was revoked")
 	harness.Expect(t, coordinator.Run(t, reprosign+"trust export --dir fresh\ncat fresh/keys/*.txt"), "revoked at")
 }

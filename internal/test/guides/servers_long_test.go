@@ -85,7 +85,7 @@ func (s separateServers) moveBus(t *testing.T) {
 }
 
 func (s separateServers) addCoordinator(t *testing.T) {
-	const join = " --role coordinator --name second --address 192.0.2.2 --identity host --dir $D"
+	const join = " --role coordinator --name second --address 192.0.2.2 --public-dashboard --identity host --dir $D"
 	s.run(t, s.one, `ssh-keygen -q -t ed25519 -N '' -f host
 reprosign invite coordinator >plain.json
 reprosign invite coordinator --to host.pub --dir $D >second.age

@@ -45,7 +45,7 @@ refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.p
 		invite = "reprosign invite signer --to signer2.pub --dir $D >signer2.age\n"
 		join   = "reprosign join signer2.age --role signer --identity signer2.key --dir $D\n"
 		look   = "reprosign log monitor --once --state monitor --trust $D/policy.json --patience-hsm 1ns " +
-			"--hsm-count http://192.0.2.2:9465,http://192.0.2.3:9465 http://192.0.2.1:8080\n"
+			"--hsm-count http://192.0.2.2:9465,http://192.0.2.3:9465 http://127.0.0.1:8080\n"
 	)
 	one.In(t, dir, noSettings+look)
 	first.Run(t, "reprosign hsm setup --new-signer-passphrase --share first.share --share third.share --signer-config "+dir+"/signer.toml")

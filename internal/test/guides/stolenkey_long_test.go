@@ -73,7 +73,7 @@ reprosign index exempt editor --until $(date -d '+2 days' +%F) --reason test --k
 	one.Run(t, tagAndRelease+`release 2.0 maintainer-new
 reprosign trust export --dir trust --force >/dev/null
 reprosign verify --dir hello-2.0 --trust trust/trust.json
-reprosign log verify http://192.0.2.1:8080`)
+reprosign log verify http://127.0.0.1:8080`)
 	harness.Expect(t, one.Run(t, "! reprosign verify --dir dist --trust trust/trust.json"), "stolen")
 
 	const tag, first, second, index = "approved tag v1.0 of hello", "hello 1.0", "hello 1.1", "index apt"

@@ -103,7 +103,7 @@ func TestLongThreeWitnessesEndTheMarkAndOneOfThemMayBeAway(t *testing.T) {
 
 	t.Log("The new trust file verifies an earlier release once its evidence is updated.")
 	harness.Expect(t, inWitnessed(t, server, "! check 1.0 customer.json"), "reprosign evidence update")
-	inWitnessed(t, server, "reprosign evidence update dist/1.0/*.evidence.json --dashboard http://192.0.2.1:8080 --trust customer.json")
+	inWitnessed(t, server, "reprosign evidence update dist/1.0/*.evidence.json --dashboard http://127.0.0.1:8080 --trust customer.json")
 	harness.Expect(t, inWitnessed(t, server, "check 1.0 customer.json"), "verified, unwitnessed")
 	const checkPublished = `git clone -q -b gh-pages widget site
 sum=$(sha256sum dist/1.0/*.deb | cut -c -64)

@@ -48,7 +48,7 @@ func newTestInstallation(t *testing.T, o options) *testInstallation {
 	s := &testInstallation{options: o, server: newMachine(guide, "server", serverDir)}
 	s.publisher = s.server
 
-	install := "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --rule all --address 192.0.2.1 --dir " + serverDir
+	install := "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --rule all --address 192.0.2.1 --public-dashboard --dir " + serverDir
 	if o.confirmedBuilds {
 		install += " --confirmed-builds"
 	}

@@ -24,12 +24,15 @@ func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
 
 		q.release(t, "1.3.0")
+		q.Run(t, "test -e dist/1.3.0/*.rpm-evidence.json") // The rpm has a short signature.
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0 1.3.0")
 
 		// This rollback must pass over the withdrawn version 1.2.0.
 		q.rollBack(t)
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
 		q.Run(t, verifyQuickStart)
+
+		q.wantDashboardClosedUntilOpened(t)
 	})
 }
 
@@ -49,7 +52,7 @@ gpgv --keyring "$PWD/trust/stable.apt.pgp" repo/dists/stable/InRelease
 gpgv --keyring "$PWD/trust/stable.rpm.pgp" repo/repodata/repomd.xml.asc repo/repodata/repomd.xml
 rpmkeys --dbpath /srv/rpm --import trust/stable.asc
 rpmkeys --dbpath /srv/rpm --define '_pkgverify_level all' -K dist/*/*.rpm
-reprosign log verify http://192.0.2.1:8080
+reprosign log verify http://127.0.0.1:8080
 for version in 1.0.0 1.1.0; do reprosign verify --dir dist/$version; done`
 )
 
@@ -66,6 +69,23 @@ func startQuickStart(t *testing.T, then released) quickStart {
 	server.Run(t, "git -C widget archive --prefix repo/ gh-pages:packages | tar -x")
 	server.Env = append(server.Env, "timeout="+testkit.Patience.String())
 	return quickStart{server}
+}
+
+// wantDashboardClosedUntilOpened checks that the upgrade has closed the dashboard, and that
+// the advised command opens it.
+func (q quickStart) wantDashboardClosedUntilOpened(t *testing.T) {
+	t.Helper()
+	const fromOutside = "curl -fsS --noproxy '*' http://192.0.2.1:8080/checkpoint"
+	harness.Expect(t, q.Run(t, "! "+fromOutside), "Failed to connect")
+	q.Run(t, "! grep -r :8080 trust/web reprosign/invitations")
+	harness.Expect(t, q.Run(t, "reprosign status widget=1.1.0"), "http://127.0.0.1:8080/releases/")
+
+	q.Run(t, "reprosign address --public-dashboard")
+	q.Interrupt(t)
+	q.Start(t, "reprosign run reprosign")
+	q.Ready(t)
+	q.Run(t, fromOutside)
+	harness.Expect(t, q.Run(t, "reprosign status widget=1.1.0"), "http://192.0.2.1:8080/releases/")
 }
 
 // release has a new tag signed, and publishes its packages in both indexes.

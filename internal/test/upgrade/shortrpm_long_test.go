@@ -10,14 +10,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -29,21 +33,16 @@ func TestLongReleasedVerifiersAcceptTheOtherFilesOfAReleaseWithShortSignatures(t
 	t.Parallel()
 	v := newRPMVendor(t)
 	short := v.release(t, "2.0")
-	v.StopSigner()
-	v.ShortRPMSignaturesFrom = 0
-	v.StartSigner(t)
-	long := v.release(t, "1.0")
-	v.Run(t, 0, "sh", "-ec", "reprosign publish www dist-1.0/*.deb dist-2.0/*.deb --keep all --key publisher.pem")
+	v.Run(t, 0, "sh", "-ec", "reprosign publish www dist-2.0/*.deb --keep all --key publisher.pem")
 
 	runOn(t, allReleased(t), func(t *testing.T, then released) {
 		source := t.TempDir()
 		then.unpack(t, "source.tar.gz", source)
 		verifier := buildVerifier(t, then, source)
 		if !osfile.Exists(filepath.Join(source, "attest/derived.go")) {
-			v.wantRefusal(t, verifier, long.deb, long.evidence) // It has never read a release with rpm headers.
+			v.wantRefusal(t, verifier, short.deb, short.evidence) // It has never read a release with rpm headers.
 			return
 		}
-		v.Run(t, 0, slices.Concat(verifier, []string{long.deb, long.evidence})...)
 		v.wantRefusal(t, verifier, short.deb, short.whole)
 
 		for _, file := range []string{short.deb, short.tarball} {
@@ -60,6 +59,27 @@ func TestLongReleasedVerifiersAcceptTheOtherFilesOfAReleaseWithShortSignatures(t
 	})
 }
 
+func TestLongAJobPrintsTheLineThatSeveralSignersWaitFor(t *testing.T) {
+	t.Parallel()
+	v := newRPMVendor(t, policy.Party{Key: evidencetest.P256Key(t, "signer2", "signer2").VerifierKey, NATS: evidencetest.NATSUser("signer2")})
+	v.StopSigner()
+	v.ShortRPMSignaturesFrom = 0
+	v.StartSigner(t)
+	id, _ := v.rebuild(t, "1.0")
+	v.Await(t, id, "held by the signer", func(s *bus.ReleaseStatus) bool { return strings.Contains(s.Reason, "new rpm packages wait") })
+
+	printed := v.Run(t, 0, "sh", "-c", "! reprosign wait "+id.String()+" --timeout 1s 2>&1")
+	advised := regexp.MustCompile("`short_rpm_signatures_from = \"([^\"]+)\"` at the top of signer.toml on every signer").FindStringSubmatch(printed)
+	if advised == nil {
+		t.Fatalf("the job prints no line for the signers:\n%s", printed)
+	}
+
+	v.StopSigner()
+	testkit.Check(t, v.ShortRPMSignaturesFrom.UnmarshalText([]byte(advised[1])))
+	v.StartSigner(t)
+	v.Await(t, id, "waiting for the time", func(s *bus.ReleaseStatus) bool { return strings.Contains(s.Reason, "wait until "+advised[1]) || s.State == "signed" })
+}
+
 // rpmVendor has a suite that signs rpm headers, and an apt repository. It has no index for rpm, whose
 // policy format would shut out the older verifiers anyway.
 type rpmVendor struct {
@@ -67,11 +87,12 @@ type rpmVendor struct {
 	*harness.Workspace
 }
 
-func newRPMVendor(t *testing.T) rpmVendor {
+func newRPMVendor(t *testing.T, furtherSigners ...policy.Party) rpmVendor {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
 	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
 		harness.AddIndex(p, attest.IndexAll, certificate.Certificate)
+		p.Signers = append(p.Signers, furtherSigners...)
 		p.Suites[0].RPMHeaders = true
 		p.Suites[0].Kinds = []string{packaging.Deb, "file", packaging.RPM}
 	}})
@@ -87,8 +108,9 @@ type mixedRelease struct {
 	whole                                 string // the evidence with short signatures
 }
 
-// release has a deb, an rpm and a tarball signed, and prepares them as the workflow for GitHub does.
-func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
+// rebuild opens a release of a deb, an rpm and a tarball, and has all rebuilders vote for them. It
+// returns the paths of these files in that order.
+func (v rpmVendor) rebuild(t *testing.T, version string) (id attest.Digest, paths [3]string) {
 	t.Helper()
 	built := t.TempDir()
 	deb := harness.WriteCatalogue(t, built, version+"-1", 2)[0].Files[1]
@@ -97,20 +119,29 @@ func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
 	harness.Succeed(t, built, nil, "tar", "-czf", tarball, filepath.Base(deb))
 
 	states := map[attest.Artifact]attest.State{}
-	digests := map[string]attest.Digest{}
 	for path, kind := range map[string]string{deb: packaging.Deb, rpm: packaging.RPM, tarball: "file"} {
 		content := bytes.NewReader(testkit.Must(os.ReadFile(path)))
 		file, state, err := attest.HashArtifact(content, filepath.Base(path), kind)
 		testkit.Check(t, err)
 		states[file] = state
-		digests[path] = file.SHA256
 		if kind == packaging.RPM {
 			header, state, err := attest.DeriveRPMHeader.Hash(testkit.Must(derive.Value(attest.DeriveRPMHeader, content, file)), file.Name)
 			testkit.Check(t, err)
 			states[header] = state
 		}
 	}
-	id := v.RebuildArtifacts(t, "hello", version+"-1", states)
+	return v.RebuildArtifacts(t, "hello", version+"-1", states), [3]string{deb, rpm, tarball}
+}
+
+// release has a deb, an rpm and a tarball signed, and prepares them as the workflow for GitHub does.
+func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
+	t.Helper()
+	id, paths := v.rebuild(t, version)
+	deb, rpm, tarball := paths[0], paths[1], paths[2]
+	digests := map[string]attest.Digest{}
+	for _, path := range paths {
+		digests[path] = attest.SHA256(testkit.Must(os.ReadFile(path)))
+	}
 	v.AwaitState(t, id, coordinator.Signed)
 	dist := "dist-" + version + "/"
 	v.Run(t, 0, "reprosign", "wait", deb, rpm, tarball, "--out", dist)
