@@ -52,7 +52,7 @@ func TestLongAStolenKeyOfEachRoleIsStoppedAsThePageSays(t *testing.T) {
 	g := harness.NewGuide(t, "one", "gamma")
 	g.Others = []string{"solo"} // an installation with one rebuilder, which has a test of its own
 	one := g.Machines["one"]
-	one.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --address 192.0.2.1 --dir ./reprosign")
+	one.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --rule report --address 192.0.2.1 --dir ./reprosign")
 	one.Start(t, "reprosign run ./reprosign")
 	addGamma(t, g, "")
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml", "VISUAL=/home/editor"}
