@@ -51,7 +51,7 @@ refused reprosign policy edit --add signer2.txt --key $D/private/admin/example.p
 	first.Run(t, "reprosign hsm setup --new-signer-passphrase --share first.share --share third.share --signer-config "+dir+"/signer.toml")
 	harness.Expect(t, second.In(t, dir, noSettings+"refused "+join), "may be outdated")
 	until := strings.TrimSpace(first.Run(t, "date -d '+5 years' +%F"))
-	first.In(t, dir, noSettings+"reprosign-signer key extend $D/certificates/stable.asc --until "+until+"\n"+invite)
+	first.In(t, dir, noSettings+"reprosign-signer key extend $D/certificates/stable_approved.asc --until "+until+"\n"+invite)
 	second.In(t, dir, noSettings+join+"reprosign hsm check --signer-config $D/signer.toml")
 	awaitExport(t, one, until)
 
