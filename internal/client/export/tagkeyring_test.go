@@ -74,15 +74,21 @@ func wantKeys(t *testing.T, file string, certificates ...*openpgp.Certificate) {
 	}
 }
 
-// rpmMachine is the root directory of a customer's machine. It has no programs, not even a shell.
+// rpmMachine is the root directory of a customer's machine.
 type rpmMachine struct {
 	t    *testing.T
 	root string
 }
 
+// newRPMMachine returns a machine with a shell and a few of the programs of coreutils.
 func newRPMMachine(t *testing.T) rpmMachine {
 	testkit.Require(t, testkit.Capabilities)
-	return rpmMachine{t, t.TempDir()}
+	m := rpmMachine{t, t.TempDir()}
+	run(t, "install", "-D", testkit.Must(exec.LookPath("busybox")), m.root+"/bin/sh")
+	for _, program := range []string{"cat", "chmod", "mv", "sort", "tail"} {
+		testkit.Check(t, os.Symlink("sh", m.root+"/bin/"+program))
+	}
+	return m
 }
 
 // addKeyFile installs the page's key file, as the page's second line does.
@@ -90,10 +96,11 @@ func (m rpmMachine) addKeyFile(a *admins) {
 	writeAt(m.t, m.root+installedKeys, []byte(a.files()["web/install/RPM-GPG-KEY-widget"]))
 }
 
-// install installs a package in place of any other version, and returns rpm's output.
+// install installs a package in place of any other version, and returns rpm's output. It skips the check
+// of dependencies, because no package owns the machine's shell.
 func (m rpmMachine) install(file string) string {
 	m.t.Helper()
-	return run(m.t, "unshare", "--map-root-user", "rpm", "--root", m.root, "--upgrade", "--oldpackage", file)
+	return run(m.t, "unshare", "--map-root-user", "rpm", "--root", m.root, "--upgrade", "--oldpackage", "--nodeps", file)
 }
 
 // shell runs script with the machine's rpm database, and with its /etc/pki and /var/cache.
@@ -140,14 +147,14 @@ func TestATagBuildsAReproducibleKeyringRPMThatRebuildersAccept(t *testing.T) {
 	}
 }
 
-func TestTheKeyringRPMNeedsNothingThatRPM414Lacks(t *testing.T) {
+func TestTheKeyringRPMNeedsNothingThatRPM414OrRPMOSTreeLacks(t *testing.T) {
 	t.Parallel()
 	a, _ := newRPMProject(t, "widget")
 	file := a.buildKeyringRPM("widget", "1.0", "022")
 	query := func(format string) string {
 		return run(t, "rpm", "--dbpath", t.TempDir(), "-qp", "--queryformat", format, file)
 	}
-	known := regexp.MustCompile(`^rpmlib\((BuiltinLuaScripts|CompressedFileNames|FileDigests|PayloadFilesHavePrefix)\)$`)
+	known := regexp.MustCompile(`^(/bin/sh|rpmlib\((CompressedFileNames|FileDigests|PayloadFilesHavePrefix)\))$`)
 	for requirement := range strings.FieldsSeq(query("[%{requirename} ]")) {
 		if !known.MatchString(requirement) {
 			t.Errorf("the package requires %s", requirement)
@@ -219,6 +226,8 @@ func TestTheKeyringRPMBringsNewKeysAndADowngradeKeepsThem(t *testing.T) {
 	m := newRPMMachine(t)
 	a, old := newRPMProject(t, "widget")
 	m.addKeyFile(a)
+	const repoFile, edited = "/etc/yum.repos.d/widget.repo", "[widget]\nbaseurl=https://mirror.example.com\n"
+	writeAt(t, m.root+repoFile, []byte(edited))
 	first := a.buildKeyringRPM("widget", "1.0", "022")
 	m.install(first)
 
@@ -230,6 +239,22 @@ func TestTheKeyringRPMBringsNewKeysAndADowngradeKeepsThem(t *testing.T) {
 
 	m.install(first)
 	wantKeys(t, m.root+installedKeys, a.world.Certificate, old, next)
+	if got := string(testkit.Must(os.ReadFile(m.root + repoFile))); got != edited {
+		t.Errorf("the customer's .repo file has become %q", got)
+	}
+}
+
+// rpm-ostree runs a package's script in a tree without the customer's files, and adds those afterwards.
+func TestTheDaemonOfRPMOSTreeUpdatesTheKeyFile(t *testing.T) {
+	t.Parallel()
+	m := newRPMMachine(t)
+	a, key := newRPMProject(t, "widget")
+	m.install(a.buildKeyringRPM("widget", "1.0", "022"))
+	writeAt(t, m.root+installedKeys, key.Armor())
+	dropIn := testkit.Must(os.ReadFile(m.root + "/usr/lib/systemd/system/rpm-ostreed.service.d/widget-keyring.conf"))
+	_, command, _ := strings.Cut(string(dropIn), "\nExecStartPre=-+")
+	run(t, "unshare", append([]string{"--map-root-user", "--root", m.root}, strings.Fields(command)...)...)
+	wantKeys(t, m.root+installedKeys, a.world.Certificate, key)
 }
 
 func TestTheKeyringRPMReplacesAKeyFileWithoutAVersionButCreatesNone(t *testing.T) {
@@ -255,7 +280,7 @@ func TestAKeyFileThatCannotBeReplacedDoesNotFailTheUpgrade(t *testing.T) {
 	if !strings.Contains(out, installedKeys+" was not updated") {
 		t.Errorf("rpm does not report the file:\n%s", out)
 	}
-	if strings.Contains(out, "script") {
+	if strings.Contains(out, "scriptlet") {
 		t.Errorf("rpm reports a failed script:\n%s", out)
 	}
 }

@@ -3,12 +3,14 @@
 package guides_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"path/filepath"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -56,7 +58,8 @@ func newRPMCustomer(t *testing.T, m *harness.Machine, release, client, host stri
 	m.Mounts += "mkdir -p " + c.root + "\n" + harness.Overlay(t, c.root, debian)
 	m.Mounts += fmt.Sprintf("mount -t proc none %s/proc\nmount --rbind /dev %[1]s/dev\n", c.root)
 	m.Run(t, trustHost(c.root, host))
-	c.run(t, asOnRPMDistributions)
+	shell := rpmtest.Package{Name: "shell", Version: "1", Relations: map[string][]rpmtest.Relation{"provides": {{Name: "/bin/sh"}}}}
+	c.run(t, asOnRPMDistributions+"\necho "+base64.StdEncoding.EncodeToString(rpmtest.Pack(shell))+" | base64 -d >/shell.rpm\n"+registerShell)
 	return c
 }
 
@@ -68,6 +71,9 @@ rm -rf /usr/lib/sysimage/rpm
 ln -s /var/lib/rpm /usr/lib/sysimage/rpm
 echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros
 rm -f /usr/lib/python3/dist-packages/dnf-plugins/local.py`
+
+// registerShell tells rpm that the system has /bin/sh, which the keyring package requires.
+const registerShell = "rpm --install --justdb /shell.rpm"
 
 // asCustomer defines shell functions that simulate a user who answers yes to dnf's prompts
 // and accepts zypper's defaults. This user installs packages, but does not let zypper trust

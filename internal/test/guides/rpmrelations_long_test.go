@@ -102,12 +102,12 @@ func (c *rpmCustomer) tryInstallations(index string) string {
 printf '[%s]\nname=test\nbaseurl=https://%s/%[1]s\ngpgcheck=0\n' | tee /etc/yum.repos.d/test.repo >/etc/zypp/repos.d/test.repo
 `, index, rpmHost)
 	for _, installation := range installations {
+		script += "rpm -qa | xargs --no-run-if-empty rpm -e --nodeps >/dev/null 2>&1\n"
+		script += "rm -rf /var/cache/zypp/solv/@System\n" // zypper cannot update this cache from an empty database.
 		for names := range strings.SplitSeq(installation, ",") {
 			script += c.install + " " + names + " >/dev/null 2>&1 || true\n"
 		}
 		script += fmt.Sprintf("printf '%s: '\nrpm -qa --qf '%%{name}-%%{version}\\n' | sort | tr '\\n' ' '\necho\n", installation)
-		script += "rpm -qa | xargs --no-run-if-empty rpm -e --nodeps >/dev/null 2>&1\n"
-		script += "rm -rf /var/cache/zypp/solv/@System\n" // zypper cannot update this cache from an empty database.
 	}
 	return script
 }
