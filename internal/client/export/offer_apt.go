@@ -37,7 +37,7 @@ func (p *packages) completeForApt(o Offer, downloads string) Offer {
 	installPackages := o.installLines("apt update && apt install")
 	o.Install = []string{
 		allOf(
-			downloadCommand(downloads+o.SourcesFile()),
+			o.downloadWithPin(downloads, o.SourcesFile()),
 			"install -m644 "+o.SourcesFile()+" "+aptSourcesDir,
 			removeIfUnreadable(aptSourcesDir+o.SourcesFile()),
 		),
@@ -49,7 +49,7 @@ func (p *packages) completeForApt(o Offer, downloads string) Offer {
 	entry := fmt.Sprintf("deb [signed-by=%s] %s %s main", o.AptKeyring, o.URL, o.PublishedAs)
 	o.OldApt = []string{
 		allOf(
-			downloadCommand(downloads+o.binaryKeyFile()),
+			o.downloadWithPin(downloads, o.binaryKeyFile()),
 			"install -D -m644 "+o.binaryKeyFile()+" "+o.AptKeyring,
 			// Record the version of the keys, so that an older keyring package does not
 			// replace them.
@@ -88,6 +88,7 @@ func (o Offer) originPattern() string {
 // addAptFiles adds to dir the files that the commands for apt download.
 func (p *packages) addAptFiles(to *collection, dir string, o Offer) {
 	p.addSourcesFile(to, dir, o)
+	p.addPinFile(to, dir, o)
 	to.add(dir+o.binaryKeyFile(), p.keyringOf(o.Keys).binary())
 }
 

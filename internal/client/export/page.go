@@ -24,10 +24,10 @@ const (
 
 var (
 	// pageFile matches the base names that an export gives to the files in installDir.
-	pageFile = regexp.MustCompile(`^(index\.html|trust\.json|RPM-GPG-KEY-.+|.+\.(asc|pgp|repo|sources))$`)
+	pageFile = regexp.MustCompile(`^(index\.html|trust\.json|RPM-GPG-KEY-.+|.+\.(asc|pgp|pref|repo|sources))$`)
 	// forwarding matches the line of forward.html that leads to the installation page.
 	forwarding = regexp.MustCompile(`<meta http-equiv="refresh" content="0; url=[^"]*/install/index\.html">`)
-	// keysComment captures the [version] in a .sources file or in a key file for rpm.
+	// keysComment captures the [version] in a .sources file, in a pin, or in a key file for rpm.
 	keysComment = regexp.MustCompile(`(?m)^(?:#|Comment:) Keys: ([\d.]+)$`)
 )
 

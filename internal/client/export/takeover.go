@@ -16,18 +16,19 @@ type takeover struct {
 	Package    string
 	Maintainer string
 	Version    version            // of the keys
-	Sources    []string           // the names of the .sources files
+	Offers     []Offer            // the repositories whose .sources files and pins are updated
 	Keyrings   []enrol.Repository // the repositories whose AptKeyring files are updated
 }
 
-// addTakeover adds the files of the package NAME-keyring: postinst and postrm to scriptDir,
-// and the .sources files and keyrings that postinst installs to dataDir.
+// addTakeover adds the files of the package NAME-keyring: the maintainer scripts to scriptDir,
+// and the .sources files, pins and keyrings that postinst reads to dataDir.
 func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) takeover {
 	t := takeover{Package: name + "-keyring", Maintainer: p.maintainer(), Version: p.leastVersion()}
 	for _, o := range p.offers {
 		if o.IsApt() && o.Name == name {
 			p.addSourcesFile(to, dataDir, o)
-			t.Sources = append(t.Sources, o.SourcesFile())
+			p.addPinFile(to, dataDir, o)
+			t.Offers = append(t.Offers, o)
 		}
 	}
 	for _, r := range p.repositories {
@@ -40,7 +41,8 @@ func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) 
 			t.Keyrings = append(t.Keyrings, r)
 		}
 	}
-	to.render(scriptDir+"postinst", "postinst", t)
-	to.render(scriptDir+"postrm", "postrm", t)
+	for _, script := range []string{"preinst", "postinst", "postrm"} {
+		to.render(scriptDir+script, script, t)
+	}
 	return t
 }

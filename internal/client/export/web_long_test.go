@@ -133,6 +133,7 @@ func TestLongTheTwoLinesLastThroughARotation(t *testing.T) {
 	s.run("echo '# an edit' >>/etc/apt/sources.list.d/widget.sources")
 	s.upgradeThroughRotation()
 	s.downgradeKeyring()
+	s.run("grep -x '# an edit' /etc/apt/sources.list.d/widget.sources")
 	s.run("apt-get purge widget-keyring\ntest ! -e /etc/apt/sources.list.d/widget.sources")
 }
 

@@ -79,7 +79,8 @@ func TestLaterExportsKeepTheAddressesAndTheNames(t *testing.T) {
 	a.exportWeb(export.Options{URLs: []string{repositoryURL + "/"}, WebURL: "https://example.org"})
 	a.releaseTagsOf("gadget", "widget")
 	want := []string{
-		"curl -fsSLO https://example.org/install/widget.sources && install -m644 widget.sources /etc/apt/sources.list.d/ && " +
+		"curl -fsSLO --fail-early 'https://example.org/install/widget.{pref,sources}' && grep -q Pin-Priority widget.pref && " +
+			"install -D -m644 -t /etc/apt/preferences.d widget.pref && install -m644 widget.sources /etc/apt/sources.list.d/ && " +
 			"{ apt-get indextargets >/dev/null || rm -v /etc/apt/sources.list.d/widget.sources; }",
 		"apt update && apt install widget widget-keyring",
 		"apt update && apt install gadget widget-keyring",
@@ -292,7 +293,7 @@ func TestAScriptWithWindowsLineEndsStopsTheKeyringsBuildWithTheCause(t *testing.
 	t.Parallel()
 	a := newProject(t, "widget")
 	a.exportWeb(export.Options{URLs: []string{repositoryURL}})
-	for _, script := range []string{"keyring/build", "keyring/postinst", "keyring/postrm"} {
+	for _, script := range []string{"keyring/build", "keyring/preinst", "keyring/postinst", "keyring/postrm"} {
 		writeAt(t, filepath.Join(a.dir, script), []byte(strings.ReplaceAll(a.files()[script], "\n", "\r\n")))
 		build := exec.Command("env", "REPROSIGN_VERSION=1.0", "SOURCE_DATE_EPOCH=1", "sh", filepath.Join(a.dir, "keyring/build"), t.TempDir())
 		printed, err := build.CombinedOutput()
