@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -81,6 +82,7 @@ func (a *app) trustExportCommand() *cobra.Command {
 	var options export.Options
 	var to exportFlags
 	var remoteAddress string
+	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "export --trust FILE --dir DIR",
 		Short: "Write the newest trust file, the keys, and keyring packages",
@@ -108,8 +110,9 @@ again, or ask you to commit keyring/ again, only if the earlier ones are outdate
   web/                   an installation page with the keys, which --remote uploads
   keyring/               for a Git suite: commit it, so that each tag builds the keyring package
 
---remote uploads web/ to a bucket or a Git branch, named as for publish. It keeps an index.html of your own, and
-replaces a newer page only with --force. On a machine without a trust file, the command exports nothing, and
+--remote uploads web/ to a bucket or a Git branch, named as for publish. It keeps an index.html of your own. Without
+--force, it replaces no newer page, and uploads no page that would refuse the repository as it was last published,
+unless the page brings a revocation. On a machine without a trust file, the command exports nothing, and
 uploads the export that DIR already has. So you can copy DIR to a machine that may write to the host.
 
 Without an address, the command prints longer lines on standard error, with which users add each repository and
@@ -147,6 +150,7 @@ another server than the repository (--web-url).`,
 		if err != nil {
 			return err
 		}
+		address.Timeout = timeout
 		// Skip the export if there is no trust file and no flag asks for a new export. The
 		// user has then copied an earlier export here in order to upload it.
 		if a.settings.Trust == "" && !slices.ContainsFunc(flagsOfANewExport, cmd.Flags().Changed) {
@@ -163,6 +167,7 @@ another server than the repository (--web-url).`,
 	cmd.Flags().StringArrayVar(&options.URLs, "url", nil, "address of the repository, for an installation page; with several indexes, SUITE.INDEX=URL for each (default as before)")
 	cmd.Flags().StringVar(&options.WebURL, "web-url", "", "address at which you serve the page and the keys (default as before, or the repository's address)")
 	cmd.Flags().StringVar(&remoteAddress, "remote", "", "bucket or Git branch to which to upload the installation page, such as store:packages or git+URL#BRANCH:PATH")
+	durationFlag(cmd, &timeout, "timeout", 10*time.Minute, "how long each transfer of --remote may take")
 	to.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "trust", "dashboard")...)
 	return cmd
@@ -203,6 +208,9 @@ func (a *app) uploadPage(ctx context.Context, from exportFlags, to remote.Addres
 		return err
 	}
 	result, err := installpage.Upload(ctx, page, to, from.force)
+	if refusal, isRefused := errors.AsType[*installpage.UnpublishedError](err); isRefused {
+		return failure.Advise(err, "release a version, or %s; then upload the page again, or pass --force to upload it now", a.publishAgain(to, refusal.Suites))
+	}
 	if err != nil {
 		return err
 	}
@@ -210,11 +218,20 @@ func (a *app) uploadPage(ctx context.Context, from exportFlags, to remote.Addres
 		a.Notef("your own index.html stays; link from it to install/index.html")
 	}
 	a.Donef("%s has the page of policy %d (%d uploaded, %d deleted); check it at %s/", to, page.Policy, result.Uploaded, result.Deleted, page.URL)
-	for _, suite := range result.Unpublished {
-		a.Warnf("suite %s still has the evidence of an earlier policy, which the page's trust file may refuse", suite)
-		a.Hintf("to update the evidence before your next release, run `%s`", a.invocation().Here("publish", "--remote", to.String(), "--suite", suite))
+	if len(result.Unpublished) > 0 {
+		a.Warnf("the host's repository (suite %s) is from an earlier policy, so new users of the page cannot install from it", words.And(result.Unpublished))
+		a.Hintf("%s", a.publishAgain(to, result.Unpublished))
 	}
 	return nil
+}
+
+// publishAgain returns the advice to publish suites on a host under the newest policy.
+func (a *app) publishAgain(host remote.Address, suites []string) string {
+	var commands []string
+	for _, suite := range suites {
+		commands = append(commands, "`"+a.invocation().Here("publish", "--remote", host.String(), "--suite", suite)+"`")
+	}
+	return "run " + words.And(commands)
 }
 
 // printWebSteps prints the admin's next steps after an export with an installation page. If

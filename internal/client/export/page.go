@@ -39,6 +39,8 @@ type Page struct {
 
 	files  []File // named relative to [WebDir]
 	newest *policy.Version
+	// revoked has the fingerprints of the export's revoked keys, most of which the page omits.
+	revoked []string
 }
 
 // Newest returns the newest policy in the page's trust file.
@@ -54,6 +56,7 @@ func ReadPage(dir string) (*Page, error) {
 		return nil, failure.Advise(failure.Usagef("%s has no exported installation page", dir),
 			"on the server, run reprosign trust export with --url and the address of your repository")
 	}
+	const copyAgain = "export again, or copy the whole directory again"
 	p := &Page{URL: m.Site.web()}
 	for _, exported := range m.Files {
 		name, isWeb := strings.CutPrefix(exported, WebDir)
@@ -61,8 +64,12 @@ func ReadPage(dir string) (*Page, error) {
 			continue
 		}
 		if err := p.read(filepath.Join(dir, WebDir), name); err != nil {
-			return nil, failure.Advise(err, "export again, or copy the whole directory again")
+			return nil, failure.Advise(err, copyAgain)
 		}
+	}
+	p.revoked, err = readRevoked(dir, m)
+	if err != nil {
+		return nil, failure.Advise(err, copyAgain)
 	}
 	return p, nil
 }
@@ -150,11 +157,9 @@ func (p *Page) checkMayReplace(site string, names []string) error {
 		return failure.Advise(fmt.Errorf("the host has %s, which is not from reprosign trust export", names[0]),
 			"check the path in --remote; to replace such files in %s, pass --force", installDir)
 	}
-	var hostPage Page
-	for _, name := range names {
-		if err := hostPage.read(site, name); err != nil {
-			return failure.Advise(fmt.Errorf("reading the host's page: %w", err), "find out who has changed the page, and pass --force to replace it")
-		}
+	hostPage, err := readServedPage(site, names)
+	if err != nil {
+		return failure.Advise(fmt.Errorf("reading the host's page: %w", err), "find out who has changed the page, and pass --force to replace it")
 	}
 	const exportAgain = "export again on the server, and upload that export; if the host's page is wrong, pass --force"
 	if hostPage.Policy > p.Policy {
@@ -163,7 +168,24 @@ func (p *Page) checkMayReplace(site string, names []string) error {
 	if theirs, ours := hostPage.keysVersion(), p.keysVersion(); hostPage.Policy == p.Policy && theirs.after(ours) {
 		return failure.Advise(fmt.Errorf("the host's page has version %v of the keys, and this export has only version %v", theirs, ours), exportAgain)
 	}
+	offered, _ := listKeys(p.files)
+	_, revoked := listKeys(hostPage.files)
+	if key, found := firstInBoth(offered, revoked); found {
+		return failure.Advise(fmt.Errorf("the host's page has a revocation of key %s, which this export lacks", key),
+			"pass the revoked certificate with --certificate; if the host's page is wrong, pass --force")
+	}
 	return nil
+}
+
+// readServedPage returns the page that consists of the named files of site.
+func readServedPage(site string, names []string) (*Page, error) {
+	p := new(Page)
+	for _, name := range names {
+		if err := p.read(site, name); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
 }
 
 // keysVersion returns the highest version that a file of p states. It rises when a key is extended or

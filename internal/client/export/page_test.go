@@ -115,6 +115,40 @@ func TestAPageDoesNotUndoARevocation(t *testing.T) {
 	wantForceNeeded(t, old, site, "of the keys, and this export has only version")
 }
 
+func TestAPageOfANewerPolicyDoesNotUndoARevocation(t *testing.T) {
+	t.Parallel()
+	informed, uninformed := newProject(t, "widget"), newProject(t, "widget")
+	informed.export(informed.revokedIndexKey())
+	site := newSite(t)
+	copyPage(t, informed.page(), site, false)
+	uninformed.releaseTagsOf("widget", "gadget")
+	wantForceNeeded(t, uninformed.page(), site, "the host's page has a revocation of key")
+}
+
+func TestAPageBringsARevocationUntilTheHostHasIt(t *testing.T) {
+	t.Parallel()
+	forRPM, _ := newRPMProject(t, "widget")
+	for _, a := range []*admins{newProject(t, "widget"), forRPM} {
+		site := newSite(t)
+		copyPage(t, a.page(), site, false)
+		next := a.world.Certify(t, "Next")
+		a.signIndexWith(next.Fingerprint())
+		a.export(next.Armor())
+		if a.page().BringsRevocation(site) {
+			t.Error("a retired key counts as revoked")
+		}
+		a.export(a.revokedIndexKey())
+		page := a.page()
+		if !page.BringsRevocation(site) {
+			t.Error("the revocation of a key that the host offers does not count")
+		}
+		copyPage(t, page, site, false)
+		if page.BringsRevocation(site) {
+			t.Error("a revocation counts again")
+		}
+	}
+}
+
 func TestAPageDoesNotReplaceFilesThatNoExportHasWritten(t *testing.T) {
 	t.Parallel()
 	page := newProject(t, "widget").page()

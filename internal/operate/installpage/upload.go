@@ -8,9 +8,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -26,16 +28,26 @@ type Result struct {
 	remote.Summary
 
 	HasOwnIndex bool // the host's index.html is not from an export, and was kept
-	// Unpublished lists the suites that were last published on the host under a weaker
-	// policy than that of the page's trust file. Their evidence may not satisfy that file,
-	// so new users who verify packages at installation may be refused until the next
-	// publication.
+	// Unpublished lists the suites that new users may be unable to use until their next
+	// publication. It is empty unless the page brings a revocation, or was forced.
 	Unpublished []string
 }
 
+// UnpublishedError is the refusal of a page with which new users could not use the host's
+// repository, because the page's keys or trust file refuse what was last published there.
+type UnpublishedError struct {
+	Suites []string // the suites that must be published first
+}
+
+// Error implements the error interface.
+func (e *UnpublishedError) Error() string {
+	return "nothing was uploaded: the host's repository (suite " + words.And(e.Suites) + ") is from an earlier policy, so new users of this page could not install from it"
+}
+
 // Upload replaces the installation page at address. Unless force is set, it refuses to
-// replace a page that is newer or that no export wrote; see [export.Page.CopyTo]. It does
-// not download packages, and changes neither packages nor indexes.
+// replace a page that is newer or that no export wrote; see [export.Page.CopyTo]. It also
+// returns an [UnpublishedError] then, unless the page brings a revocation. It does not
+// download packages, and changes neither packages nor indexes.
 func Upload(ctx context.Context, page *export.Page, address remote.Address, force bool) (Result, error) {
 	for attempt := 1; ; attempt++ {
 		result, err := uploadOnce(ctx, page, address, force)
@@ -56,12 +68,16 @@ func uploadOnce(ctx context.Context, page *export.Page, address remote.Address, 
 		return Result{}, err
 	}
 	defer site.Close()
+	unpublished := unpublishedSuites(site.Dir, page.Newest())
+	if len(unpublished) > 0 && !force && !page.BringsRevocation(site.Dir) {
+		return Result{}, &UnpublishedError{unpublished}
+	}
 	hasOwnIndex, err := page.CopyTo(site.Dir, force)
 	if err != nil {
 		return Result{}, err
 	}
 	summary, err := site.Upload(ctx)
-	return Result{Summary: summary, HasOwnIndex: hasOwnIndex, Unpublished: unpublishedSuites(site.Dir, page.Newest())}, err
+	return Result{Summary: summary, HasOwnIndex: hasOwnIndex, Unpublished: unpublished}, err
 }
 
 // unpublishedSuites returns the suites that were last published in dir under a policy that
@@ -81,12 +97,24 @@ func unpublishedSuites(dir string, newest *policy.Version) []string {
 }
 
 // isWeaker reports whether servedPolicy is weaker for suite than newestPolicy: it requires
-// fewer votes for the suite, or is outdated according to [policyedit.OutdatedTrust]. The
-// result is false if servedPolicy is not the older one, or lacks the suite.
+// fewer votes for the suite, has only retired keys for an index, or is outdated according to
+// [policyedit.OutdatedTrust]. The result is false if servedPolicy is not the older one, or
+// lacks the suite.
 func isWeaker(servedPolicy, newestPolicy *policy.Version, suite *policy.Suite) bool {
 	earlier, err := servedPolicy.Suite(suite.Name)
 	if err != nil || servedPolicy.Serial >= newestPolicy.Serial {
 		return false
 	}
-	return earlier.Threshold < suite.Threshold || policyedit.OutdatedTrust(&servedPolicy.Policy, &newestPolicy.Policy) != ""
+	return earlier.Threshold < suite.Threshold || hasReplacedIndexKeys(earlier, suite) ||
+		policyedit.OutdatedTrust(&servedPolicy.Policy, &newestPolicy.Policy) != ""
+}
+
+// hasReplacedIndexKeys reports whether an index of both suites has none of its earlier keys left.
+func hasReplacedIndexKeys(earlier, suite *policy.Suite) bool {
+	return slices.ContainsFunc(suite.Indexes, func(x policy.Index) bool {
+		before := earlier.IndexCertificates(x.Name)
+		return len(before) > 0 && !slices.ContainsFunc(suite.IndexCertificates(x.Name), func(c policy.Certificate) bool {
+			return slices.ContainsFunc(before, func(old policy.Certificate) bool { return old.Fingerprint == c.Fingerprint })
+		})
+	})
 }
