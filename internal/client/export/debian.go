@@ -15,21 +15,21 @@ var maintainerID = regexp.MustCompile(`^[^\s<>$][^<>$]* <[^\s<>$@]+@[^\s<>$@]+>$
 // brings new signing keys to users as an ordinary upgrade.
 func (p *packages) addDebian(to *collection, v version) {
 	source := debsource.Package{Name: p.name + "-keyring", Version: v.String(), Maintainer: p.maintainer(), Changed: p.changedAt()}
+	// Add the maintainer scripts, which update the key files that users have installed by
+	// hand.
+	var contents collection
+	scripts := p.addTakeover(&contents, p.name, "debian/", "usr/share/"+source.Name+"/")
 	data := struct {
 		debsource.Package
 		Origin, Date string
 		Serial       uint64
-	}{source, p.policy.Log.Origin, source.Changed.Format(time.RFC1123Z), p.policy.Serial}
-
-	var contents collection
+		Provides     []string
+	}{source, p.policy.Log.Origin, source.Changed.Format(time.RFC1123Z), p.policy.Serial, scripts.Provides}
 	for _, name := range []string{"changelog", "control", "rules"} {
 		contents.render("debian/"+name, name, data)
 	}
 	contents.add("debian/source/format", []byte("3.0 (native)\n"))
 	contents.encode("usr/share/"+source.Name+"/"+trustFile, p.trust.Encode)
-	// Add the maintainer scripts, which update the key files that users have installed by
-	// hand.
-	p.addTakeover(&contents, p.name, "debian/", "usr/share/"+source.Name+"/")
 	for _, r := range p.history.keyrings() {
 		if len(r.current) > 0 {
 			contents.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.keyringOf(r.current).binary())

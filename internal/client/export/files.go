@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"strings"
 	"text/template"
 
 	"github.com/reprosign/reprosign/attest"
@@ -84,7 +85,7 @@ func (c *collection) fail(err error) {
 //go:embed templates
 var templateFiles embed.FS
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{"sha256": attest.SHA256}).ParseFS(templateFiles, "templates/*.tmpl"))
+var templates = template.Must(template.New("").Funcs(template.FuncMap{"sha256": attest.SHA256, "join": strings.Join}).ParseFS(templateFiles, "templates/*.tmpl"))
 
 // render adds a file that is made from a template.
 func (c *collection) render(name, templateName string, data any) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/client/enrol"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
 // packageName matches the allowed prefixes of package names. They are valid for dpkg and
@@ -118,6 +119,18 @@ func (p *packages) contentDigest() attest.Digest {
 	// package, but a change to them must raise the version of the key file for rpm.
 	h.Write(p.ownRPMKeys.armored)
 	return attest.Digest(h.Sum(nil))
+}
+
+// providedNames returns the sorted virtual packages that a keyring package provides if it delivers
+// the keys with the given fingerprints. It skips keys whose certificate is missing. reprosign policy
+// edit looks for these names in an index, to tell whether customers can get a new key.
+func (k *keys) providedNames(fingerprints []string) []string {
+	var names []string
+	for _, c := range k.certificates.of(fingerprints) {
+		names = appendOnce(names, signingkey.ProvidedName(c.Certificate().Fingerprint()))
+	}
+	slices.Sort(names)
+	return names
 }
 
 // changedAt returns the date of the sources.

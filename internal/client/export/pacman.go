@@ -29,8 +29,9 @@ func (p *packages) addPacman(out *collection, v version) {
 			Name, Origin string
 			Version      version
 			Purpose      purpose
+			Provides     []string
 			Files        []File
-		}{name, p.policy.Log.Origin, v, r.purpose, []File{
+		}{name, p.policy.Log.Origin, v, r.purpose, p.providedNames(r.current), []File{
 			{name + ".gpg", p.pacmanKeys(r).binary()},
 			{name + "-trusted", fingerprintLines(trusted, neverIntroduces)},
 			{name + "-revoked", fingerprintLines(disabled, "")},

@@ -135,6 +135,7 @@ func (p *packages) addTagKeyring(to *collection, k TagKeyring, name string, hasD
 type keyringRPM struct {
 	Package  string
 	Products []string // the packages whose users also get the keyring package
+	Provides []string // see [keys.providedNames]
 	Offers   []Offer  // whose key files the package updates
 }
 
@@ -142,6 +143,7 @@ type keyringRPM struct {
 // page offers no rpm repository under that name.
 func (p *packages) addKeyringRPM(to *collection, dir, name string) *keyringRPM {
 	spec := &keyringRPM{Package: name + "-keyring"}
+	var delivered []string
 	for _, o := range p.offers {
 		if o.IsRPM() && o.FromGit && o.Name == name {
 			to.add(dir+o.KeyFile(), p.rpmKeyFile(o))
@@ -149,11 +151,13 @@ func (p *packages) addKeyringRPM(to *collection, dir, name string) *keyringRPM {
 				spec.Products = appendOnce(spec.Products, product)
 			}
 			spec.Offers = append(spec.Offers, o)
+			delivered = append(delivered, o.Keys...)
 		}
 	}
 	if spec.Offers == nil {
 		return nil
 	}
+	spec.Provides = p.providedNames(delivered)
 	to.render(dir+keyringSpec, "tag-spec", spec)
 	// The admins have signed rpms with these keys without reprosign. No policy names them,
 	// so reprosign submit needs this file to tell them from a stranger's keys.

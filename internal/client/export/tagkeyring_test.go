@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -174,6 +175,23 @@ func TestAFreshKeyringMakesAnRPMOnlyIfTheBuildFileAsksForIt(t *testing.T) {
 		t.Errorf("the step of an existing build file has made %q, want only the deb", built)
 	}
 	a.buildKeyringRPM("widget", "1.0", "022")
+}
+
+func TestTheKeyringPackagesProvideTheKeysThatTheyDeliver(t *testing.T) {
+	t.Parallel()
+	a := newProject(t, "widget")
+	a.addRPMIndex()
+	provided := func(holder string) string { return signingkey.ProvidedName(a.world.Certify(t, holder).Fingerprint()) }
+	want := provided(evidencetest.IndexName) + "\n"
+	if got := run(t, "dpkg-deb", "--field", a.buildKeyring("1.0", "022"), "Provides"); got != want {
+		t.Errorf("the deb provides %q, want %q", got, want)
+	}
+	got := run(t, "rpm", "--dbpath", t.TempDir(), "-qp", "--provides", a.buildKeyringRPM("widget", "1.0", "022"))
+	for _, want := range []string{provided("rpm"), signingkey.ProvidedName(a.world.Certificate.Fingerprint())} {
+		if !strings.Contains(got, want+"\n") {
+			t.Errorf("the rpm provides %q, want %s", got, want)
+		}
+	}
 }
 
 func TestKeyringBuildNamesTheRemedyForAPackageThatItCannotMake(t *testing.T) {

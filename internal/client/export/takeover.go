@@ -18,6 +18,7 @@ type takeover struct {
 	Version    version            // of the keys
 	Offers     []Offer            // the repositories whose .sources files and pins are updated
 	Keyrings   []enrol.Repository // the repositories whose AptKeyring files are updated
+	Provides   []string           // see [keys.providedNames]
 }
 
 // addTakeover adds the files of the package NAME-keyring: the maintainer scripts to scriptDir,
@@ -31,6 +32,7 @@ func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) 
 			t.Offers = append(t.Offers, o)
 		}
 	}
+	var delivered []string
 	for _, r := range p.repositories {
 		isOffered := slices.ContainsFunc(p.offers, func(o Offer) bool { return o.ID == r.ID && o.Name == name })
 		// A package that is named after one project has only the keys of that project's
@@ -39,8 +41,10 @@ func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) 
 		if r.Format == policy.IndexApt && (isOffered || name == p.name) {
 			to.add(dataDir+r.ID+".pgp", p.keyringOf(r.Keys).binary())
 			t.Keyrings = append(t.Keyrings, r)
+			delivered = append(delivered, r.Keys...)
 		}
 	}
+	t.Provides = p.providedNames(delivered)
 	for _, script := range []string{"preinst", "postinst", "postrm"} {
 		to.render(scriptDir+script, script, t)
 	}
