@@ -271,10 +271,10 @@ func (k Keyring) verify(signatures []byte, kind pgp.SignatureType, open func() (
 	})
 }
 
-// anySignature calls accept for each of signatures that has the type kind, has no critical
-// notation, and names a permitted key which was valid at its time. It returns nil as soon
-// as accept returns true, and stops at an error of accept or of the parser. If no signature
-// is accepted, the error wraps [ErrNotVouched] and gives the reasons.
+// anySignature calls accept for each of signatures that has the type kind, a strong hash
+// function and no critical notation, and names a permitted key which was valid at its time.
+// It returns nil as soon as accept returns true, and stops at an error of accept or of the
+// parser. If no signature is accepted, the error wraps [ErrNotVouched] and gives the reasons.
 func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, accept func(*pgp.Signature, *pgp.PublicKey) (bool, error)) error {
 	var reasons []string
 	packets := pgp.NewReader(bytes.NewReader(signatures))
@@ -304,6 +304,9 @@ func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, accept 
 			why = key.checkAt(s.CreationTime)
 			if why == nil && hasCriticalNotation(s) {
 				why = errors.New("signed with a critical notation")
+			}
+			if why == nil && !slices.Contains(strongHashes, s.Hash) {
+				why = fmt.Errorf("signed with %s, which is too weak", s.Hash)
 			}
 			if why == nil {
 				if ok, err := accept(s, key.key); ok || err != nil {

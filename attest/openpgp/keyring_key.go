@@ -120,7 +120,6 @@ func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(
 // and their packets. These are the newest certification of each user id that is not
 // revoked, or the direct key signature for a version 6 key.
 func (cert certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, packets []byte, err error) {
-	const version6 = 6
 	if primary.Version == version6 {
 		s, err := newestValid(cert.primary, primary, primary.VerifyDirectKeySignature, pgp.SigTypeDirectSignature)
 		return []*pgp.Signature{s.Signature}, s.raw, err
@@ -250,7 +249,7 @@ func (k keyringKey) checkAt(made time.Time) error {
 		return fmt.Errorf("was made at %s, after the signature of %s", at(k.key.CreationTime), at(made))
 	case !retiredAt.IsZero() && !made.Before(retiredAt):
 		return fmt.Errorf("was revoked at %s, before the signature of %s", at(retiredAt), at(made))
-	case !k.expires.IsZero() && made.After(k.expires):
+	case !k.expires.IsZero() && !made.Before(k.expires):
 		return fmt.Errorf("expired at %s, before the signature of %s; if it was renewed, use a newer keyring", at(k.expires), at(made))
 	}
 	return nil

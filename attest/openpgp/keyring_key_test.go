@@ -2,6 +2,7 @@ package openpgp_test
 
 import (
 	"bytes"
+	"crypto"
 	"errors"
 	"fmt"
 	"io"
@@ -261,4 +262,68 @@ func FuzzAKeyringIsReadAgainAsItIsWritten(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+// gpg still accepts this one second.
+func TestAKeyringRefusesASignatureInTheSecondOfExpiry(t *testing.T) {
+	t.Parallel()
+	p := newPackager(t)
+	k, err := openpgp.ReadKeyring(p.certificate(), []string{fmt.Sprintf("%X", p.PrimaryKey.Fingerprint)})
+	p.must(err)
+	err = k.VerifyFile(p.sign(p.PrivateKey, 100), openSigned)
+	if !errors.Is(err, openpgp.ErrNotVouched) || !strings.Contains(err.Error(), "expired at 2020-04-10") {
+		t.Errorf("got %v, want a refusal of the expired key", err)
+	}
+}
+
+func TestAKeyringRefusesASignatureWithSHA1(t *testing.T) {
+	t.Parallel()
+	p := newPackager(t)
+	s := &pgp.Signature{
+		Version: 4, SigType: pgp.SigTypeBinary, PubKeyAlgo: p.PrivateKey.PubKeyAlgo, Hash: crypto.SHA1, CreationTime: onDay(50).Now(), IssuerKeyId: &p.PrivateKey.KeyId,
+	}
+	digest := s.Hash.New()
+	digest.Write([]byte(signedText))
+	p.must(s.Sign(digest, p.PrivateKey, &pgp.Config{NonDeterministicSignaturesViaNotation: new(false)}))
+	var signature bytes.Buffer
+	p.must(s.Serialize(&signature))
+
+	k, err := openpgp.ReadKeyring(p.certificate(), []string{fmt.Sprintf("%X", p.PrimaryKey.Fingerprint)})
+	p.must(err)
+	err = k.VerifyFile(signature.Bytes(), openSigned)
+	if !errors.Is(err, openpgp.ErrNotVouched) || !strings.Contains(err.Error(), "SHA-1, which is too weak") {
+		t.Errorf("got %v, want a refusal of the hash function", err)
+	}
+}
+
+func TestAPersonalKeyLosesNoRevocationWithAnOmittedSubkey(t *testing.T) {
+	t.Parallel()
+	p := newPackager(t)
+	revoked, other := &p.Subkeys[0], p.Subkeys[1]
+	p.must(p.RevokeSubkey(revoked, pgp.KeyCompromised, "", onDay(60)))
+	var revokedKey, otherKey, revocation bytes.Buffer
+	p.must(revoked.PublicKey.Serialize(&revokedKey))
+	p.must(other.PublicKey.Serialize(&otherKey))
+	p.must(revoked.Revocations[0].Serialize(&revocation))
+	revoked.Revocations = nil
+	p.Subkeys = p.Subkeys[:1]
+
+	for name, omitted := range map[string][]byte{
+		"a subkey of an unknown kind": []byte("\xb8\x06\x04\x00\x00\x00\x00\x63"),
+		"a subkey without a binding":  otherKey.Bytes(),
+		"a damaged picture":           []byte("\xd1\x01\xff"),
+	} {
+		_, err := openpgp.ParsePersonalKey(slices.Concat(p.certificate(), omitted, revocation.Bytes()))
+		if !errors.Is(err, openpgp.ErrMalformed) || !strings.Contains(err.Error(), "a revocation is misplaced") {
+			t.Errorf("after %s: got %v, want a refusal", name, err)
+		}
+	}
+
+	// A subkey may have its own revocation in place of its binding.
+	p.Subkeys = []gocrypto.Subkey{other}
+	k, err := openpgp.ParsePersonalKey(slices.Concat(p.certificate(), revokedKey.Bytes(), revocation.Bytes()))
+	p.must(err)
+	if !k.SignsWith(fmt.Sprintf("%X", other.PublicKey.Fingerprint)) {
+		t.Error("the subkey that is not revoked cannot sign")
+	}
 }

@@ -2,6 +2,7 @@ package openpgp
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
@@ -13,7 +14,7 @@ import (
 // signatures, which old key servers added. It also omits pictures and unsigned user ids.
 //
 // A revocation of the primary key is kept wherever it occurs. If a subkey is omitted, so
-// are its signatures.
+// are its signatures. A misplaced revocation of a subkey is an error.
 func readablePackets(data []byte) ([]byte, error) {
 	var parts []part
 	for len(data) > 0 {
@@ -38,25 +39,63 @@ func readablePackets(data []byte) ([]byte, error) {
 		}
 	}
 
+	if parts == nil {
+		return nil, malformed("not exactly one certificate")
+	}
+	primary, err := parseKeyPart(parts[0])
+	if err != nil {
+		return nil, malformed("primary key: %w", err)
+	}
+
 	// Keep the primary key, and each other part that can be parsed and has a signature
 	// left.
 	var readable []byte
 	for _, p := range parts {
-		if _, err := pgp.Read(bytes.NewReader(p.raw)); err != nil {
-			if p.tag == tagPublicKey {
-				return nil, malformed("primary key: %w", err)
+		var signatures []byte
+		if _, err := pgp.Read(bytes.NewReader(p.raw)); err == nil {
+			if signatures, err = p.readableSignatures(); err != nil {
+				return nil, err
 			}
-			continue
 		}
-		signatures, err := p.readableSignatures()
-		if err != nil {
-			return nil, err
-		}
-		if p.tag == tagPublicKey || signatures != nil {
+		switch {
+		case p.tag == tagPublicKey || signatures != nil:
 			readable = append(append(readable, p.raw...), signatures...)
+		case p.hasForeignRevocation(primary):
+			return nil, errMisplacedRevocation
 		}
 	}
 	return readable, nil
+}
+
+var errMisplacedRevocation = malformed("a revocation is misplaced or cannot be read")
+
+// hasForeignRevocation reports whether a subkey revocation follows p that is not the
+// signature of primary on p. Omitting p would then lose the revocation of another subkey.
+// p need not be a key that go-crypto can parse.
+func (p part) hasForeignRevocation(primary *pgp.PublicKey) bool {
+	// This is how a key enters a signature's hash (RFC 9580 §5.2.4).
+	signed := publicKey{body: p.body}.hashPrefix()
+	if primary.Version == version6 {
+		signed = append(binary.BigEndian.AppendUint32([]byte{0x9b}, uint32(len(p.body))), p.body...)
+	}
+	for _, candidate := range p.signatures {
+		if signatureType(candidate.body) != typeSubRevocation {
+			continue
+		}
+		s, err := parseWithGoCrypto[*pgp.Signature](candidate.raw)
+		if err != nil {
+			return true
+		}
+		digest, err := s.PrepareVerify()
+		if err != nil || primary.SerializeForHash(digest) != nil {
+			return true
+		}
+		digest.Write(signed)
+		if primary.VerifySignature(digest, s) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // signatureTypes maps a packet tag to the signature types that may follow that packet (RFC
@@ -83,7 +122,7 @@ func (p part) readableSignatures() ([]byte, error) {
 			readable = append(readable, s.raw...)
 			bound = bound || kind == typeSubkeyBinding
 		case kind == typeKeyRevocation || kind == typeSubRevocation:
-			return nil, malformed("a revocation is misplaced or cannot be read")
+			return nil, errMisplacedRevocation
 		}
 	}
 	if !bound {

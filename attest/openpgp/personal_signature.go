@@ -11,7 +11,8 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// strongHashes are the hash functions that a [PersonalSignature] may use.
+// strongHashes are the hash functions that another party's signature on a file or a text
+// may use.
 var strongHashes = []crypto.Hash{crypto.SHA224, crypto.SHA256, crypto.SHA384, crypto.SHA512, crypto.SHA3_256, crypto.SHA3_512}
 
 // PersonalSignature is a detached signature that a person made with a program such as gpg

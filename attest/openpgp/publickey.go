@@ -14,7 +14,11 @@ import (
 	"time"
 )
 
-const version4 = 4
+// Versions of keys and signatures.
+const (
+	version4 = 4
+	version6 = 6
+)
 
 // fingerprint is the SHA-1 of a version 4 public key.
 type fingerprint [sha1.Size]byte
