@@ -140,6 +140,7 @@ func TestADescriptionThatCouldBeReadInTwoWaysIsRefused(t *testing.T) {
 		"xz, another follows":   {"deb", debOf(member{"control.tar.xz", xz + xz}), "unexpected data"},
 		"xz, cut short":         {"deb", debOf(member{"control.tar.xz", xz[:len(xz)-80]}), "unexpected EOF"},
 		"pacman, info twice":    {"pkg.tar.zst", packed(t, toZstd, tarOf(t, member{".PKGINFO", info}, member{"x", ""}, member{".PKGINFO", info})), "two files .PKGINFO"},
+		"pacman, info as ./":    {"pkg.tar.zst", packed(t, toZstd, tarOf(t, member{"./.PKGINFO", info}, member{".PKGINFO", info})), "two files .PKGINFO"},
 		"pacman, name twice":    {"pkg.tar.zst", packed(t, toZstd, tarOf(t, member{".PKGINFO", info + "pkgname=b\n"})), "pkgname is given twice"},
 		"pacman, no info":       {"pkg.tar.zst", packed(t, toZstd, tarOf(t, member{"x", ""})), "no architecture"},
 		"wheel, metadata twice": {"wheel", zipOf(t, member{"a.dist-info/METADATA", headers}, member{"a.dist-info/WHEEL", wheel}, member{"b.dist-info/METADATA", headers}), "two files named METADATA"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/deb822"
@@ -24,11 +25,12 @@ func readPacman(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error
 	}
 	var info []byte
 	err = eachMember(z, maxPackage, func(h *tar.Header, content io.Reader) error {
-		if h.Name != ".PKGINFO" {
+		// pacman reads only the exact name, but repo-add also takes ./.PKGINFO.
+		if path.Join("/", h.Name) != "/.PKGINFO" {
 			return nil
 		}
-		if info != nil || h.Typeflag != tar.TypeReg {
-			return errors.New("it has two files .PKGINFO, or one that is not a regular file")
+		if info != nil || h.Name != ".PKGINFO" || h.Typeflag != tar.TypeReg {
+			return errors.New("it has two files .PKGINFO, or one that is not a regular file with exactly that name")
 		}
 		var err error
 		info, err = readDescription(content)
