@@ -322,6 +322,10 @@ func TestBothDigestsOfAPackageAreCompared(t *testing.T) {
 		if got := r.publish(t, hello); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, "SHA512") {
 			t.Errorf("%s, another file's: %+v", rule, got)
 		}
+		hello.Name, hello.File = "Hello", "hello_1_amd64.deb" // no decision can cover a name with a capital
+		if got := r.publish(t, hello); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, "SHA512") {
+			t.Errorf("%s, another file's in an irregular entry: %+v", rule, got)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package coverage
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -14,13 +15,8 @@ import (
 //
 // hasOtherSHA512 is true if a decision has p's name and SHA-256, but not the SHA-512 in
 // p's entry. A client that checks only the SHA-512 would then install a file that was not
-// decided. The SHA-512 is not compared if p.irregular is set.
+// decided.
 func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 bool) {
-	// p.irregular is the reason why no decision can vouch for p as it is listed, if there
-	// is one.
-	if p.irregular != "" {
-		return p.irregular, false
-	}
 	why = "no decision in the log names it"
 	if p.hasUnusualName {
 		why = reasonOtherName
@@ -40,6 +36,9 @@ func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 boo
 		if p.sha512 != nil && !e.log.DecidedWith(suite, file, *p.sha512) {
 			return "its SHA512 in the index differs from the one in the decision", true
 		}
+		if p.irregular != "" {
+			continue // no decision can vouch for p as it is listed
+		}
 		why = e.findContradiction(p, suite)
 		if why != "" {
 			continue
@@ -50,7 +49,7 @@ func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 boo
 		}
 		why = err.Error()
 	}
-	return why, false
+	return cmp.Or(p.irregular, why), false
 }
 
 const underscoreWithoutTag = "name or source has the character '_', which only the packages of a Git tag may have"
