@@ -60,8 +60,8 @@ const maxNames = 6
 //
 // If detailed is false, the sentence is meant to be shown before the release is decided:
 // it does not name the operators that agree or differ, and omits most details of reports.
-// It keeps a report's remedy (the suggested fix) and, for a release from Git, its error
-// message, which may name a built file. The functions below use detailed in the same way.
+// It contains nothing that a build has made or printed. The functions below use detailed in
+// the same way.
 func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 	head, kind := t.headline(v, detailed)
 	if t.why == whyWithdrawn || t.why == whyClock {
@@ -408,9 +408,13 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 	if fromGit {
 		remedy = cmp.Or(gitRemedies[remedy], remedy)
 	}
+	// A report that blames the source after the build has run may name a built file, or
+	// quote the build's log. Problems with a tag or a source tree are not secret.
+	if !detailed && report.Cause() == attest.CauseSource && !report.Log.IsZero() {
+		found, remedy = "", ""
+	}
 	// If the report has no known cause and describes no mismatch, its error message serves
-	// as the cause, provided that it may be quoted. Problems with a tag or a source tree
-	// are not secret. Other reports may quote built files.
+	// as the cause, provided that it may be quoted.
 	mayQuote := fromGit || detailed && report.Cause() == attest.CauseSource
 	if mayQuote && cause == "" && requested == "" {
 		cause = found

@@ -241,3 +241,20 @@ func TestAReleaseFromGitSaysWhyAnAgentDidNotBuild(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatABuildFromGitHasMadeOrPrintedIsQuotedOnlyAfterTheEmbargo(t *testing.T) {
+	t.Parallel()
+	c := newCase(gitPolicy())
+	c.Request.Recipe = evidencetest.GitRecipe(attest.GitSource{Commit: "c0"})
+	failed := faultReport("alpha", attest.BuildFailed, attest.CauseSource, "rename secret.deb", 0)
+	failed.Environment[attest.EnvironmentFound] = `output "secret.deb" is damaged`
+	failed.Log = attest.SHA256([]byte("log"))
+	c.Votes = []policy.Vote{failed}
+	verdict := policy.Evaluate(c, c.Opening.Opened+1)
+	if want := `output "secret.deb" is damaged (fix: rename secret.deb)`; !strings.Contains(verdict.Explanation, want) {
+		t.Errorf("no %q in: %s", want, verdict.Explanation)
+	}
+	if shown := verdict.Progress + verdict.ProgressCode.Detail; strings.Contains(shown, "secret") {
+		t.Errorf("the progress names a built file: %s", shown)
+	}
+}
