@@ -148,8 +148,12 @@ func (status logStatus) checkInForce(suite *policy.Suite, at attest.Time) error 
 		return refusal(bus.KindDenied, "%w", err)
 	}
 	// The policy has no witnesses, and every verdict under it says so.
-	if status.seen.IsZero() {
+	if status.seen.IsZero() && status.newest.Witnesses.IsZero() {
 		return nil
+	}
+	// The ledger accepts the first checkpoint over a policy without that policy's witnesses.
+	if status.seen.IsZero() {
+		return refusal(bus.KindNotReady, "the witnesses of policy %d have not cosigned a checkpoint yet; check that they are running", status.newest.Serial)
 	}
 	// A coordinator could hide a withdrawal by showing the signer an old checkpoint.
 	limit := suite.CheckpointAge()

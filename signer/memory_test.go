@@ -226,6 +226,25 @@ func TestASignerWithWitnessesTrustsNoOldCheckpoint(t *testing.T) {
 	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindNotReady, "clock")
 }
 
+// The ledger accepts the first checkpoint over a policy without that policy's witnesses.
+func TestASignerActsOnNoViewThatItsFirstWitnessesHaveNotSeen(t *testing.T) {
+	b := newBench(t, evidencetest.Options{})
+	b.wantDecided(t, b.decide(t, b.decideCase()))
+	req := b.signRequest(t)
+	witness := evidencetest.WitnessKey(t, "witness.example.net")
+	b.publishNextPolicy(t, func(p *policy.Policy) {
+		p.Log.Operator = "log-operator"
+		p.Witnesses = policy.Witnesses{Keys: []policy.Witness{{Key: witness.VerifierKey, Operator: "somebody"}}, Quorum: 1}
+	})
+	wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindNotReady, "have not cosigned")
+
+	b.Log.Witnesses, b.Log.Now = []attest.SigningKey{witness}, b.clock
+	b.publish(t)
+	if e := b.signer.Sign(t.Context(), req).Error; e != nil {
+		t.Errorf("with a cosigned checkpoint: %v", e)
+	}
+}
+
 func TestASignatureNeedsProofsThatTheWitnessesSawItInTime(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(t *testing.T, b *bench, req *bus.SignRequest)
