@@ -125,9 +125,9 @@ func (d *Device) readPassphrases(ctx context.Context) error {
 // restore's progress record and the backup's content. The result depends on the device:
 //
 //   - It is unprovisioned: backup is the content to upload.
-//   - It is provisioned, and a restore was interrupted: that restore is taken to have
-//     uploaded its backup, so backup is nil. Naming a different backup is an error.
-//   - It is provisioned, and no restore was interrupted: it is in use, which is an error.
+//   - It is provisioned, and a restore to its address was interrupted: that restore is taken
+//     to have uploaded its backup, so backup is nil. Naming a different backup is an error.
+//   - It is provisioned otherwise: it is in use, which is an error.
 func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (progress restoreProgress, backup []byte, err error) {
 	interrupted, err := d.readRestoreProgress()
 	if err != nil {
@@ -147,7 +147,7 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (progress re
 	switch {
 	case err != nil:
 		return progress, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
-	case state != unprovisioned && interrupted.File == "":
+	case state != unprovisioned && progress.URL != interrupted.URL:
 		return progress, nil, inUseError(progress.URL, state)
 	case state != unprovisioned && o.File == "": // continue after the upload
 		return progress, nil, nil

@@ -14,7 +14,7 @@ import (
 
 // restoreProgress describes an unfinished restore of a backup to a NetHSM. It is stored on
 // disk from just before the backup is uploaded until the restore is finished or abandoned.
-// A restore accepts an already provisioned device only if this record exists.
+// A restore accepts an already provisioned device only if this record has its address.
 type restoreProgress struct {
 	// URL and Trust are the address and the TLS trust setting of the target device.
 	URL    string                `json:"url"`

@@ -318,3 +318,24 @@ func TestARestoreThatThePersonInterruptsSaysWhetherItHasBegun(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnfinishedRestoreIsContinuedOnNoOtherDevice(t *testing.T) {
+	t.Parallel()
+	s, spare := newBackedUpSigner(t), listen(t, nethsmtest.New())
+	spare.SetFault(func(r *http.Request) *nethsmtest.Fault {
+		if strings.HasSuffix(r.URL.Path, "/unlock") {
+			return &nethsmtest.Fault{Status: http.StatusInternalServerError}
+		}
+		return nil
+	})
+	if _, err := s.restore(t, spare.RestoreOptions); !slices.Contains(failure.Advice(err), unfinishedAdvice) {
+		t.Fatalf("got %v, want an unfinished restore", err)
+	}
+	if _, err := s.restore(t, s.first.RestoreOptions); err == nil || !strings.Contains(err.Error(), "is in use") {
+		t.Fatalf("on the signer's own device: got %v, want a refusal", err)
+	}
+	spare.SetFault(nil)
+	_, err := s.restore(t, RestoreOptions{})
+	succeed(t, err)
+	s.expectRestored(t, spare)
+}
