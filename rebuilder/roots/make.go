@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/workdir"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -27,7 +28,7 @@ const (
 	// installMethod is the version of the installation procedure. Change it when the same
 	// package list would give a different root directory, so that updated rebuilders do not
 	// reuse the directories of older versions.
-	installMethod = 2
+	installMethod = 3
 )
 
 // rootMarker marks a root directory, a file system with a list of packages installed, as
@@ -107,7 +108,7 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), tempRootPrefix)
+	dir, err := workdir.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), tempRootPrefix)
 	if err != nil {
 		return err
 	}

@@ -96,6 +96,22 @@ func TestBuildReachesAToolchainBelowTmp(t *testing.T) {
 	})
 }
 
+func TestABuildInheritsNothingFromTheWorkDirectory(t *testing.T) {
+	t.Parallel()
+	for _, level := range isolated(t) {
+		cfg := config(t)
+		const handDown = `setfacl -m default:user:$(id -u):rwx,default:group::rwx "$0" && chmod g+s "$0"`
+		if out, err := exec.Command("sh", "-c", handDown, cfg.WorkDir).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		s := enter(t, testkit.Must(sandbox.WithoutProbe(cfg, level)))
+		// ls marks a file that has an ACL with a plus sign.
+		spec := s.spec(`cd "$1" && umask 022 && mkdir dir && touch file && stat -c %a dir file && ! ls -ld . dir file | grep '^[^ ]*+'`)
+		spec.Command = append(spec.Command, s.slot.Path(spec.Mounts, "/out"))
+		s.wantOutput(t, spec, "755\n644\n")
+	}
+}
+
 func config(t *testing.T) sandbox.Config {
 	t.Helper()
 	return sandboxtest.Config(sandboxtest.Dir(t))

@@ -56,7 +56,7 @@ func (b *Sandbox) Acquire(ctx context.Context) (*Slot, error) {
 // makeDirs gives the build's group passage through the slot's directory but no say over the names in it: a build must not
 // be able to put a symbolic link in the place of its output directory.
 func (s *Slot) makeDirs() error {
-	dir, err := os.MkdirTemp(s.box.cfg.WorkDir, buildPrefix)
+	dir, err := workdir.MkdirTemp(s.box.cfg.WorkDir, buildPrefix)
 	if err != nil {
 		return err
 	}

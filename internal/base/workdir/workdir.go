@@ -1,4 +1,4 @@
-// Package workdir measures and removes the directories that builds write to.
+// Package workdir creates, measures and removes the directories that builds write to.
 package workdir
 
 import (
@@ -7,7 +7,28 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
+
+// MkdirTemp is like [os.MkdirTemp], but the new directory inherits no ACL and no setgid bit
+// from parent. So only a process's umask and group determine what it creates there.
+func MkdirTemp(parent, pattern string) (string, error) {
+	dir, err := os.MkdirTemp(parent, pattern)
+	if err != nil {
+		return "", err
+	}
+	for _, acl := range []string{"system.posix_acl_default", "system.posix_acl_access"} {
+		err := unix.Removexattr(dir, acl)
+		if err != nil && !errors.Is(err, unix.ENODATA) && !errors.Is(err, errors.ErrUnsupported) {
+			return "", errors.Join(&fs.PathError{Op: "remove the ACL of", Path: dir, Err: err}, os.Remove(dir))
+		}
+	}
+	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // a directory
+		return "", errors.Join(err, os.Remove(dir))
+	}
+	return dir, nil
+}
 
 // DiskUse returns the bytes that are allocated on disk below dirs. It counts a file with
 // several hard links once for each link, and skips directories that it may not read.
