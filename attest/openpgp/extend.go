@@ -20,8 +20,9 @@ func (c *Certificate) CheckExtend(until time.Time) error {
 }
 
 // Extend returns a copy of p that expires at until, which must be later than the current
-// expiry and have no fraction of a second. It adds one self-signature to each user id that
-// is not revoked, calls key.Sign once for each, and keeps the earlier self-signatures.
+// expiry and have no fraction of a second. If until is zero, the copy never expires. Extend
+// adds one self-signature to each user id that is not revoked, calls key.Sign once for
+// each, and keeps the earlier self-signatures.
 //
 // The new self-signatures are dated now, or one second before the old expiry if that has
 // passed. Without this backdating, Sequoia's verifier sqv would refuse a signature over a
@@ -73,13 +74,18 @@ type selfSignatureDraft struct {
 // user id. Each has the hashed subpackets of the user id's newest self-signature, with a
 // new lifetime.
 func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, error) {
-	expiry, err := encodeTime(until)
+	var lifetime uint32 // zero for no expiry
+	if !until.IsZero() {
+		expiry, err := encodeTime(until)
+		if err != nil {
+			return nil, err
+		}
+		lifetime = expiry - c.primary.created
+	}
 	switch {
-	case err != nil:
-		return nil, err
 	case c.expires.IsZero():
-		return nil, fmt.Errorf("it never expires, and %s would shorten its validity", until.Format(time.DateOnly))
-	case !until.After(c.expires):
+		return nil, errors.New("it never expires, and a date would shorten its validity")
+	case !until.IsZero() && !until.After(c.expires):
 		return nil, fmt.Errorf("it is valid until %s already; choose a later date", c.expires.Format(time.DateOnly))
 	case c.signing.fingerprint != c.primary.fingerprint:
 		return nil, ErrSubkey
@@ -95,7 +101,7 @@ func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, err
 		if err != nil {
 			return nil, err
 		}
-		subpackets, err := newest.withLifetime(expiry - c.primary.created)
+		subpackets, err := newest.withLifetime(lifetime)
 		if err != nil {
 			return nil, err
 		}
@@ -111,13 +117,16 @@ func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, err
 }
 
 // withLifetime returns the hashed subpackets of s without time and issuer, and with the
-// given lifetime, in seconds from the creation of the key.
+// given lifetime, in seconds from the creation of the key. It states no lifetime if that is zero.
 func (s *selfSignature) withLifetime(lifetime uint32) ([]byte, error) {
 	list, err := readSubpackets(s.hashed)
 	if err != nil {
 		return nil, err
 	}
-	out := appendSubpacket(nil, subKeyLifetime, binary.BigEndian.AppendUint32(nil, lifetime))
+	var out []byte
+	if lifetime != 0 {
+		out = appendSubpacket(out, subKeyLifetime, binary.BigEndian.AppendUint32(nil, lifetime))
+	}
 	for _, sub := range list {
 		switch sub.kind {
 		case subCreationTime, subIssuer, subIssuerFingerprint, subKeyLifetime:
