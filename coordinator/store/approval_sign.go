@@ -153,9 +153,7 @@ func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, 
 // [bus.KindDenied] error if the file was withdrawn before the signature was stored.
 func (w *Writer) FinishApproved(ctx context.Context, approval attest.Digest, s coordinator.SignedApproved) error {
 	return w.tx(ctx, "storing the signature of approval "+approval.Short(), func(tx pgx.Tx) error {
-		// WithdrawFile and AddLost take the policy lock exclusively, so holding it keeps
-		// them from withdrawing the file before the commit. Withdraw, which withdraws a
-		// release with its files, does not take this lock.
+		// Every withdrawal takes the policy lock exclusively, so none can come before the commit.
 		if _, err := holdPolicy(ctx, tx); err != nil {
 			return err
 		}

@@ -17,15 +17,23 @@ import (
 // the call.
 //
 // Unless the job is already done, FinishJob returns [coordinator.ErrTooLate] if the release
-// is no longer in the state Logged, and [coordinator.ErrFenced] if the lease is lost.
+// is no longer in the state Logged or has a withdrawn file, and [coordinator.ErrFenced] if
+// the lease is lost.
 func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 	return w.tx(ctx, "storing signatures of release "+m.Job.Release.Short(), func(tx pgx.Tx) error {
+		// Every withdrawal takes the policy lock exclusively, so none can come before the commit.
+		if _, err := holdPolicy(ctx, tx); err != nil {
+			return err
+		}
 		done, err := lockJob(ctx, tx, m.Job)
 		if err != nil {
 			return err
 		}
 		if done {
 			return nil
+		}
+		if err := checkNotCovered(ctx, tx, m.Job.Release); err != nil {
+			return err
 		}
 		if err := insertSignatures(ctx, tx, m); err != nil {
 			return err
@@ -57,6 +65,16 @@ func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err 
 		return false, coordinator.ErrTooLate
 	}
 	return false, releaseLease(j).end(ctx, tx)
+}
+
+// checkNotCovered returns [coordinator.ErrTooLate] if a withdrawal covers a file of release.
+func checkNotCovered(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
+	rows, err := tx.Query(ctx, `SELECT release, name, role, author, source, version, reason FROM covered_artifacts WHERE release = $1`, release[:])
+	found, err := collect(rows, err, scanCovered)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: %v", coordinator.ErrTooLate, found[0])
 }
 
 // insertSignatures stores a job's signatures. It fails if one of them differs from a stored

@@ -23,6 +23,11 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 	}
 	release := withdrawal.Release
 	return w.tx(ctx, "withdrawing release "+release.Short(), func(tx pgx.Tx) error {
+		// Other releases and approvals can have the same files. Whoever stores their
+		// signatures holds the policy lock, and so commits first or sees this withdrawal.
+		if err := lockPolicies(ctx, tx); err != nil {
+			return err
+		}
 		var request attest.Digest
 		if err := tx.QueryRow(ctx, `SELECT request FROM openings WHERE id = $1`, release[:]).Scan(digest{&request}); err != nil {
 			return err
