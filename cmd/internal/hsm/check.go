@@ -186,7 +186,7 @@ func (r firmwareVersion) before(other firmwareVersion) bool {
 func (r firmwareVersion) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
 
 // newestKnown is the newest firmware version whose bugs [knownFaults] covers.
-var newestKnown = firmwareVersion{5, 0}
+var newestKnown = firmwareVersion{5, 1}
 
 // knownFaults lists the firmware bugs from the vendor's CHANGES.md that affect a signer.
 var knownFaults = []struct {
@@ -199,6 +199,9 @@ var knownFaults = []struct {
 	// https://github.com/Nitrokey/nethsm-pkcs11/issues/288
 	{firmwareVersion{3, 0}, firmwareVersion{3, 1}, "its RSA signatures are invalid, so the signer refuses them"},
 	{firmwareVersion{2, 1}, firmwareVersion{4, 0}, "on NetHSM 2 hardware, restarts can lock the TPM that holds the device's key"},
+	{firmwareVersion{0, 0}, firmwareVersion{5, 1}, "an Operator can have a certificate request signed by a key whose tags it lacks"},
+	{firmwareVersion{4, 0}, firmwareVersion{5, 1}, "hosts on its network can reach the device's internal ports"},
+	{firmwareVersion{5, 0}, firmwareVersion{5, 1}, "it cannot complete an update over its API, so ask its maker how to update it"},
 }
 
 // examineFirmware reports the known bugs of the device's firmware version. It does nothing
@@ -229,7 +232,8 @@ func (c *checker) examineFirmware(ctx context.Context) error {
 	for _, fault := range knownFaults {
 		if !version.before(fault.since) && version.before(fault.fixed) {
 			c.add(health.Warning, health.Device, fmt.Sprintf("firmware %v has a known fault: %s", version, fault.text),
-				fmt.Sprintf("run reprosign hsm backup, then update the firmware to %v or later", fault.fixed))
+				fmt.Sprintf("run reprosign hsm backup, then update the firmware to %v or later, without installing 5.0 on the way; "+
+					"afterwards unlock the device once, even with unattended boot", newestKnown))
 		}
 	}
 	return nil

@@ -172,7 +172,8 @@ func TestACheckFindsCopiesOfAKeyAndNeedlessMechanisms(t *testing.T) {
 func TestACheckReportsTheKnownFaultsOfAFirmware(t *testing.T) {
 	t.Parallel()
 	for version, expected := range map[string][]string{
-		"2.0": {"warning: .*copies that key"}, "2.2": {"copies that key", "TPM"}, "3.0": {"RSA", "TPM"}, "3.1": {"TPM"}, "4.0": nil, "10.0": nil,
+		"2.0": {"warning: .*copies that key", "tags it lacks"}, "2.2": {"copies that key", "TPM", "tags it lacks"}, "3.0": {"RSA", "TPM", "tags it lacks"},
+		"4.0": {"tags it lacks", "internal ports"}, "5.0": {"tags it lacks", "internal ports", "cannot complete an update"}, "5.1": nil, "10.0": nil,
 	} {
 		r, err := newBackedUpSigner(t, nethsmtest.WithVersion(version)).check(t, "first", "second")
 		expectFindings(t, r, err, expected...)

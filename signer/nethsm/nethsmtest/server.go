@@ -69,7 +69,7 @@ func WithClock(now func() time.Time) Option {
 	return func(s *Server) { s.now = now }
 }
 
-// WithVersion sets the firmware version that the device reports; the default is 5.0. Before
+// WithVersion sets the firmware version that the device reports; the default is 5.1. Before
 // 4.0 the device also writes and reads only the first backup format. Version 2 accepts only
 // letters and digits in key ids. Nothing else changes.
 func WithVersion(version string) Option {
@@ -78,7 +78,7 @@ func WithVersion(version string) Option {
 
 // New returns an unprovisioned device that keeps its contents in memory.
 func New(options ...Option) *Server {
-	s := &Server{now: time.Now, version: "5.0", contents: newContents(), responses: make(map[int]int)}
+	s := &Server{now: time.Now, version: "5.1", contents: newContents(), responses: make(map[int]int)}
 	for _, option := range options {
 		option(s)
 	}
