@@ -263,6 +263,10 @@ func (c *Conn) removeStored(ctx context.Context, consumer jetstream.Consumer) er
 	if err != nil {
 		return c.classify(ctx, err, "reading which messages of stream %s are stored", StreamVotes)
 	}
+	// Before 2.12.10 and 2.14.2, nats-server takes a purge up to sequence 1 for a purge of all messages.
+	if info.AckFloor.Stream == 0 {
+		return nil
+	}
 	stream, err := c.js.Stream(ctx, StreamVotes)
 	if err != nil {
 		return c.classify(ctx, err, "finding stream %s", StreamVotes)

@@ -134,7 +134,7 @@ func (h busHost) webSocket(ctx context.Context) string {
 
 func (h busHost) checkServerCanRun(ctx context.Context, addresses []string) error {
 	if _, err := process.Beside(natsProgram); err != nil {
-		return failure.Advise(errors.New("nats-server is not installed"), "nothing was changed; install version 2.12 or newer from nats.io as /usr/bin/nats-server")
+		return failure.Advise(errors.New("nats-server is not installed"), "nothing was changed; install version 2.14.2 or newer from nats.io as /usr/bin/nats-server")
 	}
 	if h.RunsNATS() {
 		return nil // the running server may hold the ports itself
