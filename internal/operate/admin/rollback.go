@@ -150,6 +150,7 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	if err := signing.sign(ctx); err != nil {
 		return err
 	}
+	r.hintForges(ctx)
 	if site == nil {
 		r.hintPublishing()
 		return nil
