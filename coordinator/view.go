@@ -54,6 +54,9 @@ type View struct {
 	Artifacts   []ArtifactView
 	Withdrawn   string // the withdrawal's reason
 	HasEvidence bool
+	// WithdrawnFile describes a withdrawal in force that covers one of the release's files.
+	// Unlike the state Withdrawn, it ends with a lift.
+	WithdrawnFile string
 }
 
 // Reported is the status of a rebuilder that has sent a result which the embargo still

@@ -147,10 +147,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	if err := console.OneOf("role", s.Role, string(bus.RolePublisher), string(bus.RoleRebuilder)); err != nil {
 		return nil, err
 	}
-	busConfig := bus.Config{
-		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Once: true, Patience: time.Duration(s.NATS.Patience),
-		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.reportWaiting,
-	}
+	busConfig := a.busConfig()
 
 	// The first attempt fails at once if the bus is unreachable, so that the user gets
 	// advice before any retry.
@@ -198,6 +195,15 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	// Retry requests that fail temporarily until the command's deadline.
 	conn.RepeatUntil(a.deadline)
 	return conn, nil
+}
+
+// busConfig returns the configuration for a single attempt to connect as the party that the settings name.
+func (a *app) busConfig() bus.Config {
+	s := a.settings
+	return bus.Config{
+		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Once: true, Patience: time.Duration(s.NATS.Patience),
+		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.reportWaiting,
+	}
 }
 
 // keyOwner returns the party that the settings name.

@@ -116,6 +116,8 @@ type Release struct {
 	// NextStep is advice for a release that ended unsigned or rests on a stolen key.
 	// Commands are between backquotes.
 	NextStep string `json:"nextStep,omitzero"`
+	// WithdrawnFile describes a withdrawal in force that covers one of the release's files.
+	WithdrawnFile string `json:"withdrawnFile,omitzero"`
 
 	Columns      []string `json:"-"` // artifacts in the vote matrix
 	More         int      `json:"-"` // artifacts that the matrix leaves out
@@ -213,7 +215,8 @@ func (b *Board) release(r *http.Request) (any, error) {
 	}
 	out := Release{
 		Schema: "reprosign.release.v1", Summary: summaries[0], Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
-		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
+		WithdrawnFile: v.WithdrawnFile,
+		Insecure:      rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
 		Diagnosis: v.Diagnosis,
 		Level:     ifInsecure(rules, level.OfSuite(rules, v.Suite, !rules.Witnessed())),
 	}

@@ -260,7 +260,7 @@ func (b *Board) artifact(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.HasEvidence {
+	if v.HasEvidence && v.WithdrawnFile == "" {
 		out.Evidence = fmt.Sprintf("/api/v1/artifacts/%v/evidence", sum)
 	}
 	for _, a := range v.Artifacts {
@@ -317,6 +317,9 @@ func (b *Board) differingArtifact(ctx context.Context, sum attest.Digest) (any, 
 	return nil, errNotFound
 }
 
+// artifactEvidence serves the evidence with which a user verifies a file. Offline verifiers
+// cannot know of a withdrawal, so it refuses while any file of the release is withdrawn. A
+// rollback withdraws only the packages of a release, whose other files are just as bad.
 func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 	sum, err := digestIn(r, "sha256")
 	if err != nil {
@@ -325,6 +328,13 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 	id, err := b.reader.ByArtifact(r.Context(), sum)
 	if err != nil {
 		return nil, err
+	}
+	v, err := b.reader.View(r.Context(), id)
+	if err != nil {
+		return nil, err
+	}
+	if v.WithdrawnFile != "" {
+		return nil, &problem{http.StatusGone, "Withdrawn", "Do not use this file: " + v.WithdrawnFile}
 	}
 	return b.bundle(r, id, sum, proofIfNeeded)
 }

@@ -41,3 +41,23 @@ func TestAWithdrawnFileIsShownAsSuchAndNotAsExempt(t *testing.T) {
 		wantText(t, h.page("/search?q="+other.String()), "No file, release or statement here has this digest.")
 	}
 }
+
+func TestTheEvidenceOfAWithdrawnFileIsGoneEvenForCaches(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	b := h.buildOf("1.0")
+	n := h.signed("1.0", b, nil)
+	path := "/api/v1/artifacts/" + b.artifacts[0].SHA256.String() + "/evidence"
+	before := h.get(path)
+	h.withdrawFile(b.artifacts[0].SHA256)
+	after := h.get(path, "If-None-Match", before.header.Get("ETag"))
+	if after.status != http.StatusGone {
+		t.Errorf("status %d, want 410", after.status)
+	}
+	for want, response := range map[string]httpResponse{"no-cache": before, "no-store": after} {
+		if got := response.header.Get("Cache-Control"); got != want {
+			t.Errorf("the response with status %d has Cache-Control %q, want %s", response.status, got, want)
+		}
+	}
+	h.expectStatus(http.StatusOK, "/api/v1/releases/"+n.ID.String()+"/evidence") // Monitors need it.
+}

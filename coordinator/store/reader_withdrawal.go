@@ -24,7 +24,7 @@ const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WH
 // admins cancel a withdrawal. A withdrawal that covers files also affects other releases
 // with the same files; a publisher's withdrawal affects only that publisher's releases.
 //
-// A view changes in three cases:
+// It sets WithdrawnFile. The state or the reason of a view changes in three cases:
 //
 //   - The release is logged or signed, and has a covered file. It is shown as withdrawn
 //     until the withdrawal is lifted, although its stored state does not change.
@@ -65,6 +65,9 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 	}
 	for _, v := range views {
 		c, isCovered := inForce[v.Release]
+		if isCovered {
+			v.WithdrawnFile = c.String()
+		}
 		why, isLifted := lifted[v.Release]
 		switch {
 		case isCovered && (v.State == coordinator.Logged || v.State == coordinator.Signed),

@@ -25,6 +25,8 @@ type Program struct {
 
 	Settings Settings
 	Progress Progress
+	// FindWithdrawal queries a server; see [verify.Withdrawals]. It may be nil.
+	FindWithdrawal func(verify.Signed) (string, error)
 }
 
 // Progress displays the progress of reading a large file.
@@ -57,8 +59,11 @@ func (p Program) verify(ctx context.Context, f *flags, args []string) error {
 		return err
 	}
 	f.options.Approvals.Watch = watchReading(ctx, p.Progress)
+	withdrawals := &verify.Withdrawals{Trust: trust, Paths: args, Server: p.FindWithdrawal}
+	f.options.Expected.Withdrawals = withdrawals
 	switch {
 	case f.dir != "":
+		withdrawals.Paths = []string{f.dir}
 		gate, err := verify.Directory(f.dir, trust, f.options.Expected, f.options.Approvals)
 		p.Progress.Idle()
 		if ctx.Err() != nil {

@@ -15,6 +15,10 @@ A file must have the name under which it was signed, or the name that apt gives 
 its original name with --name. --signature compares a detached signature, binary or armored, with the signature in
 the evidence.
 
+Evidence cannot show a later withdrawal. So the command also reads the notices of a repository in which the file or
+its evidence lies, and reprosign verify queries the server in its configuration, or --dashboard. If a file of the
+release is withdrawn, the check fails.
+
 A file is reproduced if two operators built it, or one operator and the publisher. Otherwise the last line ends with
 "built once, not compared". For a release from Git, a note names the input files that are not in the tag.
 

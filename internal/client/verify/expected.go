@@ -21,10 +21,15 @@ type Expected struct {
 	// evidence has no votes.
 	Operators int
 	Witnessed bool // requires that independent witnesses vouch for the log
+	// Withdrawals requires that no file of a release or an approval is known to be withdrawn.
+	Withdrawals *Withdrawals
 }
 
 // CheckRelease returns an error if the release in r does not meet the requirements in e.
 func (e Expected) CheckRelease(r *evidence.Report) error {
+	if err := e.Withdrawals.checkRelease(r); err != nil {
+		return err
+	}
 	q := r.Request
 	// The user may give the Git tag in place of the version.
 	if g, ok := q.Recipe.Git(); ok && e.Version == g.Tag {
@@ -66,6 +71,9 @@ func (e Expected) CheckIndex(r *evidence.IndexReport) error {
 // pass as the expected version. For a tag, e.Version is ignored, because the caller checks
 // the tag's name.
 func (e Expected) checkApproval(r *evidence.ApprovedReport) error {
+	if err := e.Withdrawals.checkApproval(r); err != nil {
+		return err
+	}
 	switch a := r.Approval; {
 	case e.Suite != "" && a.Suite != e.Suite:
 		return failure.Advise(refusedf("it was approved for suite %q, expected %q", a.Suite, e.Suite), "its signature does not count for another suite")

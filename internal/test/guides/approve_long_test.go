@@ -81,8 +81,12 @@ test $(git rev-parse v1.2) = $(git -C ~/hello rev-parse v1.2)`)
 	})
 	t.Run("bad input is refused with its cause", func(t *testing.T) { refuseBadApprovals(t, one) })
 	t.Run("a withdrawal can be lifted", func(t *testing.T) {
+		const verify = "reprosign verify hello-1.1.1.tar.gz --accept-approved"
+		harness.Expect(t, one.Run(t, "! "+verify), "was withdrawn by admin example: the fix is wrong")
+		harness.Expect(t, one.Run(t, "! "+verify+" --dashboard http://127.0.0.1:8080"), "has withdrawn the approved content")
 		one.Run(t, `reprosign withdraw lift hello-1.1.1.tar.gz.evidence.json --reason "a false alarm" `+twoAdmins+`
 reprosign sign fix.json hello-1.1.1.tar.gz`)
+		one.Run(t, verify)
 	})
 	t.Run("disabling stops what is approved already", func(t *testing.T) {
 		one.Run(t, "echo late >late.iso\nreprosign approve late.iso --suite stable --reason late "+twoAdmins+" --out late.json")

@@ -38,4 +38,33 @@ for p in coordinator signer dashboard rebuilder; do reprosign-$p --config repros
 	harness.Expect(t, printed,
 		"ok: OpenPGP signature: over the file, by ", "verified, unwitnessed: reprosign-sample_1.0_all.deb", "(stable); built once, not compared",
 		"1 of 1 packages built by a rebuilder; rule: all", "insecure policy")
+
+	checkWithdrawnFileFailsUntilLifted(t, one)
+}
+
+// checkWithdrawnFileFailsUntilLifted continues after start/verify.md, whose evidence.json is still there.
+func checkWithdrawnFileFailsUntilLifted(t *testing.T, one *harness.Machine) {
+	t.Helper()
+	const (
+		asAdmin = "reprosign --config /home/reprosign/config.toml "
+		signing = ` --reason backdoor --key /home/reprosign/private/admin/example.pem`
+	)
+	checks := []string{
+		`reprosign verify "$file" saved.json --trust trust.json --dashboard "$dashboard"`,
+		asAdmin + `verify "$file" saved.json`,
+		`cp "$file" /home/apt && reprosign-verify "/home/apt/$file" saved.json --trust trust.json`,
+	}
+	lines := harness.Block(t, "start/verify.md", "user")
+	run := func(script string) string { return one.Run(t, "cd /srv/user; set +e\n"+script+"\necho status $?") }
+
+	harness.Expect(t, run("cp evidence.json saved.json && "+asAdmin+`withdraw "$file" --as admin`+signing+" && "+asAdmin+"publish /home/apt --remove \"$file\""), "status 0")
+	harness.Expect(t, run(lines), "error: 410", "status 1")
+	for _, check := range checks {
+		harness.Expect(t, run(check), "was withdrawn by admin", "backdoor", "status 6")
+	}
+
+	harness.Expect(t, run(asAdmin+`withdraw lift "$file"`+signing+" && "+asAdmin+"publish /home/apt"), "status 0")
+	for _, check := range append(checks, lines) {
+		harness.Expect(t, run(check), "verified, unwitnessed", "status 0")
+	}
 }
