@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -18,7 +17,7 @@ import (
 // or would break updates for existing apt clients and the user does not accept that. m is
 // nil unless the run replaces another tool's index. checkClients does nothing for formats
 // other than apt.
-func (b *base) checkClients(ctx context.Context, nextPath string, m *migration) error {
+func (b *base) checkClients(nextPath string, m *migration) error {
 	if b.format.Name != policy.IndexApt {
 		return nil
 	}
@@ -39,7 +38,7 @@ func (b *base) checkClients(ctx context.Context, nextPath string, m *migration) 
 	if err := b.checkLosses(lostEntries(before, next)); err != nil {
 		return err
 	}
-	return b.confirmReleaseInfo(ctx, before, next)
+	return b.checkReleaseInfo(before, next)
 }
 
 // checkLosses is like [publishRun.checkLosses] for what the clients of the other tool's

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
@@ -44,6 +45,27 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 	return append(fields, keep), nil
 }
 
+// defaultFields returns the fields that a new apt repository has unless the run sets or inherits
+// others: an Origin, which is the log's name. apt refuses a repository whose Origin changes, so it
+// returns nil whenever clients may know the repository without that field.
+func (b *base) defaultFields() []deb822.Field {
+	if b.format.Name != policy.IndexApt || b.request.Restore || osfile.Exists(b.path) {
+		return nil
+	}
+	origin := []deb822.Field{{Name: "Origin", Value: b.Policy.Log.Origin}}
+	// The place has lost a repository that was signed before.
+	if b.last != nil {
+		if signed, _ := repository.ParseFields(b.last.content); signed.Has("Origin") {
+			return origin
+		}
+		return nil
+	}
+	if neverSigned := b.accepted != nil && b.accepted.Request.IsZero(); !neverSigned || b.repo.HasForeignPool() {
+		return nil
+	}
+	return origin
+}
+
 // inheritedFields returns the fields that a new repository copies from the last signed
 // index, or nil if it copies none, as for pacman, whose index has no fields. Without the
 // same Origin and Label, apt would stop updating on the machines of existing clients.
@@ -64,25 +86,21 @@ func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	return repository.FieldsUnder(b.target.publishedAs(b.format), fields)
 }
 
-// confirmReleaseInfo warns if the Release file next differs from before in a way that apt's
-// users would have to confirm. If the publication has a Confirm function,
-// confirmReleaseInfo then asks the publisher for confirmation, and returns an error if the
-// publisher declines.
-func (b *base) confirmReleaseInfo(ctx context.Context, before, next *repoindex.Release) error {
+// checkReleaseInfo refuses the Release file next if it differs from before in a way that apt's users
+// would have to confirm. It only warns if the user has passed --yes, or has set no field: the change
+// then comes from a repair, such as a restore.
+func (b *base) checkReleaseInfo(before, next *repoindex.Release) error {
 	changes := releaseInfoChanges(before, next)
 	if len(changes) == 0 {
 		return nil
 	}
-	b.Progress.Warnf("apt update will fail on every machine that already uses this repository, and say that it %s. "+
+	text := fmt.Sprintf("apt update will fail on every machine that already uses this repository, and say that it %s. "+
 		"Such a machine gets no updates from it, not even unattended upgrades, until its user runs `apt-get update --allow-releaseinfo-change`", strings.Join(changes, ", and "))
-	if b.request.Confirm == nil {
-		return nil
+	if len(b.request.Fields) > 0 && !b.request.AcceptsLosses && !b.request.Restore {
+		return failure.Advise(errors.New("nothing was published: with the new index, "+text), "if you intend that, pass --yes")
 	}
-	agreed, err := b.request.Confirm(ctx, "Publish this change?")
-	if err == nil && !agreed {
-		err = errors.New("not confirmed; nothing was published")
-	}
-	return err
+	b.Progress.Warnf("%s", text)
+	return nil
 }
 
 // readServedRelease returns the Release file that clients have, or nil if there is none.

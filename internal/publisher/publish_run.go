@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -145,7 +146,7 @@ func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, e
 	if m == nil {
 		run.warnOfUnseenIndex(runBase)
 	}
-	fields := append(runBase.inheritedFields(ctx), run.request.fields...)
+	fields := slices.Concat(runBase.defaultFields(), runBase.inheritedFields(ctx), run.request.fields)
 	return &startingPoint{base: runBase, migration: m, supersedes: supersedes, fields: fields, awaitListed: runBase.prefetchListed(m)}, nil
 }
 
@@ -213,7 +214,7 @@ func (run *publishRun) writeNext(ctx context.Context, start *startingPoint, isFi
 		return nil, err
 	}
 	if isFirst {
-		if err := start.base.checkClients(ctx, path, start.migration); err != nil {
+		if err := start.base.checkClients(path, start.migration); err != nil {
 			return nil, err
 		}
 	}

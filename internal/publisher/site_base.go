@@ -57,8 +57,9 @@ func (b *base) checkNothingIsLost() error {
 	}
 	// A field is lost unless the run sets the same value. The number of versions to keep
 	// does not count.
+	next := deb822.Paragraph(slices.Concat(b.request.fields, b.defaultFields()))
 	for _, f := range signedFields {
-		if f.Name != indexrecord.KeepField && deb822.Paragraph(b.request.fields).Get(f.Name) != f.Value {
+		if f.Name != indexrecord.KeepField && next.Get(f.Name) != f.Value {
 			lost = append(lost, "the field "+f.Name)
 		}
 	}

@@ -229,7 +229,7 @@ func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
 	t.Parallel()
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	set := func(fields ...string) error {
-		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Fields: fields})
+		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Fields: fields, AcceptsLosses: true})
 		return err
 	}
 	wantStart := func(want string) {

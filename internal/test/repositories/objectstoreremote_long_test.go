@@ -49,7 +49,7 @@ func refusedJobSignsNothing(h *bucketFixture) {
 	said := h.runOn(h.newRunner(h.packed("hello", 3)), 1, h.recipe)
 	harness.Expect(h.t, said, "403", "check that the remote has room and that you may write")
 	// Without a new package, the job tries to write a hidden file.
-	harness.Expect(h.t, h.runOn(h.newRunner(first), 1, h.recipeWith("--field Label=Other")), ".reprosign-probe")
+	harness.Expect(h.t, h.runOn(h.newRunner(first), 1, h.recipeWith("--field Label=Other --yes")), ".reprosign-probe")
 
 	// The signer would refuse this version if it had signed the higher version.
 	h.acceptWrites()

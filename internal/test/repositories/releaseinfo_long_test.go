@@ -20,7 +20,7 @@ const (
 // aptComplaint finds what apt says about a change that its user must confirm.
 var aptComplaint = regexp.MustCompile(`(?m)^E: Repository '.*InRelease' (changed its .*?)\.?$`)
 
-func TestLongPublishWarnsOfExactlyTheFieldsAtWhichAptStops(t *testing.T) {
+func TestLongPublishRefusesExactlyTheFieldsAtWhichAptStops(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt)
 	hello := l.rebuilt("hello", 1)
@@ -38,8 +38,12 @@ func TestLongPublishWarnsOfExactlyTheFieldsAtWhichAptStops(t *testing.T) {
 		{"reprosign publish www --field ButAutomaticUpgrades=no", true},
 		{"reprosign publish www --field NotAutomatic=true", false},
 		{"rm -r www; " + publishLine(hello), false},
-		{"rm -r www; " + publishLine(hello) + " --field Origin=Other", true},
+		{"rm -rf www; " + publishLine(hello) + " --field Origin=Other", true},
 	} {
+		if change.stops {
+			l.shell(failure.Failed, change.command, releaseInfoWarning, "pass --yes")
+			change.command += " --yes"
+		}
 		printed := l.shell(failure.OK, change.command)
 		if strings.Contains(printed, releaseInfoWarning) != change.stops {
 			t.Errorf("%s stops apt: %v, but publish says:\n%s", change.command, change.stops, printed)
@@ -52,20 +56,4 @@ func TestLongPublishWarnsOfExactlyTheFieldsAtWhichAptStops(t *testing.T) {
 		}
 		l.wantInstalled(hello)
 	}
-}
-
-func TestLongAtATerminalPublishAsksBeforeItStopsClients(t *testing.T) {
-	t.Parallel()
-	l := newRollbackLife(t, policy.IndexApt)
-	hello := l.rebuilt("hello", 1)
-	l.wantPublished(hello)
-	atTerminal := func(answer, flags string) string {
-		return "echo " + answer + " | script --quiet --return --command 'reprosign publish www " + flags + "' /dev/null"
-	}
-	l.shell(failure.Failed, atTerminal("no", "--field Origin=Example"), "Publish this change?", "nothing was published")
-	l.shell(failure.OK, "reprosign publish www", "lists these packages already")
-	l.wantInstalled(hello)
-
-	l.shell(failure.OK, atTerminal("yes", "--field Origin=Example")+" && grep -x 'Origin: Example' www/dists/stable/Release")
-	l.shell(failure.OK, atTerminal("no", "--field Origin=Other --yes")+" && grep -x 'Origin: Other' www/dists/stable/Release")
 }

@@ -70,11 +70,34 @@ func TestE2ETheJobOfAnotherProductDeliversThePackagesOfADeadJob(t *testing.T) {
 	v.shell(failure.OK, job("tool"), "carrying over hello_1.0_amd64.deb", "carrying over hello-1.0-1.x86_64.rpm")
 	v.wantServed("1.0")
 
-	v.failJob("InRelease", job("1.1")+" --field Label=new --keep 1")
+	v.failJob("InRelease", job("1.1")+" --field Label=new --yes --keep 1")
 	v.wantServed("1.0")
 	v.shell(failure.OK, job("tool"), "hello: 1.0 -> 1.1 (amd64)", "hello: 1.0-1 -> 1.1-1 (x86_64)")
 	v.wantServed("1.0 1.1")
 	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
+}
+
+func TestE2EOnlyANewRepositoryGetsAnOrigin(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	wantOrigin := func(want string) {
+		t.Helper()
+		v.download()
+		v.shell(failure.OK, `test "$(sed -n 's/^Origin: //p' www/dists/stable/InRelease)" = '`+want+`'`)
+	}
+	const wipe = "git -C host.git branch -D pages && "
+	v.shell(failure.OK, job("1.0"))
+	wantOrigin(v.Policy.Log.Origin)
+	v.shell(failure.OK, wipe+job("1.0"))
+	wantOrigin(v.Policy.Log.Origin)
+
+	v.shell(failure.Failed, job("1.0")+" --field Origin=", "apt update will fail", "pass --yes")
+	wantOrigin(v.Policy.Log.Origin)
+	v.shell(failure.OK, job("1.0")+" --field Origin= --yes")
+	v.shell(failure.OK, job("1.1"))
+	wantOrigin("")
+	v.shell(failure.OK, wipe+job("1.[01]"))
+	wantOrigin("")
 }
 
 func TestE2EAnAddressInPlaceOfADirectoryLeadsToTheFlagRemote(t *testing.T) {
@@ -90,7 +113,7 @@ func TestE2EAJobTakesNeitherFieldsNorRemovalsFromAThiefsIndex(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")
 	v.shell(failure.OK, job("1.0"))
-	v.asThief(`reprosign publish private --field Label=x --keep 1 $(for f in 1.0/*; do echo --remove "$f"; done)`)
+	v.asThief(`reprosign publish private --field Label=x --yes --keep 1 $(for f in 1.0/*; do echo --remove "$f"; done)`)
 	v.shell(failure.OK, job("1.1")+" 2>&1 | tee printed && ! grep warning printed", "hello: 1.0 -> 1.1 (amd64)")
 	v.wantServed("1.0 1.1")
 	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")

@@ -46,7 +46,7 @@ func TestE2EAThiefsWithdrawalIsListedUntilTheAdminsLiftIt(t *testing.T) {
 	t.Parallel()
 	v := newRestoringVendor(t, "1.0", "1.1")
 	honest := testkit.Must(v.PublisherConn.LastIndex(t.Context(), bus.IndexName{Suite: "stable", Index: "rpm"}))
-	v.withoutUpload("reprosign publish private --field Label=x")
+	v.withoutUpload("reprosign publish private --field Label=x --yes")
 	v.shell(failure.OK, "reprosign withdraw 1.0/hello_1.0_amd64.deb --as publisher --reason hidden")
 	v.declarePublisherStolen(*honest.LogIndex + 1)
 
