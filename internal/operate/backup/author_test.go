@@ -165,6 +165,8 @@ func TestAnUnsignedBackupRestoresWithAWarningUnlessItNamesPrograms(t *testing.T)
 	harmless, _ := f.forge("settings/processes.toml", 0o644, usual+"]")
 	f.wantRestored(harmless, RestoreOptions{}, "it has no signature")
 	f.wantRefused(harmless, RestoreOptions{Trust: f.trust(f.sealed), SignedBy: f.key.Name()}, "it has no signature")
+	packaged, _ := f.forge("settings/other.toml", 0o644, "golang.go = '/usr/bin/go'\ndiffoscope.program = '/usr/bin/diffoscope'")
+	f.wantRestored(packaged, RestoreOptions{}, "it has no signature")
 	for _, test := range []struct {
 		name       string
 		mode       int64
@@ -175,6 +177,9 @@ func TestAnUnsignedBackupRestoresWithAWarningUnlessItNamesPrograms(t *testing.T)
 		{"processes.toml", 0o644, "[[process]]\nname = 'a'\nprogram = 'reprosign'\nargs = ['build']", "build"},
 		{"more/rebuilder.toml", 0o644, "GoLang = {Go = '/bin/sh'}", "/bin/sh"},
 		{"other.toml", 0o644, "diffoscope.program = '/bin/sh'", "/bin/sh"},
+		{"other.toml", 0o644, "diffoscope.program = '/var/tmp/diffoscope'", "/var/tmp/diffoscope"},
+		{"other.toml", 0o644, "golang.go = '" + f.Dir + "/state/rebuilder/spool/go'", "spool/go"},
+		{"other.toml", 0o644, "golang.go = '/usr/bin/../../var/tmp/go'", "/var/tmp/go"},
 		{"other.toml", 0o644, "[pkcs11]\nuri = 'pkcs11:?module-path=/srv/a.so'", "/srv/a.so"},
 		{"bin/go", 0o755, "#!/bin/sh", "bin/go is executable"},
 	} {

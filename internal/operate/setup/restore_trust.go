@@ -10,6 +10,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -72,8 +73,8 @@ func (e Existing) keyFile(party Party, process, setting, credentialFile string) 
 // The result is empty for files as init and join write them, except for the code of a
 // signing device. If text cannot be parsed, all its lines are returned.
 //
-// A setting for the go command or for diffoscope is not returned if the program has that
-// base name, whatever its directory.
+// A setting for the go command or for diffoscope is not returned if it names the program
+// that this machine has installed.
 func (p Place) Programs(name string, text []byte) []string {
 	var values map[string]any
 	var processes processesDocument
@@ -85,7 +86,7 @@ func (p Place) Programs(name string, text []byte) []string {
 	if err != nil {
 		return strings.Split(string(text), "\n") // A more lenient reader may find anything in it.
 	}
-	found := programSettings("", values)
+	found := p.programSettings("", values)
 	for _, process := range processes.Processes {
 		if !p.isStandardProcess(process) {
 			found = append(found, fmt.Sprintf("%s %q", process.Program, process.Args))
@@ -96,39 +97,45 @@ func (p Place) Programs(name string, text []byte) []string {
 
 // programSettings returns the settings in the TOML value that name a program, searching
 // recursively. name is the dotted name of value.
-func programSettings(name string, value any) (found []string) {
+func (p Place) programSettings(name string, value any) (found []string) {
 	switch value := value.(type) {
 	case map[string]any:
 		for _, key := range slices.Sorted(maps.Keys(value)) {
 			// The programs ignore the case of names.
-			found = append(found, programSettings(strings.TrimPrefix(name+"."+strings.ToLower(key), "."), value[key])...)
+			found = append(found, p.programSettings(strings.TrimPrefix(name+"."+strings.ToLower(key), "."), value[key])...)
 		}
 	case []any:
 		for _, item := range value {
-			found = append(found, programSettings(name, item)...)
+			found = append(found, p.programSettings(name, item)...)
 		}
 	case string:
-		if namesProgram(name, value) {
+		if p.namesProgram(name, value) {
 			found = append(found, fmt.Sprintf("%s = %q", name, value))
 		}
 	}
 	return found
 }
 
-// namesProgram reports whether value makes setting run or load code. Programs with the
-// expected base name, go or diffoscope, do not count.
-func namesProgram(setting, value string) bool {
+// namesProgram reports whether value makes setting run or load code. This machine's own go and
+// diffoscope do not count.
+func (p Place) namesProgram(setting, value string) bool {
 	switch setting {
 	case "golang.go":
-		return value != "" && path.Base(value) != "go"
+		return value != "" && !p.isInstalled("go", value)
 	case "diffoscope.program":
-		return value != "" && value != "auto" && path.Base(value) != "diffoscope"
+		return value != "" && value != "auto" && !p.isInstalled("diffoscope", value)
 	case "hsm": // the device in init's [Answers]
 		return Answers{HSM: value}.Kind().Device().RunsCode
 	default:
 		namesCode := func(d settings.Device) bool { return d.RunsCode && d.Setting == setting }
 		return value != "" && slices.ContainsFunc(settings.Devices(), namesCode)
 	}
+}
+
+// isInstalled reports whether file is the place of program in PATH, or in the distribution's
+// package. A file in p never is, because a restore maps it to a file from the backup.
+func (p Place) isInstalled(program, file string) bool {
+	return (file == process.Find(program) || file == "/usr/bin/"+program) && !p.Contains(file)
 }
 
 // isStandardProcess reports whether process has a command line of the kind that init and
