@@ -24,13 +24,13 @@ func (a *app) backupCommand() *cobra.Command {
 signer's record of signatures, and the newest intact backup of a NetHSM. The installation may be running. Caches, build outputs,
 the published repository and the keys in other devices are not included.
 
-The file is encrypted with age. Create an identity on another machine with age-keygen, and name its public key here or in
+The file is encrypted with age. Create a key on another machine with ssh-keygen or age-keygen, and name its public key here or in
 ` + backup.RecipientsFile + ` beside the settings. If FILE is a directory, the backup gets a name with the time.
 
 To move an installation and keep the same log, first run reprosign restore --prepare on the new machine. It prints
 the ticket to pass to --move-to. Stop the installation on this machine before the backup; it cannot be started here
 again.`,
-		Example: `  reprosign backup /mnt/backups/reprosign.age --recipient "$(cat identity.pub)"
+		Example: `  reprosign backup /mnt/backups/reprosign.age --recipients-file backup.pub
   reprosign backup /mnt/backups --keep 14 --dir ./reprosign`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
@@ -45,8 +45,8 @@ again.`,
 		}),
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&o.Recipients, "recipient", "r", nil, "age public key that can decrypt the backup; may be given several times")
-	flags.StringArrayVarP(&o.RecipientFiles, "recipients-file", "R", nil, "file with one age public key on each line; may be given several times")
+	flags.StringArrayVarP(&o.Recipients, "recipient", "r", nil, "public key of SSH or age to encrypt the backup to; may be given several times")
+	flags.StringArrayVarP(&o.RecipientFiles, "recipients-file", "R", nil, "file with one public key of SSH or age on each line; may be given several times")
 	flags.IntVar(&o.Keep, "keep", 0, "if FILE is a directory, delete all but this many backups there (default: keep all)")
 	flags.StringVar(&o.MoveTo, "move-to", "", "ticket that reprosign restore --prepare printed on the new machine")
 	flags.StringVar(&o.Dir, "dir", "", "directory of the installation (default: the directory of the configuration file, or as for init)")

@@ -21,7 +21,7 @@ import (
 func (a *app) restoreCommand() *cobra.Command {
 	o := backup.RestoreOptions{Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf}
 	var inPlace, prepare, resume bool
-	var output string
+	var output, passphraseFile string
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore an installation on this machine from a backup",
@@ -78,6 +78,9 @@ signer's own machine, it tells the signer to follow the next log that the policy
 			if err := console.CheckOutput(cmd); err != nil {
 				return err
 			}
+			o.Passphrase = func(file string) ([]byte, error) {
+				return readPassphrase(cmd.Context(), passphraseFile, "--passphrase-file", "Passphrase of "+file, false)
+			}
 			return a.withResult(output, func() (any, error) {
 				if prepare {
 					return a.prepareMove(cmd.Context(), o)
@@ -90,7 +93,8 @@ signer's own machine, it tells the signer to follow the next log that the policy
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&o.Identities, "identity", "i", nil, "file of mode 0600 with the age identity, or /dev/stdin; may be given several times")
+	flags.StringArrayVarP(&o.Identities, "identity", "i", nil, "file of mode 0600 with your private key of SSH or age, or /dev/stdin; may be given several times")
+	secretFileFlag(cmd, &passphraseFile, "passphrase-file", "`file` of mode 0600, or pipe, with the passphrase of the SSH key (default: ask at the terminal)")
 	flags.StringArrayVar(&o.Keys, "key", nil, "file with the key of an admin, for the next policy; may be given several times")
 	flags.StringArrayVar(&o.Trust, "trust", nil, "trust file or policy that verifies the backup, and may be newer; may be given several times")
 	flags.StringArrayVar(&o.Evidence, "evidence", nil, "published repository, trust export, directory with evidence, evidence file, or revoked certificate; may be given several times")

@@ -20,7 +20,7 @@ import (
 // MaxKeyFile is the size of the largest file with a holder's public keys, in bytes.
 const MaxKeyFile = 256 << 10
 
-const keyAdvice = "a holder requires an age key (age-keygen), or an SSH key of type ssh-ed25519 or ssh-rsa"
+const keyAdvice = "encryption requires an age key (age-keygen), or an SSH key of type ssh-ed25519 or ssh-rsa"
 
 // keyStart matches the beginning of a public key.
 var keyStart = regexp.MustCompile(`(^|\s)age1\w{50}|ssh-(ed25519|rsa) AAAA`)

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -23,6 +24,28 @@ func lastFile(p setup.Place) string {
 	return words.Shell(last.File)
 }
 
+// Advice returns the steps that back up the installation at p.
+func Advice(p setup.Place) string {
+	command, explanation := "reprosign backup backup.age", ""
+	if !osfile.Exists(p.Public(RecipientsFile)) {
+		command += " --recipients-file FILE"
+		explanation = ", where FILE has your public key of SSH or age"
+	}
+	advice := fmt.Sprintf("run `%s%s`%s, and copy backup.age to another machine (docs/operate/backup.md)", command, dirFlag(p), explanation)
+	if p.System() {
+		advice += "; if reprosign-backup.timer is enabled, `journalctl -u reprosign-backup` shows its last runs"
+	}
+	return advice
+}
+
+// dirFlag returns " --dir DIR" for p, or "" if p is the system-wide installation.
+func dirFlag(p setup.Place) string {
+	if p.System() {
+		return ""
+	}
+	return " --dir " + words.Shell(p.Dir)
+}
+
 // ExtractCommand returns a shell command that restores file from the last backup of the
 // installation at p. file must be below the settings directory. The installation can keep
 // running.
@@ -36,13 +59,9 @@ func ExtractCommand(p setup.Place, file string) string {
 // a PostgreSQL that the coordinator runs itself. state is the coordinator's state
 // directory.
 func DamagedDatabaseAdvice(p setup.Place, state string) string {
-	dirFlag := ""
-	if !p.System() {
-		dirFlag = " --dir " + words.Shell(p.Dir)
-	}
 	database := setup.Data{Coordinator: state}.Database()
-	restore := fmt.Sprintf("`reprosign restore %s --identity %s%s`", lastFile(p), identityName, dirFlag)
-	startEmpty := fmt.Sprintf("`mv %s %s` and `reprosign restore --in-place%s`", words.Shell(database), words.Shell(database+damagedSuffix), dirFlag)
+	restore := fmt.Sprintf("`reprosign restore %s --identity %s%s`", lastFile(p), identityName, dirFlag(p))
+	startEmpty := fmt.Sprintf("`mv %s %s` and `reprosign restore --in-place%s`", words.Shell(database), words.Shell(database+damagedSuffix), dirFlag(p))
 	return fmt.Sprintf("if PostgreSQL's files are damaged or missing, stop the installation (%s), and replace only the database with %s; "+
 		"without a backup, %s begin a next log that has none of the earlier entries (docs/operate/backup.md#the-private-database-is-damaged)",
 		stopAdvice(p), restore, startEmpty)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -51,7 +52,7 @@ type Options struct {
 	// backups there stay. If Keep is zero, all stay.
 	File string
 	Keep int
-	// Recipients are age public keys, and RecipientFiles contain one on each line.
+	// Recipients are public keys of age or SSH, and RecipientFiles contain one on each line.
 	Recipients, RecipientFiles []string
 	// MoveTo is set to move the installation to another place. It is the ticket, a one-time
 	// age public key, that [Prepare] returned there. The installation must be stopped
@@ -97,6 +98,9 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 	}
 	w.Time = b.manifest.Time.Truncate(time.Second)
 	w.File = b.target.file
+	// List the keys before they are copied, so that a key that is added meanwhile does not
+	// count as saved.
+	w.Keys = slices.Sorted(maps.Keys(softwareKeys(b.in)))
 	if w.Bytes, err = b.target.write(func(file io.Writer) error { return b.encrypt(ctx, file, recipients) }); err != nil {
 		return w, failure.Advise(fmt.Errorf("writing the backup %s: %w", w.File, err), "earlier backups are unchanged; run the command again")
 	}

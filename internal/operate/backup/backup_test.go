@@ -102,14 +102,14 @@ func TestBadOptionsOfABackupAreRefusedBeforeAnythingChanges(t *testing.T) {
 	f := newFixture(t)
 	identity := put(t, filepath.Join(t.TempDir(), "identity.txt"), []byte(f.identity.String()))
 	for want, change := range map[string]func(*Options){
-		"requires a recipient":       func(o *Options) { o.Recipients = nil },
-		"not an age public key":      func(o *Options) { o.MoveTo = f.identity.String() },
-		"line 1":                     func(o *Options) { o.RecipientFiles = []string{identity} },
-		"exists and is not a backup": func(o *Options) { o.File = identity },
-		"is inside the installation": func(o *Options) { o.File = o.Dir },
-		"no such file or directory":  func(o *Options) { o.File += "/missing/x" },
-		"--keep requires":            func(o *Options) { o.Keep = 3 },
-		"contains no installation":   func(o *Options) { o.Dir = t.TempDir() },
+		"requires a recipient":              func(o *Options) { o.Recipients = nil },
+		"a recipient: it is a private key":  func(o *Options) { o.MoveTo = f.identity.String() },
+		"identity.txt: it is a private key": func(o *Options) { o.RecipientFiles = []string{identity} },
+		"exists and is not a backup":        func(o *Options) { o.File = identity },
+		"is inside the installation":        func(o *Options) { o.File = o.Dir },
+		"no such file or directory":         func(o *Options) { o.File += "/missing/x" },
+		"--keep requires":                   func(o *Options) { o.Keep = 3 },
+		"contains no installation":          func(o *Options) { o.Dir = t.TempDir() },
 	} {
 		o := f.Options
 		change(&o)
@@ -194,7 +194,7 @@ func TestBadInputOfARestoreIsRefusedBeforeAnythingChanges(t *testing.T) {
 		"with a changed bit": {flipped, func(*RestoreOptions) {}, "truncated or damaged"},
 		"no identity":        {whole, func(o *RestoreOptions) { o.Identities = nil }, "--identity"},
 		"a public key":       {whole, func(o *RestoreOptions) { o.Identities = file([]byte(f.Recipients[0])) }, "is a public key"},
-		"another file":       {whole, func(o *RestoreOptions) { o.Identities = file([]byte("text")) }, "not an age identity"},
+		"another file":       {whole, func(o *RestoreOptions) { o.Identities = file([]byte("text")) }, "not a private key of age or OpenSSH"},
 		"another identity": {whole, func(o *RestoreOptions) {
 			o.Identities = file([]byte(testkit.Must(age.GenerateX25519Identity()).String()))
 		}, "not encrypted to this identity"},

@@ -1,20 +1,18 @@
 package backup
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 
 	"filippo.io/age"
 
-	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -37,14 +35,14 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 		files = []string{place.Public(RecipientsFile)}
 		if _, err := os.Stat(files[0]); errors.Is(err, fs.ErrNotExist) {
 			return nil, failure.Advise(failure.Usagef("a backup contains private keys, and requires a recipient to encrypt it to"),
-				"create an identity on another machine with age-keygen -o identity.txt, and pass its public key with --recipient or in %s", files[0])
+				"create a key on another machine with ssh-keygen or age-keygen, and name the file of its public key with --recipients-file, or copy that file to %s", files[0])
 		}
 	}
 	var all []age.Recipient
-	for _, text := range texts { // errors omit the text, which may be an identity by mistake
-		parsed, err := age.ParseRecipients(strings.NewReader(text))
+	for _, text := range texts {
+		parsed, err := sealed.ParseRecipients(text)
 		if err != nil {
-			return nil, failure.Advise(failure.Usagef("a recipient is not an age public key (age1…)"), "age-keygen -y identity.txt prints the public key")
+			return nil, failure.Usagef("a recipient: %w", err)
 		}
 		all = append(all, parsed...)
 	}
@@ -53,9 +51,9 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 		if err != nil {
 			return nil, failure.New(failure.Usage, err)
 		}
-		parsed, err := age.ParseRecipients(bytes.NewReader(data))
+		parsed, err := sealed.ParseRecipients(string(data))
 		if err != nil {
-			return nil, failure.Advise(failure.Usagef("%s: %w", file, err), "write one age public key (age1…) on each line; age-keygen -y identity.txt prints it")
+			return nil, failure.Usagef("%s: %w", file, err)
 		}
 		all = append(all, parsed...)
 	}
@@ -65,25 +63,19 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 	return all, nil
 }
 
-// readIdentities reads the age private keys in file.
-func readIdentities(file string) ([]age.Identity, error) {
+// readPrivateKey reads the private key of SSH, or the private keys of age, in file.
+func (o RestoreOptions) readPrivateKey(file string) ([]age.Identity, error) {
 	if hasRecipients(file) {
-		return nil, failure.Advise(failure.Usagef("%s is a public key (age1…), which cannot decrypt", file), "pass --identity with the file that age-keygen wrote")
+		return nil, failure.Advise(failure.Usagef("%s is a public key, which cannot decrypt", file), "pass --identity with the private key")
 	}
-	data, err := config.ReadSecretFile(file)
+	key, err := sealed.ReadPrivateKey(file, func() ([]byte, error) { return o.Passphrase(file) })
 	if err != nil {
-		return nil, failure.New(failure.Usage, err)
+		return nil, failure.Advise(failure.New(failure.Usage, err), "pass --identity with the private key that ssh-keygen or age-keygen wrote")
 	}
-	defer clear(data)
-	identities, err := age.ParseIdentities(bytes.NewReader(data))
-	if err != nil {
-		return nil, failure.Advise(failure.Usagef("%s is not an age identity (AGE-SECRET-KEY-…)", file),
-			"pass the file that age-keygen wrote; if it is encrypted, use age -d FILE | reprosign restore --identity /dev/stdin …")
-	}
-	return identities, nil
+	return key.Identities(), nil
 }
 
-// hasRecipients reports whether file is a regular file that consists of age public keys. It
+// hasRecipients reports whether file is a regular file that consists of public keys. It
 // does not read a pipe, which could be read only once.
 func hasRecipients(file string) bool {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
@@ -92,7 +84,7 @@ func hasRecipients(file string) bool {
 	data, err := userfile.ReadSaved(file, maxRecipients)
 	defer clear(data)
 	if err == nil {
-		_, err = age.ParseRecipients(bytes.NewReader(data))
+		_, err = sealed.ParseRecipients(string(data))
 	}
 	return err == nil
 }
@@ -105,7 +97,7 @@ func decrypt(file *os.File, identities []age.Identity) (io.Reader, error) {
 	archive, err := age.Decrypt(file, identities...)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		return nil, failure.Advise(failure.Usagef("%s is not encrypted to this identity", file.Name()),
-			"pass --identity with the file whose public key (age-keygen -y FILE) was a recipient of the backup")
+			"pass --identity with the private key whose public key was a recipient of the backup")
 	}
 	if err != nil {
 		// The cause would quote the file, which may be a secret that was named by mistake.

@@ -5,21 +5,59 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 const recordName = "last.json"
 
-// Record holds the time and the path of an installation's last backup.
+// Record describes an installation's last backup.
 type Record struct {
 	Time time.Time `json:"time"`
 	File string    `json:"file"`
+	// Keys are the fingerprints of the certificates whose keys the backup has copied from
+	// the software HSM.
+	Keys []string `json:"keys,omitempty"`
+}
+
+// MissingKeys returns the sorted certificate files of the keys that the software HSM at
+// place has, and that the backup lacks.
+func (r Record) MissingKeys(place setup.Place) (files []string) {
+	in, err := setup.ReadExisting(place)
+	if err != nil { // The processes report faulty settings.
+		return nil
+	}
+	for fingerprint, file := range softwareKeys(in) {
+		if !slices.Contains(r.Keys, fingerprint) {
+			files = append(files, file)
+		}
+	}
+	slices.Sort(files)
+	return files
+}
+
+// softwareKeys returns the files of the signer's certificates by their fingerprints, or nil
+// unless the machine has a signer with the software HSM. It skips the files that it cannot
+// read, which the signer reports.
+func softwareKeys(in setup.Existing) map[string]string {
+	s, err := setup.ReadSigner(in.Public(setup.SignerFile))
+	if err != nil || in.Device() != "" {
+		return nil
+	}
+	files := map[string]string{}
+	for _, k := range slices.Concat(s.Uses().OpenPGP, s.Uses().SecureBoot) {
+		if fingerprint, err := signingkey.Fingerprint(k.File); err == nil {
+			files[fingerprint] = k.File
+		}
+	}
+	return files
 }
 
 // Last returns the record of the last backup. If none was made at this place, the error wraps

@@ -22,7 +22,7 @@ import (
 )
 
 // ErrNoIdentity means that a restore was given no key to decrypt the backup.
-var ErrNoIdentity = errors.New("the backup is encrypted: name the file with its age identity with --identity")
+var ErrNoIdentity = errors.New("the backup is encrypted: name the file of its private key with --identity")
 
 // maxSettings is the largest size of all settings files and drop-ins of a machine, in bytes, with their names.
 const maxSettings = 16 << 20
@@ -30,7 +30,7 @@ const maxSettings = 16 << 20
 // RestoreOptions configure [Restore] and [RestoreInPlace].
 type RestoreOptions struct {
 	Dir        string   // as in [setup.InitOptions]
-	Identities []string // files with age identities
+	Identities []string // files with private keys of age or SSH
 	Keys       []string // files with admins' keys, in addition to the installation's keys
 	Trust      []string // files with policies that may be newer than the backup
 	// Evidence lists evidence files, and directories that contain some. The restore takes
@@ -45,6 +45,9 @@ type RestoreOptions struct {
 	// AcceptUnverified confirms a backup that cannot be verified. It must be the digest
 	// that an earlier call of [Restore] reported.
 	AcceptUnverified string
+	// Passphrase returns the passphrase of an encrypted SSH key in Identities. It is
+	// required if there is such a key.
+	Passphrase func(file string) ([]byte, error)
 	// DryRun checks the backup and the options without restoring anything.
 	DryRun bool
 	// Note reports each step as it begins, Hint suggests next steps to the user, and Warn
@@ -270,7 +273,7 @@ func (r *restore) mustUnpack() bool {
 // as an age recipient, or "" if there is none.
 func (r *restore) readIdentities(place setup.Place) (string, error) {
 	for _, file := range r.Identities {
-		identities, err := readIdentities(file)
+		identities, err := r.readPrivateKey(file)
 		if err != nil {
 			return "", err
 		}

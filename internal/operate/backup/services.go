@@ -12,7 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -84,12 +83,7 @@ func checkAlone(ctx context.Context, db database) error {
 func isLocked(path string) bool { return errors.Is(durable.CheckUnlocked(path), durable.ErrInUse) }
 
 // inPlaceCommand returns the command for [RestoreInPlace], for a shell.
-func inPlaceCommand(p setup.Place) string {
-	if p.System() {
-		return "reprosign restore --in-place"
-	}
-	return "reprosign restore --in-place --dir " + words.ShellQuote(p.Dir)
-}
+func inPlaceCommand(p setup.Place) string { return "reprosign restore --in-place" + dirFlag(p) }
 
 // unitsToStart returns the systemd units to start after a restore whose progress is state.
 // It returns nil for an installation that does not run under systemd.

@@ -92,6 +92,13 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	if err := in.Adopt(ctx, setup.Place{Dir: r.manifest.Dir}, len(r.manifest.Units) > 0); err != nil {
 		return fmt.Errorf("adapting the configuration: %w", err)
 	}
+	closed, err := in.CloseDashboard()
+	if err != nil {
+		return err
+	}
+	if closed {
+		r.Note("%s", setup.DashboardClosed)
+	}
 	if in.RunsCoordinator() { // Write the trusted policy again, because its file may not be in the backup.
 		if err := pin(in.Place, r.policies); err != nil {
 			return err

@@ -17,7 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/logwatch"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/health"
@@ -216,36 +215,4 @@ func (in installation) examineWeaknesses(p *policy.Policy, current bool) []healt
 		return nil
 	}
 	return []health.Finding{{Level: health.Note, Topic: health.Security, Text: strings.Join(weak, "; ")}}
-}
-
-// oldBackup is the age above which the last backup causes a warning. The timer makes a
-// backup every day.
-const oldBackup = 7 * 24 * time.Hour
-
-const backupTime = "2006-01-02 15:04 UTC"
-
-// examineBackup reports the age of the last backup. A missing backup is only a note,
-// because a new installation has none, and some installations are backed up by other means.
-func (in installation) examineBackup(now time.Time) health.Finding {
-	f := health.Finding{Topic: health.Backup, Advice: "run `reprosign backup FILE --recipient age1…` every day (docs/operate/backup.md)"}
-	if in.System() {
-		f.Advice = "set up reprosign-backup.timer (docs/operate/backup.md); if it is enabled, `journalctl -u reprosign-backup` says why it fails"
-	}
-	last, err := backup.Last(in.Place)
-	f.Text = "the last backup was made on " + last.Time.UTC().Format(backupTime)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		f.Level = health.Note
-		f.Text = "no backup was made since this installation was created or restored"
-	case err != nil:
-		f.Level = health.Warning
-		f.Text = "the time of the last backup is not known"
-		f.Detail = err.Error()
-	case now.Sub(last.Time) > oldBackup:
-		f.Level = health.Warning
-	default:
-		f.Level = health.OK
-		f.Advice = ""
-	}
-	return f
 }

@@ -41,6 +41,7 @@ cp /etc/reprosign/invitations/*.json /home`)
 	for _, m := range s.buses {
 		s.join(t, m)
 	}
+	s.server.BackUp(t, "")
 	return s
 }
 

@@ -40,6 +40,7 @@ func TestLongReleaseJobAndDoctorWarnUntilAProductHasAnRPM(t *testing.T) {
 	// The repository gets no repomd.xml.
 	j.Run(t, debBuildFile+"\ngit -C hello add .")
 	wantCount(t, j.wantShortLog(t, "v1.0"), 1, "warning: "+noRPM+", so", "build-file.md#a-deb-of-your-own")
+	j.BackUp(t, "reprosign")
 	harness.Expect(t, awaitDoctor(t, j.Machine, "./reprosign", noRPM+", so"), "status 7")
 
 	j.Run(t, nineFiles+"\ngit -C hello add .")

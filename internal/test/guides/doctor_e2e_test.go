@@ -72,11 +72,20 @@ func TestE2EAnInstallationSaysWhatIsWrongUntilItIsRepaired(t *testing.T) {
 	p.awaitOutput(t, "reprosign doctor", "stopped: no process of the installation runs", "reprosign run /srv/r", "ok: policy 1 is valid until", "status 1")
 	p.Start(t, "reprosign run /srv/r")
 	p.Ready(t)
+	p.followAdviceToBackUp(t, "stable.apt.asc and stable.asc")
 	p.awaitOutput(t, "reprosign doctor", "ok: suite stable has 1 operator online", "note: the signing key is in a file", "status 0")
 	p.putOldCopiesBack(t)
 	p.letPolicyAndCertificateEndSoon(t)
 	p.loseACertificate(t)
 	p.loseASource(t)
+}
+
+// followAdviceToBackUp checks that doctor fails for the keys of certificates, and runs the command that it advises.
+func (p doctorFixture) followAdviceToBackUp(t *testing.T, certificates string) {
+	t.Helper()
+	said := p.awaitOutput(t, "reprosign doctor", "problem: no backup of this installation is known to contain the signing key of "+certificates+"\n", "status 1")
+	command := regexp.MustCompile("`(reprosign backup .*?)`").FindStringSubmatch(said)[1]
+	p.Run(t, "test -e key || ssh-keygen -q -t ed25519 -N '' -f key\n"+strings.Replace(command, "FILE", "key.pub", 1))
 }
 
 // loseASource submits a source whose server, the dashboard, answers 404.
@@ -103,6 +112,7 @@ printf '[[certificate]]\nfile = "/srv/r/certificates/next.asc"\nkey = "stable"\n
 reprosign policy edit --add-certificate /srv/r/certificates/next.asc --beside /srv/r/certificates/stable.asc --key $admin
 EDITOR="sed -i -E 's/^( *(expires|valid_until)):.*/\1: `+soon+`/'" reprosign policy edit --key $admin`)
 	p.awaitOutput(t, getReadiness, "HTTP 200")
+	p.followAdviceToBackUp(t, "next.asc")
 
 	commands := []string{"reprosign policy edit --renew", "reprosign-signer key extend next.asc"}
 	said := p.awaitOutput(t, "reprosign doctor", append(commands, "warning: policy 6 expires on", "warning: certificate next.asc of suite stable expires on", "status 7")...)

@@ -90,6 +90,11 @@ func (v *vendor) followQuickStart(t *testing.T) {
 	harness.Expect(t, v.withDNF.run(t, threeLines+"widget"), "widget 1.0.0")
 	checkRPMs := "rpmkeys --dbpath /srv/rpm --import trust/stable.asc\nrpmkeys --dbpath /srv/rpm -K uploads/github/*.rpm"
 	harness.Expect(t, v.laptop.Run(t, checkRPMs), "digests signatures OK")
+
+	harness.Expect(t, v.server.Run(t, "! reprosign doctor"), "no backup of this installation")
+	v.laptop.Run(t, "ssh-keygen -q -t ed25519 -N '' -f .ssh/backup\ncp .ssh/backup.pub .")
+	v.follow(t, quickStartPage+"6-back-up-the-server")
+	wantAbsent(t, v.server.Run(t, "reprosign doctor || true"), "no backup of this installation")
 }
 
 // rewriteInShell makes the later releases quick, because each build of the Go program takes minutes.

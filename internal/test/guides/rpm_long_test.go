@@ -214,6 +214,7 @@ func (v *rpmVendor) revokeKey(t *testing.T, certificate, version string) {
 cp revoked.asc OLD
 reprosign signer add-key last --key-type rsa4096 --user-id 'Example <last@example.org>'
 reprosign policy edit --add-certificate reprosign/certificates/last.asc --beside OLD --remove-certificate OLD --key ADMIN --yes`))
+	v.BackUp(t, "reprosign")
 	server := doctorFixture{v.Machine}
 	server.awaitOutput(t, "reprosign doctor", "lists 3 packages with the signature of a revoked key", "status 1")
 	harness.Expect(t, v.Run(t, "! reprosign publish /srv/rpms"), "hello-"+version+"-1.x86_64.rpm: the key that has signed it is revoked")

@@ -59,6 +59,7 @@ func TestLongAnExpiringCertificateIsExtended(t *testing.T) {
 	s.server.Run(t, "cd "+serverDir+`
 reprosign-signer certify --config signer.toml --key stable --user-id Next --lifetime 30d --out certificates/next.asc
 printf '[[certificate]]\nfile = "%s/certificates/next.asc"\nkey = "stable"\n' "$PWD" >>signer.toml`)
+	s.server.BackUp(t, serverDir)
 	s.editPolicy(t, "--add-certificate "+serverDir+"/certificates/next.asc --beside "+serverDir+"/certificates/stable.asc")
 
 	found := s.server.await(t, "reprosign doctor", 7, "certificate next.asc of suite stable expires", "in the directory of the signer's certificates")
@@ -76,6 +77,7 @@ func TestLongAKeyThatIsRevokedDuringARotationIsOnlyRemoved(t *testing.T) {
 	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.server.Run(t, "reprosign signer add-key next --user-id Next")
+	s.server.BackUp(t, serverDir)
 	s.editPolicy(t, "--add-certificate "+next+" --beside "+old)
 	s.server.Run(t, "reprosign-signer key revoke "+old+" --reason compromised --out revoked.asc")
 	s.server.Run(t, "cp revoked.asc "+old)
@@ -98,6 +100,7 @@ func TestLongAnIndexOfARemovedKeyIsSignedAgain(t *testing.T) {
 	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.server.Run(t, "reprosign signer add-key next --user-id Next")
+	s.server.BackUp(t, serverDir)
 	s.editPolicy(t, "--add-certificate "+next+" --beside "+old+" --remove-certificate "+old)
 
 	found := s.server.await(t, "reprosign doctor", 1, "is signed only by a key that has left the policy")
