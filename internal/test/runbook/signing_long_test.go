@@ -101,7 +101,7 @@ func TestLongAnIndexOfARemovedKeyIsSignedAgain(t *testing.T) {
 	s.release(t, "hello", "1.0")
 	s.server.Run(t, "reprosign signer add-key next --user-id Next")
 	s.server.BackUp(t, serverDir)
-	s.editPolicy(t, "--add-certificate "+next+" --beside "+old+" --remove-certificate "+old)
+	s.editPolicy(t, "--add-certificate "+next+" --beside "+old+" --without-keyring --remove-certificate "+old)
 
 	found := s.server.await(t, "reprosign doctor", 1, "is signed only by a key that has left the policy")
 	s.server.runAdvised(t, found, "reprosign publish", "DIR", "apt").want(t, 0)
