@@ -40,17 +40,16 @@ restored, and the same log continues. A witness gets a new key.
 If the coordinator's private database does not start, pass the installation's own directory with --dir. The command
 then replaces only the database, and keeps the damaged files under another name.
 
-Pass the newest trust file with --trust; otherwise policy changes since the backup are lost. With --evidence, the
-command lists what was signed since the backup. The next log takes over the signed file names and the withdrawals
-from that evidence, and signers add the names and withdrawals that they have seen. It also takes over revocations
-from this machine, from the certificates in --evidence, and from the exported directory that contains the trust
-file.
+Name your published repository with --remote, or with --evidence if it is a directory. The command takes from it what
+has happened since the backup: later policies that the admins have signed, withdrawals, revoked certificates, and the
+names of signed files. It shows what each policy changes, so begin with --dry-run. If a thief has signed a policy,
+pass its serial with --drop-policy. A trust file in --trust can add later policies too.
 
 --resume takes no FILE. Releases that were unfinished in the backup may have been withdrawn since, so they wait until you
 run it on a coordinator. Start all signers and repeat lost withdrawals and revocations first.
 With --dry-run it lists the releases.
 
---trust also verifies the signature of the backup. For the backup of a rebuilder or a publisher, add --signed-by. If
+--trust verifies the signature of the backup. For the backup of a rebuilder or a publisher, add --signed-by. If
 an unverified backup contains files that can run commands, such as systemd drop-ins, the command shows them, and
 requires --accept-unverified.
 
@@ -60,6 +59,7 @@ signer's own machine, it tells the signer to follow the next log that the policy
 
 --prepare takes no FILE. It prints the ticket for a move to this machine, after which the same log continues.`,
 		Example: `  reprosign restore reprosign.age --identity identity.txt --trust trust.json --evidence /srv/apt
+  reprosign restore backup.age --identity backup --trust trust.json --remote 'git+https://github.com/example/widget#gh-pages:packages'
   reprosign restore reprosign.age --identity identity.txt --dry-run
   reprosign restore reprosign.age --identity identity.txt --database admin.dsn
   reprosign restore --in-place --dir ./reprosign --key admin-1.pem
@@ -98,6 +98,8 @@ signer's own machine, it tells the signer to follow the next log that the policy
 	flags.StringArrayVar(&o.Keys, "key", nil, "file with the key of an admin, for the next policy; may be given several times")
 	flags.StringArrayVar(&o.Trust, "trust", nil, "trust file or policy that verifies the backup, and may be newer; may be given several times")
 	flags.StringArrayVar(&o.Evidence, "evidence", nil, "published repository, trust export, directory with evidence, evidence file, or revoked certificate; may be given several times")
+	flags.StringArrayVar(&o.Remotes, "remote", nil, "bucket or Git branch with a published repository, as for publish; may be given several times")
+	flags.Uint64Var(&o.DropPolicy, "drop-policy", 0, "`serial` of the first policy in the repository that the restore must not adopt, such as a thief's")
 	flags.StringVar(&o.SignedBy, "signed-by", "", "name of the machine's party in the policy; refuse a backup that it has not signed")
 	flags.StringVar(&o.AcceptUnverified, "accept-unverified", "", "digest that the command has printed, to confirm a backup that it cannot verify")
 	flags.StringVar(&o.Database, "database", "", "file with the connection string of a database admin, as for init; with --in-place, of the server that has the recovered copy")
@@ -105,14 +107,14 @@ signer's own machine, it tells the signer to follow the next log that the policy
 	flags.BoolVar(&o.DryRun, "dry-run", false, "check the backup and this machine, and change nothing")
 	flags.BoolVar(&inPlace, "in-place", false, "start a next log in the stopped installation that is there")
 	flags.BoolVar(&prepare, "prepare", false, "print the ticket for reprosign backup --move-to")
-	for _, other := range []string{"in-place", "identity", "key", "trust", "evidence", "dry-run"} {
+	for _, other := range []string{"in-place", "identity", "key", "trust", "evidence", "remote", "drop-policy", "dry-run"} {
 		cmd.MarkFlagsMutuallyExclusive("prepare", other)
 	}
 	for _, check := range []string{"signed-by", "accept-unverified"} {
 		cmd.MarkFlagsMutuallyExclusive(check, "prepare", "in-place")
 	}
 	flags.BoolVar(&resume, "resume", false, "open the releases again that a restore has paused")
-	for _, other := range []string{"in-place", "prepare", "identity", "key", "trust", "evidence", "database", "signed-by", "accept-unverified"} {
+	for _, other := range []string{"in-place", "prepare", "identity", "key", "trust", "evidence", "remote", "drop-policy", "database", "signed-by", "accept-unverified"} {
 		cmd.MarkFlagsMutuallyExclusive("resume", other)
 	}
 	console.OutputFlag(cmd, &output, "text", "json")
@@ -212,12 +214,13 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	if r.Before != nil {
 		what = fmt.Sprintf("log %s with %d entries, policy %d", r.Before.Log.Origin, r.Entries, r.OwnPolicy)
 		if r.Before.Serial != r.OwnPolicy {
-			what += fmt.Sprintf(" (the trust file adds the changes up to policy %d)", r.Before.Serial)
+			what += fmt.Sprintf(" (the restore adds the changes up to policy %d)", r.Before.Serial)
 		}
 	}
 	if !r.Made.IsZero() {
 		what = fmt.Sprintf("backup of %s: %s", r.Made.Format(time.RFC3339), what)
 	}
+	a.explainLaterPolicies(r)
 	switch {
 	case dryRun:
 		a.PrintStep("ok", what+"; it can be restored here, and nothing was changed")
@@ -270,6 +273,20 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	return nil
 }
 
+// explainLaterPolicies prints what each policy changes that the restore adopts, and names the
+// policies that it drops.
+func (a *app) explainLaterPolicies(r backup.Restored) {
+	for i := 1; i < len(r.Policies); i++ {
+		a.explainChanges(a.Stderr, r.Policies[i-1].Policy, r.Policies[i].Policy, false)
+	}
+	if len(r.Policies) > 1 {
+		a.Hintf("if a thief has signed one of these policies, restore into an empty directory with --drop-policy SERIAL")
+	}
+	for _, v := range r.Dropped {
+		a.Printf("Dropped: policy %d, and all that follow from it", v.Serial)
+	}
+}
+
 // explainLoss prints what the restored log is known to lack, and which actions the admins
 // must repeat.
 func (a *app) explainLoss(r backup.Restored) {
@@ -299,13 +316,13 @@ func (a *app) explainLoss(r backup.Restored) {
 	for _, withdrawal := range lost.Withdrawals {
 		a.Printf("Carried over: %s", withdrawal)
 	}
-	a.Printf("Names and withdrawals after entry %d stay in force only if --evidence or a signer's state has them.", r.Entries)
+	a.Printf("Names and withdrawals after entry %d stay in force only if the repository, --evidence or a signer's state has them.", r.Entries)
 	for _, id := range lost.Unsigned {
 		a.Warnf("%s: release %s is decided and now gets no signature: the coordinator has it built again after restore --resume", lost.Titles[id], id)
 	}
 	a.listRevocations(r)
 	if len(r.Revocations) == 0 {
-		a.Printf("No revocation was found on this machine, in --evidence, or beside the trust file.")
+		a.Printf("No revocation was found on this machine, in the repository or --evidence, or beside the trust file.")
 	}
 	a.Printf("A revocation that is not listed here and that no signer has kept is lost, and its key signs again.")
 	a.Printf("Repeat such a revocation before you start a signer, and before restore --resume.")

@@ -155,13 +155,12 @@ func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.Index
 
 // findWithdrawals returns the verified withdrawals that bar any of packages from the index
 // n, keyed by the SHA-256 of the file.
-func (c *Client) findWithdrawals(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
+func (run *publishRun) findWithdrawals(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	files := make([]attest.Digest, len(packages))
 	for i, e := range packages {
 		files[i] = e.SHA256
 	}
-	// Withdrawn writes nothing, so the writer needs no directory.
-	found, err := c.newEvidenceWriter("").Withdrawn(ctx, n.Suite, n.Index, files)
+	found, err := run.newEvidenceWriter(run.request.Dir).Withdrawn(ctx, n.Suite, n.Index, files)
 	if err != nil {
 		return nil, AdviseRetry(fmt.Errorf("looking for withdrawn packages: %w", err))
 	}

@@ -74,7 +74,7 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := q.checkReadable(ctx); err != nil {
+	if err := q.checkLocally(ctx); err != nil {
 		return q.resultOfRefusal(ctx, err), err
 	}
 	v, err := q.check(ctx)
@@ -85,6 +85,26 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 		q.Progress.Warnf("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
 	}
 	return q.result(ctx, v), err
+}
+
+// checkLocally refuses the index for the reasons that the signer cannot know: an entry that
+// clients cannot read, and what the repository knows but a restore has lost.
+func (q *indexRequest) checkLocally(ctx context.Context) error {
+	if err := q.checkReadable(ctx); err != nil {
+		return err
+	}
+	if q.evidenceWriter == nil || !q.evidenceWriter.HasLoss() {
+		return nil
+	}
+	packages, err := q.index.digests()
+	if err != nil {
+		return err
+	}
+	isRollback := q.publication != nil && q.publication.IsRollback
+	if err := q.evidenceWriter.CheckPackages(packages, isRollback); err != nil {
+		return refusedf("%w", err)
+	}
+	return nil
 }
 
 // SignIndex requests the signature for x as the index t, verifies the evidence, and writes
@@ -196,7 +216,7 @@ func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatab
 	if err != nil {
 		return nil, err
 	}
-	if err := q.checkReadable(ctx); err != nil {
+	if err := q.checkLocally(ctx); err != nil {
 		return q.resultOfRefusal(ctx, err), err
 	}
 	// Repair the file modes of the packages' evidence while waiting for the signer.

@@ -86,7 +86,11 @@ func (r *restore) trustedPolicy() (*policy.Version, error) {
 	if newest == nil {
 		return nil, nil
 	}
-	for _, e := range r.manifest.Policies {
+	later := r.manifest.Policies
+	if r.policies != nil {
+		later = envelopes(r.policies) // These include the policies of the repository.
+	}
+	for _, e := range later {
 		if e != nil {
 			_ = newest.Add(e) // It refuses older and forged policies.
 		}
@@ -101,7 +105,7 @@ func (r *restore) findAuthor(trusted *policy.Version) (string, error) {
 	party, _ := r.result.Party()
 	key := r.manifest.signedBy
 	switch {
-	// Before is the newest of the backup's policies and those added by --trust. If it is
+	// Before is the newest of the backup's policies and those added to them. If it is
 	// not the trusted policy, the backup has a policy that the trusted chain did not
 	// accept.
 	case trusted != nil && r.result.RunsCoordinator() && r.result.Before.Digest != trusted.Digest:

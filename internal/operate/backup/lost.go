@@ -105,7 +105,6 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			lost.recordCheckpoint(c, "witness "+name)
 		}
 	}
-	o.warnOfNewerPolicy(newest)
 
 	// Read the evidence files. decisions[i] is the digest of the decision in files[i].
 	lost.Titles = map[string]string{}

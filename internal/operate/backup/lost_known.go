@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,6 +22,8 @@ type knownLoss struct {
 	// SeenBy names the witness or evidence file that had this checkpoint.
 	SeenBy   string   `json:"seenBy"`
 	Evidence []string `json:"evidence"` // the arguments of --evidence, as absolute paths
+	// DropPolicy keeps the second call from adopting a policy that the first has dropped.
+	DropPolicy uint64 `json:"dropPolicy,omitzero"`
 }
 
 // readKnownLoss returns the knownLoss of an unfinished restore at p, or the zero value.
@@ -36,9 +39,12 @@ func readKnownLoss(p setup.Place) (known knownLoss, _ error) {
 	return known, nil
 }
 
-func storeKnownLoss(p setup.Place, lost Lost, evidence []string) error {
-	known := knownLoss{Size: lost.Size, SeenBy: lost.SeenBy}
-	for _, path := range evidence {
+func (o RestoreOptions) storeKnownLoss(p setup.Place, lost Lost) error {
+	known := knownLoss{Size: lost.Size, SeenBy: o.display(lost.SeenBy), DropPolicy: cmp.Or(o.DropPolicy, o.droppedEarlier)}
+	for _, path := range o.Evidence {
+		if o.display(path) != path {
+			continue // The copy of a remote does not outlive the call.
+		}
 		absolute, err := filepath.Abs(path)
 		if err != nil {
 			return err

@@ -62,23 +62,3 @@ func TestOnlyTheNewestLostIndexMustBePublishedAgain(t *testing.T) {
 		t.Errorf("the restore also reads the names in %q, want the replaced index", lost.replaced)
 	}
 }
-
-func TestARestoreWarnsOfANewerPolicyInThePublishedRepository(t *testing.T) {
-	t.Parallel()
-	w := evidencetest.New(t, evidencetest.Options{})
-	next := w.Policy
-	next.Serial++
-	next.Previous = w.Version.Digest
-	for policyFile, want := range map[*attest.Envelope]int{w.Envelope: 0, w.Seal(t, next): 1} {
-		dir := t.TempDir()
-		put(t, filepath.Join(dir, "trust.json"), testkit.Must(policyFile.Encode()))
-		warnings := 0
-		count := func(format string, _ ...any) { warnings += strings.Count(format, "undoes the later changes") }
-		o := RestoreOptions{Evidence: []string{dir}, Warn: count}
-
-		testkit.Must(o.findLost(t.Context(), setup.Existing{}, database{}, []*policy.Version{w.Version}))
-		if warnings != want {
-			t.Errorf("the restore has warned %d times, want %d", warnings, want)
-		}
-	}
-}

@@ -49,14 +49,22 @@ type NextLog struct {
 	Previous, Signed string
 }
 
-// addTrustAndCheckOptions adds the policies in o.Trust to chain. It then checks that the
-// newest policy is not issued in the future, that o.Keys belong to its admins, and that
-// the paths in o.Evidence exist.
-func (o RestoreOptions) addTrustAndCheckOptions(chain *policy.Chain) error {
+// extendAndCheckOptions adds the policies in o.Trust and o.Evidence to chain, and sets
+// Before, Policies and Dropped in r. It then checks that the newest policy is not issued in
+// the future, and that o.Keys belong to its admins.
+func (o RestoreOptions) extendAndCheckOptions(chain *policy.Chain, r *Restored) (err error) {
 	if err := addTrust(chain, o.Trust); err != nil {
 		return err
 	}
+	if err := checkExist(o.Evidence); err != nil {
+		return err
+	}
+	if r.Dropped, err = o.addPublished(chain); err != nil {
+		return err
+	}
 	newest := chain.Newest()
+	r.Before = newest
+	r.Policies = chain.Since(r.OwnPolicy - 1)
 	// Only a wrong clock is an error here, not an expired policy.
 	if err := newest.InForce(attest.At(time.Now())); err != nil && attest.At(time.Now()) < newest.Issued {
 		return failure.Advise(err, "set the clock of this machine")
@@ -69,7 +77,7 @@ func (o RestoreOptions) addTrustAndCheckOptions(chain *policy.Chain) error {
 			return failure.New(failure.Usage, err)
 		}
 	}
-	return checkExist(o.Evidence)
+	return nil
 }
 
 // beginNextLog ends the log on a coordinator's machine, prepares the next log, and fills
@@ -105,6 +113,7 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 		return err
 	}
 	o.Evidence = lossOfEarlierCall.withEvidence(o.Evidence)
+	o.droppedEarlier = lossOfEarlierCall.DropPolicy
 	chain, err := o.examine(ctx, r, db)
 	if err != nil {
 		return err
@@ -121,10 +130,13 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 	if err := errors.Join(giveUpMove(in.Place), makeWorkDir(in.Place)); err != nil {
 		return err
 	}
-	if err := storeKnownLoss(in.Place, r.Lost, o.Evidence); err != nil {
+	if err := o.storeKnownLoss(in.Place, r.Lost); err != nil {
 		return err
 	}
 	if err := o.carryOver(ctx, r, db, chain); err != nil {
+		return err
+	}
+	if err := recordDropped(r); err != nil {
 		return err
 	}
 	o.warnOfLostKeys(in, r.Before)
@@ -149,7 +161,7 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 
 // examine sets r.Before and r.Entries from db, and r.OwnPolicy if that is still zero.
 // Except in a dry run, it also sets r.Lost. It returns the chain of known policies,
-// including those in o.Trust.
+// including those in o.Trust and o.Evidence.
 func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (*policy.Chain, error) {
 	chain, dbPolicySerial, err := knownPolicies(ctx, r.Existing, db)
 	if err != nil {
@@ -158,10 +170,9 @@ func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (
 	if r.OwnPolicy == 0 { // No backup was read.
 		r.OwnPolicy = dbPolicySerial
 	}
-	if err := o.addTrustAndCheckOptions(chain); err != nil {
+	if err := o.extendAndCheckOptions(chain, r); err != nil {
 		return nil, err
 	}
-	r.Before = chain.Newest()
 	if !o.DryRun {
 		// Since(dbPolicySerial-1) is the database's newest policy and all later ones.
 		if r.Lost, err = o.findLost(ctx, r.Existing, db, chain.Since(dbPolicySerial-1)); err != nil {

@@ -13,7 +13,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
 
 // knownPolicies returns the policies in the database, and the newer ones among the pinned
@@ -114,21 +116,63 @@ func envelopes(chain *policy.Chain) (list []*attest.Envelope) {
 	return list
 }
 
-// warnOfNewerPolicy warns if a trust.json in o.Evidence, such as that of a published
-// repository, has a later policy than newest. The restore would undo that policy, and might
-// bring back a weaker quorum or a stolen key.
-func (o RestoreOptions) warnOfNewerPolicy(newest *policy.Version) {
-	isTrustFile := func(file string) bool { return filepath.Base(file) == "trust.json" }
-	for _, file := range o.filesInEvidence(isTrustFile) {
-		if !isTrustFile(file) { // filesInEvidence does not filter the files that o.Evidence names directly.
-			continue
-		}
+// addPublished adds to chain the policies that continue it in the trust files of
+// o.Evidence, such as that of a published repository. Without them, a restore might bring
+// back a weaker quorum or a stolen key.
+//
+// It leaves out the policies that the user drops, and returns the first of them in each
+// file. Any other policy that cannot be added is an error.
+func (o RestoreOptions) addPublished(chain *policy.Chain) (dropped []*policy.Version, _ error) {
+	dropFrom := cmp.Or(o.DropPolicy, o.droppedEarlier)
+	// filesInEvidence does not filter the files that o.Evidence names directly.
+	for _, file := range slices.DeleteFunc(o.filesInEvidence(isTrustFile), func(file string) bool { return !isTrustFile(file) }) {
 		served, err := config.LoadPolicy(file)
-		if err != nil || served.Newest().Serial <= newest.Serial {
+		if errors.Is(err, policy.ErrUnreadable) {
+			return nil, failure.Advise(err, "install a newer version of reprosign")
+		}
+		if err != nil {
+			o.Warn("later changes of the policy may be lost: %v", err)
 			continue
 		}
-		o.Warn("%s has policy %d, but this restore continues from policy %d, and so undoes the later changes; "+
-			"to keep them, restore the backup into an empty directory, and pass that file with --trust", file, served.Newest().Serial, newest.Serial)
-		return
+		for v := nextMissing(chain, served); v != nil; v = nextMissing(chain, served) {
+			if dropFrom != 0 && v.Serial >= dropFrom {
+				dropped = append(dropped, v)
+				break
+			}
+			if newest := chain.Newest(); v.Previous != newest.Digest || chain.Add(v.Envelope) != nil {
+				return nil, failure.Advise(failure.Usagef("%s has policy %d, which does not continue the signed chain from policy %d", o.display(file), v.Serial, newest.Serial),
+					"if an earlier restore has lost that policy, restore a backup from before that restore into an empty directory; to go on without the policy, add --drop-policy %d", v.Serial)
+			}
+		}
 	}
+	if o.DropPolicy != 0 && len(dropped) == 0 {
+		return nil, failure.Advise(failure.Usagef("--drop-policy: --remote and --evidence have no policy from %d on that the installation lacks", o.DropPolicy),
+			"to drop a policy, restore a backup from before it into an empty directory, and pass no --trust that has it")
+	}
+	return dropped, nil
+}
+
+func isTrustFile(file string) bool { return filepath.Base(file) == "trust.json" }
+
+// nextMissing returns the first policy that chain lacks and served has, or nil. If served
+// is not linked to chain by signatures, only its newest policy counts, and only if that is
+// newer than chain.
+func nextMissing(chain, served *policy.Chain) *policy.Version {
+	if v := evidencedir.LostPolicy(chain, served); v != nil {
+		return v
+	}
+	if v := served.Newest(); v.Serial > chain.Newest().Serial {
+		return v
+	}
+	return nil
+}
+
+// recordDropped stores the records with which the next log begins for the dropped policies.
+// Without them, publishers would stop at a repository that has such a policy.
+func recordDropped(r *Restored) error {
+	var records attest.Lost
+	for _, v := range r.Dropped {
+		records.Names = append(records.Names, evidencedir.DroppedPolicy(v))
+	}
+	return lostnames.AddLost(r.Public(""), records)
 }

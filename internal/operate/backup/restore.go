@@ -9,6 +9,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -34,8 +35,14 @@ type RestoreOptions struct {
 	Keys       []string // files with admins' keys, in addition to the installation's keys
 	Trust      []string // files with policies that may be newer than the backup
 	// Evidence lists evidence files, and directories that contain some. The restore takes
-	// from them the withdrawals, revocations and signed file names that the backup lacks.
+	// from them the policies, withdrawals, revocations and signed file names that the backup
+	// lacks.
 	Evidence []string
+	// Remotes are the addresses of published repositories, which count as Evidence.
+	Remotes []string
+	// DropPolicy is the serial of the first policy in Evidence that the restore must not
+	// adopt, such as a thief's. If it is zero, the restore adopts all.
+	DropPolicy uint64
 	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads
 	// the backup's database there, and [RestoreInPlace] finds a recovered copy there.
 	Database string
@@ -53,6 +60,9 @@ type RestoreOptions struct {
 	// Note reports each step as it begins, Hint suggests next steps to the user, and Warn
 	// reports problems that do not stop the restore. All three are required.
 	Note, Hint, Warn func(format string, args ...any)
+
+	droppedEarlier uint64            // DropPolicy of an earlier call that has not finished
+	remoteNames    *strings.Replacer // see [RestoreOptions.display]; nil without Remotes
 }
 
 // Restored is the result of a restore.
@@ -65,6 +75,9 @@ type Restored struct {
 	Before    *policy.Version // the newest policy from before the restore; nil without a coordinator
 	Entries   int64           // size of the restored log
 	OwnPolicy uint64          // serial of the newest policy in the backup or the database; Before may be newer
+	// Policies are the policies from OwnPolicy to Before. Dropped has the first policy that
+	// [RestoreOptions].DropPolicy has left out of each trust file.
+	Policies, Dropped []*policy.Version
 	// Moved is true after a planned move to another machine (see [Prepare]), in which the
 	// log continues and nothing is lost. The fields below are then empty. A dry run sets at
 	// most Follows, and the checkpoint in Lost that an earlier call has found.
@@ -91,6 +104,11 @@ type Restored struct {
 // Restore checks the whole file and the options before it restores anything. After an
 // interruption, the same call resumes the restore.
 func Restore(ctx context.Context, file string, o RestoreOptions) (Restored, error) {
+	return o.withRemotes(ctx, func(o RestoreOptions) (Restored, error) { return o.restoreFile(ctx, file) })
+}
+
+// restoreFile implements [Restore] once the remotes are downloaded.
+func (o RestoreOptions) restoreFile(ctx context.Context, file string) (Restored, error) {
 	r := &restore{RestoreOptions: o}
 	var err error
 	if r.file, err = os.Open(file); err != nil {
@@ -139,7 +157,7 @@ type restore struct {
 	manifest   manifest
 	// kept holds the backup's settings, systemd drop-ins and executables, for checking.
 	kept     keptFiles
-	policies *policy.Chain      // of the backup and of Trust; nil without a coordinator
+	policies *policy.Chain      // of the backup, Trust and Evidence; nil without a coordinator
 	logKey   attest.VerifierKey // the log's key when the backup was made
 	progress progress
 	result   Restored
@@ -212,8 +230,8 @@ func (r *restore) check(ctx context.Context) error {
 	return r.checkDatabase(ctx)
 }
 
-// loadPolicies builds r.policies from the policies of a coordinator's backup and r.Trust,
-// and checks the admins' options against them. It also sets r.logKey, and OwnPolicy and
+// loadPolicies builds r.policies from the policies of a coordinator's backup, r.Trust and
+// r.Evidence, and checks the admins' options against them. It also sets r.logKey, and OwnPolicy and
 // Before in r.result. It clears r.result.Moved if the log must not continue.
 func (r *restore) loadPolicies() (err error) {
 	if r.policies, err = chainOf(r.manifest.Policies); err != nil {
@@ -222,12 +240,11 @@ func (r *restore) loadPolicies() (err error) {
 	newestInBackup := r.policies.Newest()
 	r.logKey = newestInBackup.Log.Key
 	r.result.OwnPolicy = newestInBackup.Serial
-	if err := r.addTrustAndCheckOptions(r.policies); err != nil {
+	if err := r.extendAndCheckOptions(r.policies, &r.result); err != nil {
 		return err
 	}
-	r.result.Before = r.policies.Newest()
 	// Treat a move as an ordinary restore in two cases:
-	//   - r.Trust has a later policy than the backup. That shows that the move was abandoned,
+	//   - There is a later policy than the backup's. That shows that the move was abandoned,
 	//     and that the old installation has continued.
 	//   - A separate database is copied to another server. Nothing then stops other
 	//     coordinators from continuing with the original.
@@ -406,6 +423,11 @@ func unblock(in setup.Existing) error {
 // admins' signatures. On a machine without a coordinator, it makes the signer follow a next
 // log, or ends a failed move.
 func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
+	return o.withRemotes(ctx, func(o RestoreOptions) (Restored, error) { return o.restoreInPlace(ctx) })
+}
+
+// restoreInPlace implements [RestoreInPlace] once the remotes are downloaded.
+func (o RestoreOptions) restoreInPlace(ctx context.Context) (Restored, error) {
 	place, err := locate(o.Dir)
 	if err != nil {
 		return Restored{}, err

@@ -10,19 +10,15 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// writeNotices downloads the suite's notices (withdrawals and the admins' approvals) from
-// the coordinator, and writes them to the notices file. It does not verify them, because
-// clients do. It keeps the file's withdrawals and lifts (approvals that end a withdrawal)
-// that the coordinator has lost. If the file would be too large for clients, it omits old
-// exemptions first, and then the oldest withdrawals.
+// writeNotices loads the suite's notices (withdrawals and the admins' approvals), and writes
+// them to the notices file. It does not verify the coordinator's notices, because clients
+// do. If the file would be too large for clients, it omits old exemptions first, and then
+// the oldest withdrawals.
 func (u *update) writeNotices(ctx context.Context) error {
-	if err := u.downloadNotices(ctx); err != nil {
+	if err := u.loadNotices(ctx); err != nil {
 		return err
 	}
 	path := u.dir.local(repoevidence.NoticesPath(u.dir.suite))
-	if err := u.keepServedNotices(ctx, path); err != nil {
-		return err
-	}
 	u.dropOldExemptions(path)
 	data, omitted, err := encodeNewest(u.notices)
 	if err != nil {
@@ -34,9 +30,10 @@ func (u *update) writeNotices(ctx context.Context) error {
 	return writeIfChanged(path, data)
 }
 
-// downloadNotices appends to u.notices the coordinator's notices for all suites whose
+// downloadNotices sets u.notices to the coordinator's notices for all suites whose
 // decisions count for any index in the directory.
 func (u *update) downloadNotices(ctx context.Context) error {
+	u.notices = repoevidence.Notices{}
 	for after := int64(0); ; {
 		page, err := u.Conn.Notices(ctx, u.suites(""), after)
 		if err != nil || len(page) == 0 {

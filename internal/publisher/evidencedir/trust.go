@@ -37,9 +37,11 @@ func (u *update) followPolicies(ctx context.Context) error {
 // advanceTrust updates the served trust file to u.newest. It first calls
 // [update.reconcileEvidence], so that the stored evidence verifies with the new file.
 //
-// It changes neither the evidence nor the trust file, and returns nil, in three cases:
+// It changes neither the evidence nor the trust file, and returns nil, in four cases:
 //
 //   - The served file is already up to date.
+//   - The served file has a policy that the coordinator has lost, and may be its only copy.
+//     This causes a warning, and sets u.withholdsTrust.
 //   - The new file does not follow from the served file. This causes a warning.
 //   - [update.mustWithholdTrust] holds the new file back, because a restore from backup
 //     has lost an index. This sets u.withholdsTrust.
@@ -49,8 +51,13 @@ func (u *update) advanceTrust(ctx context.Context) error {
 	if err != nil || hasContent(path, data) {
 		return err
 	}
+	if lost := u.loss.policy; lost != nil {
+		u.warnf("%s is not replaced, because it has policy %d, which the coordinator has lost (docs/reference/restore.md#if-the-repository-knows-more)", path, lost.Serial)
+		u.withholdsTrust = true
+		return nil
+	}
 	if !u.supersedes(path) {
-		u.warnf("%s is not replaced, because the coordinator's policy %d does not follow from it. If a restore has lost policies, restore again with this file as --trust; "+
+		u.warnf("%s is not replaced, because the coordinator's policy %d does not follow from it; "+
 			"if the repository has moved to another installation, delete the file, and give users the new trust file", path, u.chain.Newest().Serial)
 		return nil
 	}
@@ -66,7 +73,7 @@ func (u *update) advanceTrust(ctx context.Context) error {
 
 // supersedes reports whether u.newest may replace the trust file at path: clients with that
 // file must accept u.newest, or the file must be missing or damaged. The file's policy need
-// not be in u.newest's history, because a restore may have lost it.
+// not be in u.newest's history, because a restore may have dropped it.
 func (u *update) supersedes(path string) bool {
 	served, err := verify.ReadTrust(path)
 	if err != nil {

@@ -13,13 +13,14 @@ import (
 // Withdrawn returns the withdrawals that bar any of files from the given index, keyed by
 // the file's SHA-256. A withdrawal is a signed statement of an admin or a publisher that
 // stops a release or a file. Withdrawn verifies each withdrawal, so that the coordinator
-// alone cannot take a package out of a repository. It writes nothing.
+// alone cannot take a package out of a repository. It includes the withdrawals that only the
+// repository's notices still have. It writes no file.
 func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []attest.Digest) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	u := &update{Writer: w, began: time.Now(), dir: &directory{root: w.Root, suite: suite}}
 	if err := u.followPolicies(ctx); err != nil {
 		return nil, err
 	}
-	if err := u.downloadNotices(ctx); err != nil {
+	if err := u.loadNotices(ctx); err != nil {
 		return nil, err
 	}
 	var known repoevidence.Known
@@ -39,7 +40,8 @@ func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []att
 		return nil, err
 	}
 	for file, decisions := range decided {
-		if len(decisions) > 0 && withdrawn[file].Role != attest.RoleAdmin {
+		_, isLost := u.loss.withdrawn[file] // The coordinator cannot know what it covers.
+		if len(decisions) > 0 && !isLost && withdrawn[file].Role != attest.RoleAdmin {
 			delete(withdrawn, file)
 		}
 	}

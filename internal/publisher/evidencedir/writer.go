@@ -58,6 +58,7 @@ type Writer struct {
 	Invocation invocation.Invocation
 
 	warned        []string
+	loss          loss              // as of the last change
 	lost          map[string]string // messages for [Writer.WarnOfLostIndexes], by index name
 	modesRepaired map[string]set    // files that [Writer.RepairModes] has handled, by suite
 }
@@ -75,7 +76,8 @@ type Index struct {
 // it in this order:
 //
 //   - [update.followPolicies] sets newest, chain and batch.
-//   - [update.writeNotices] sets notices.
+//   - [update.findLostPolicy] sets a part of loss.
+//   - [update.writeNotices] sets notices, and the rest of loss.
 //   - [update.load] sets inventory and problems, but only once a step needs them.
 type update struct {
 	*Writer
@@ -87,7 +89,7 @@ type update struct {
 	batch   *evidence.Batch // verifies releases against newest
 	notices repoevidence.Notices
 
-	withholdsTrust bool // the trust file is held back, because a restore from backup has lost an index
+	withholdsTrust bool // the trust file is held back, because a restore from backup has lost an index or a policy
 
 	// mu guards inventory, problems and dir while [forEachConcurrently] runs. [update.load]
 	// sets inventory, the record of earlier runs, and problems.
@@ -195,6 +197,10 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 	// Load the policies under the lock, because its previous holder may have seen a later
 	// policy than the caller.
 	if err := u.followPolicies(ctx); err != nil {
+		return err
+	}
+	w.loss = loss{}
+	if err := u.findLostPolicy(ctx); err != nil {
 		return err
 	}
 	err = u.writeNotices(ctx)

@@ -88,7 +88,8 @@ reprosign restore nightly.age -i identity.txt --dir $D`)
 	m.Start(t, "reprosign run "+restoreDir)
 	awaitPrinted(t, run, "reprosign status packages/*_1.3_all.deb", "signed")
 
-	harness.Expect(t, run("reprosign publish apt 2>&1"), `("backdoor") that the coordinator does not know`)
+	run("reprosign publish apt")
+	harness.Expect(t, run("refused publish 1.1"), "backdoor")
 	notices := testkit.Must(repoevidence.ParseNotices([]byte(run("cat apt/reprosign/stable/notices.json"))))
 	if len(notices.Withdrawals) != 1 {
 		t.Errorf("the repository serves %d withdrawals, want the one that is not lifted", len(notices.Withdrawals))

@@ -36,7 +36,7 @@ reprosign trust export --dir trust --dashboard http://127.0.0.1:8080`)
 	restored := m.Run(t, "D="+restoreDir+`
 rm -r $D
 reprosign restore nightly.age -i identity.txt --dir $D --trust trust/trust.json --evidence apt --evidence earlier --evidence revoked.asc 2>&1`)
-	harness.Expect(t, restored, "(the trust file adds the changes up to policy", "by admin example, of reprosign-sample 1.2",
+	harness.Expect(t, restored, "(the restore adds the changes up to policy", "by admin example, of reprosign-sample 1.2",
 		"but a withdrawal covers it", "the restored signer lacks it")
 	if lost := strings.Count(restored, "the restored signer lacks it"); lost != 1 {
 		t.Errorf("restore calls %d keys lost, want only stable-2:\n%s", lost, restored)

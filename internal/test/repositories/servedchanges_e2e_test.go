@@ -163,9 +163,37 @@ func TestE2EServedEvidenceIsRepairedBeforeTheTrustFileChanges(t *testing.T) {
 	}
 	s.nextPolicy(func(p *policy.Policy) { p.Serial += 100 }) // as the policy of the restore does
 	s.sign(nil, "stays")
-	if s.trust().Policy.Digest() != s.Version.Digest {
-		t.Errorf("the trust file does not pass the lost policy: %q", s.warnings)
+	s.sign(publisher.ErrRefused, "new", "stays")
+	if !bytes.Equal(testkit.Must(os.ReadFile(path)), lost) {
+		t.Error("the only copy of the lost policy is overwritten")
 	}
+}
+
+// The repository's notices have what a restore has lost.
+func TestE2ETheRepositorysWithdrawalsAndLiftsReachTheSignerAgain(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{})
+	s.sign(nil, "aa")
+	serve := func(n repoevidence.Notices) {
+		testkit.Check(t, os.WriteFile(filepath.Join(s.dir, repoevidence.NoticesPath("stable")), testkit.Must(n.Encode()), 0o644))
+	}
+	w := attest.Withdrawal{File: sumOfPackage("aa"), Role: attest.RoleAdmin, By: s.Admins[0].Name(), Reason: "malware", At: attest.At(time.Now())}
+	forged := testkit.Must(w.Seal(evidencetest.Ed25519Key(t, "forger", w.By)))
+	serve(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: forged}}})
+	s.sign(nil, "aa")
+
+	withdrawal := testkit.Must(w.Seal(s.Admins[0]))
+	serve(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: withdrawal}}})
+	s.sign(publisher.ErrRefused, "aa")
+	serve(repoevidence.Notices{})
+	s.sign(publisher.ErrRefused, "aa")
+
+	lift := testkit.Must(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{withdrawal.Digest()}, Reason: "it is fine", At: w.At}.Seal(s.Admins[0]))
+	serve(repoevidence.Notices{Approvals: []*attest.Envelope{lift}})
+	s.sign(publisher.ErrRefused, "aa") // One admin is not enough.
+	testkit.Check(t, lift.AddSignature(s.Admins[1]))
+	serve(repoevidence.Notices{Approvals: []*attest.Envelope{lift}})
+	s.sign(nil, "aa")
 }
 
 func TestE2EPublishKeepsToItsIndexWhenThePolicyGetsAnother(t *testing.T) {

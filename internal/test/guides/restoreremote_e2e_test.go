@@ -1,0 +1,82 @@
+//go:build e2e
+
+package guides_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+// hostedScripts are for a repository on a branch, at the address of the quick start.
+const hostedScripts = `export REPROSIGN_CONFIG=$D/config.toml
+REMOTE='git+https://github.com/example/widget#gh-pages:packages'
+upload() { reprosign publish --remote "$REMOTE" packages/*_$1_all.deb 2>&1; }
+served() { git -C /srv/widget show gh-pages:packages/$1; }
+`
+
+// backUpAndGoOn makes a backup as the quick start does. The backup lacks policies 2 and 3, and
+// the release and the rollback of version 1.3.
+const backUpAndGoOn = `git init -q --bare /srv/widget
+git config --global url./srv/widget.insteadOf https://github.com/example/widget
+ssh-keygen -q -t ed25519 -N '' -f backup
+reprosign trust export --dir trust
+release 1.1
+release 1.2
+upload 1.1
+upload 1.2
+reprosign backup reprosign-backup.age --recipients-file backup.pub
+release 1.3
+upload 1.3
+reprosign rollback reprosign-sample --remote "$REMOTE" --reason backdoor --key $KEY
+reprosign policy edit --renew --key $KEY
+reprosign policy edit --renew --key $KEY
+reprosign publish --remote "$REMOTE"
+served reprosign/stable/trust.json >served.json
+cp -a /srv/widget /srv/widget-before`
+
+func TestE2EARestoreUndoesNoRollbackAndNoPolicyThatTheRemoteHas(t *testing.T) {
+	t.Parallel()
+	const dir = "/home/reprosign"
+	m := harness.NewGuide(t, "one").Machines["one"]
+	run := func(script string) string {
+		t.Helper()
+		return m.In(t, dir, restoreScripts+hostedScripts+script)
+	}
+	m.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --rule all --dir "+dir)
+	m.Start(t, "reprosign run "+dir)
+	run(backUpAndGoOn)
+
+	// This restore does not read the repository, so the publisher must notice the loss.
+	m.Interrupt(t)
+	run("rm -r $D\nreprosign restore reprosign-backup.age --identity backup --dir $D")
+	m.Start(t, "reprosign run "+dir)
+	refusal := run("release 1.4\nrefused upload 1.4")
+	harness.Expect(t, refusal, "the repository has policy 2, which the coordinator has lost")
+	run(`reprosign rollback reprosign-sample --remote "$REMOTE" --reason crashes --key $KEY
+served reprosign/stable/trust.json | cmp - served.json`)
+
+	drop := regexp.MustCompile("`(reprosign restore --in-place .*?)`").FindStringSubmatch(refusal)[1]
+	m.Interrupt(t)
+	harness.Expect(t, run(strings.Replace(drop, "REMOTE", `"$REMOTE"`, 1)), "Dropped: policy 2")
+	m.Start(t, "reprosign run "+dir)
+	run("upload 1.4")
+	harness.Expect(t, run("refused upload 1.3"), "backdoor")
+
+	// The same loss, with the commands of the manual.
+	m.Interrupt(t)
+	run("rm -r $D /srv/widget\nmv /srv/widget-before /srv/widget")
+	restore, start, _ := strings.Cut(harness.Block(t, "operate/backup.md#restore-a-lost-machine", "server"), "\nreprosign run")
+	harness.Expect(t, run("refused "+strings.Replace(restore, ":packages", ":mistyped", 1)), "has no repository")
+	harness.Expect(t, run(restore+" --dry-run --drop-policy 3"), "Policy 2 changes", "Dropped: policy 3")
+	restored := run(restore)
+	harness.Expect(t, restored, "the backup is signed by coordinator", "Policy 3 changes", "adds the changes up to policy 3", "Carried over: withdrawal")
+	if strings.Contains(restored, "reprosign-restore-") {
+		t.Errorf("the restore names its temporary files:\n%s", restored)
+	}
+	m.Start(t, "reprosign run"+start)
+	harness.Expect(t, run(`refused request 1.3 "" --wait --timeout 2m`), "backdoor")
+	run("release 1.5\nupload 1.5")
+}
