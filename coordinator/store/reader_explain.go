@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"io"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 var _ coordinator.BuildFileReader = (*Reader)(nil)
@@ -95,7 +97,47 @@ func (r *Reader) Explained(ctx context.Context, release attest.Digest) (coordina
 	x := found[0]
 	rows, err = r.pool.Query(ctx, selectBuildFile+`WHERE release = $1 ORDER BY id`, release[:])
 	x.Files, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.BuildFileView, error) { return scanBuildFile(row, new(int64)) })
-	return x, wrap(doing, err)
+	if err != nil {
+		return x, wrap(doing, err)
+	}
+	return x, wrap(doing, r.withholdBuiltFiles(ctx, release, x.Files))
+}
+
+// withholdBuiltFiles clears Public for the built files among files, unless the request of
+// release is in the log and only measures packages that users already get. The database
+// view offers them for every public claim. But the claim for a Git tag is public as soon as
+// a rebuilder could read CI's files, which does not mean that everybody may.
+func (r *Reader) withholdBuiltFiles(ctx context.Context, release attest.Digest, files []coordinator.BuildFileView) error {
+	isOffered := func(f coordinator.BuildFileView) bool {
+		return f.Public && f.Kind != bus.FileBuildInfo && f.Kind != bus.FilePackages
+	}
+	if !slices.ContainsFunc(files, isOffered) {
+		return nil
+	}
+	request, err := r.loggedRequest(ctx, release)
+	if err != nil || reproduced.MeasuresPublished(request) {
+		return err
+	}
+	for i, f := range files {
+		if isOffered(f) {
+			files[i].Public = false
+		}
+	}
+	return nil
+}
+
+// loggedRequest returns the request of release, or the zero request if it is not in the log.
+func (r *Reader) loggedRequest(ctx context.Context, release attest.Digest) (attest.Request, error) {
+	rows, err := r.pool.Query(ctx, `SELECT envelope FROM bodies WHERE digest = (SELECT request FROM releases WHERE id = $1) LIMIT 1`, release[:])
+	bodies, err := collect(rows, err, pgx.RowTo[[]byte])
+	if err != nil || len(bodies) == 0 {
+		return attest.Request{}, err
+	}
+	e, err := attest.ParseEnvelope(bodies[0])
+	if err != nil {
+		return attest.Request{}, err
+	}
+	return attest.ParseRequest(e.Payload)
 }
 
 // OpenBuildFile returns the metadata and content of a completely stored, public build file
@@ -107,6 +149,13 @@ func (r *Reader) OpenBuildFile(ctx context.Context, release, sha256 attest.Diges
 	f, err := scanBuildFile(r.pool.QueryRow(ctx, selectBuildFile+`WHERE release = $1 AND sha256 = $2 AND whole AND public ORDER BY id LIMIT 1`, release[:], sha256[:]), &id)
 	if err != nil {
 		return f, nil, wrap(doing, err)
+	}
+	files := []coordinator.BuildFileView{f}
+	if err := r.withholdBuiltFiles(ctx, release, files); err != nil {
+		return f, nil, wrap(doing, err)
+	}
+	if !files[0].Public {
+		return f, nil, wrap(doing, pgx.ErrNoRows)
 	}
 	return f, io.NewSectionReader(&pieceReader{piece: func(number int64) ([]byte, error) {
 		return r.queryBytes(ctx, doing, `SELECT data FROM build_pieces WHERE file = $1 AND number = $2`, id, number)

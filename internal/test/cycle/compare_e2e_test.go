@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -115,7 +116,7 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 			}
 		}
 	}
-	var lost, secret attest.Digest
+	var lost, secret, notBlind attest.Digest
 	submitAndWait(t, planted, "--compare "+planted, func(release attest.Digest) {
 		lost = release
 		upload(release, true)
@@ -124,7 +125,10 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 		secret = release
 		upload(release, false)
 	})
-	submitAndWait(t, planted, "  added: "+plantedM4, func(release attest.Digest) { upload(release, false) }, "--claim-public")
+	submitAndWait(t, planted, "  added: "+plantedM4, func(release attest.Digest) {
+		notBlind = release
+		upload(release, false)
+	}, "--claim-public")
 	const nameDiffers = "  the name differs: the built file is named " + xzTarball + "\n"
 	submitAndWait(t, renamed, nameDiffers+"  members: 1 added", func(release attest.Digest) { upload(release, false) })
 	submitAndWait(t, onlyRenamed, nameDiffers+"  the content is the same", func(release attest.Digest) { upload(release, false) })
@@ -132,6 +136,16 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 	file := bus.RepositoryFile{SHA256: rebuilt.Artifacts[0].SHA256, Size: rebuilt.Artifacts[0].Size}
 	if _, _, err := u.Reader.OpenBuildFile(t.Context(), secret, file.SHA256); !errors.Is(err, coordinator.ErrNotFound) {
 		t.Errorf("the dashboard gets the file that contradicts a secret claim: %v", err)
+	}
+	if _, _, err := u.Reader.OpenBuildFile(t.Context(), notBlind, file.SHA256); !errors.Is(err, coordinator.ErrNotFound) {
+		t.Errorf("the dashboard gets the file that contradicts the public claim for a tag: %v", err)
+	}
+	differences := testkit.Must(coordinator.DifferencesOf(t.Context(), u.Reader, notBlind))
+	if slices.ContainsFunc(differences.Files[0].Versions, func(v bus.FileVersion) bool { return v.Stored }) {
+		t.Errorf("the dashboard links to a file of a tag: %+v", differences.Files)
+	}
+	if testkit.Must(u.Reader.View(t.Context(), notBlind)).Blind {
+		t.Error("the votes on a public claim count as blind")
 	}
 	if _, err := u.PublisherConn.OpenRebuilt(t.Context(), u.Publisher.Name(), lost, file); bus.KindOf(err) != bus.KindNotFound {
 		t.Errorf("a release hands out a file that was uploaded only for another release: %v", err)
