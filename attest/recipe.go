@@ -96,10 +96,13 @@ func (s Source) check() error {
 // CheckURL returns nil if u is an absolute https, http or file URL of at most 2,048 bytes
 // without credentials and fragment, else an error that wraps [ErrMalformed].
 func CheckURL(u string) error {
-	if !isPlainURL(u) {
-		return malformed("%q is not a plain https, http or file URL", clip(u))
+	if isPlainURL(u) {
+		return nil
 	}
-	return nil
+	if strings.ContainsAny(u, "@?") {
+		return malformed("the address is not a plain https, http or file URL, and is not shown, because it may hold a password")
+	}
+	return malformed("%q is not a plain https, http or file URL", clip(u))
 }
 
 // isPlainURL reports whether u is an absolute URL without credentials and fragment. It does not use

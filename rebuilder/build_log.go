@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
@@ -54,7 +55,7 @@ func (l *buildLog) appendFailure(report backend.Report) error {
 		return nil
 	}
 	// Drop the advice after the semicolon, which may be to read this very log.
-	reason, _, _ := strings.Cut(report.Err.Error(), "; ")
+	reason, _, _ := strings.Cut(words.HideSecrets(report.Err.Error()), "; ")
 	_, err := fmt.Fprintf(l, "\n[The rebuilder reports: %s]\n", reason)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/fetch"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Failure is an error that carries the outcome of a build, which the rebuilder reports in a
@@ -145,7 +146,7 @@ func (r Report) Explain(err error) Report {
 		environment = map[string]string{}
 	}
 	for name, value := range why {
-		environment[name] = printable(value)
+		environment[name] = printable(words.HideSecrets(value))
 	}
 	r.Environment = environment
 	return r
@@ -159,7 +160,7 @@ func (r *Report) addSourceReason() {
 	if !ok || r.Environment[attest.EnvironmentCause] != string(attest.CauseSource) {
 		return
 	}
-	reason, remedy, _ := strings.Cut(strings.TrimPrefix(f.Error(), "recipe: "), "; ")
+	reason, remedy, _ := strings.Cut(strings.TrimPrefix(words.HideSecrets(f.Error()), "recipe: "), "; ")
 	r.Environment[attest.EnvironmentFound] = printable(reason)
 	if remedy != "" {
 		r.Environment[attest.EnvironmentRemedy] = printable(remedy)

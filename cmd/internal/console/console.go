@@ -20,7 +20,7 @@ import (
 
 // Console prints a command's results on standard output, and its diagnostics on standard
 // error. A message is a line of the form "word: text", with a label such as error or hint,
-// which [Console.Say] or [Console.PrintStep] writes.
+// which [Console.Say] or [Console.PrintStep] writes. It never shows the password in a URL.
 type Console struct {
 	Stdout, Stderr io.Writer
 
@@ -137,6 +137,7 @@ func (c *Console) PrintJSON(v any) error {
 var releaseID = regexp.MustCompile("((?:^|release |reprosign (?:wait|status|explain|retry) )[0-9a-f]{12})[0-9a-f]{52}($|[ :;,`])")
 
 func (c *Console) writeLine(w io.Writer, word, text string) {
+	text = words.HideSecrets(text)
 	if c.ShortIDs && IsTerminal(w) {
 		text = releaseID.ReplaceAllString(text, "$1$2")
 	}

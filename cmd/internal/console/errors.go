@@ -33,7 +33,7 @@ func (c *Console) Report(err error) {
 	withCommands, hasCommands := errors.AsType[errorWithCommands](err)
 	for line := range strings.Lines(err.Error()) {
 		if command := strings.TrimSpace(line); hasCommands && withCommands.IsCommand(command) {
-			fmt.Fprintln(c.Stderr, "  "+command) // without a label, so that it can be pasted
+			fmt.Fprintln(c.Stderr, "  "+words.HideSecrets(command)) // without a label, so that it can be pasted
 			continue
 		}
 		c.Say("error", strings.TrimRight(line, "\n"))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
@@ -58,11 +59,11 @@ func Main(cmd *cobra.Command) int {
 	if err == nil {
 		return 0
 	}
-	for line := range strings.Lines(err.Error()) {
+	for line := range strings.Lines(words.HideSecrets(err.Error())) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "error:", escapeControl(strings.TrimRight(line, "\n")))
 	}
 	for _, advice := range failure.Advice(err) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "hint:", escapeControl(advice))
+		fmt.Fprintln(cmd.ErrOrStderr(), "hint:", escapeControl(words.HideSecrets(advice)))
 	}
 	var usage *UsageError
 	var exit *ExitError
