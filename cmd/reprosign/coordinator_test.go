@@ -57,7 +57,6 @@ type scenario struct {
 	source   string // if set, a false source name to report
 	reason   string
 	older    bool // reject newer request members, as an older coordinator does
-	noFiles  bool // reject requests that upload files
 	compares bool // the files differ from the published ones; the comparison is ready on the second request
 	missing  bool // report the processes of the first two rebuilders as missing
 	expires  bool // the release expires as soon as a client waits for it
@@ -112,7 +111,6 @@ func (c *fakeCoordinator) set(t testing.TB, name string) error {
 		"expired":          {release: first, state: "expired", final: true, reason: "the deadline passed"},
 		"expired-for-now":  {release: first, state: "expired", reason: "the deadline passed"},
 		"older":            {release: first, state: "expired", final: true, older: true},
-		"without-uploads":  {noFiles: true},
 		"swapped":          {release: first, state: "expired", final: true, swapped: true},
 		"withdrawn":        {release: first, state: "withdrawn", final: true, reason: "tampered\x1b[2J source"},
 		"held":             {release: first, state: "held", reason: "2 of 3 operators agree, but the suite allows no dissent"},
@@ -293,7 +291,7 @@ func (c *fakeCoordinator) Submit(_ context.Context, _ string, q bus.SubmitReques
 	if err != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
 	}
-	if s, _ := c.currentScenario(); s.noFiles && q.Files != nil || s.older && q.Claim != nil && q.Claim.Files != nil {
+	if s, _ := c.currentScenario(); s.older && q.Claim != nil && q.Claim.Files != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "files"`)}
 	}
 	if q.Claim != nil && !q.Claim.Matches(r.Claim) {

@@ -46,7 +46,7 @@ var flagGroups = map[string][]flagGroup{
 	},
 	"reprosign submit": {
 		{"waiting", "timeout for evidence binary-signatures"},
-		{"a Git tag", "commit rules yes"},
+		{"a Git tag", "commit rules final-versions yes"},
 		{"a .dsc or a published package", "build build-options url-base packaging archive-keyring cache"},
 		{"a recipe", "recipe source version inputs"},
 		{"special requests", "urgent claim-public claim-set no-source-check"},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,7 +24,7 @@ import (
 
 func (a *app) submitCommand() *cobra.Command {
 	var source publisher.Source
-	var policyFile string
+	var policyFile, finalVersions string
 	var dryRun, yes, listed bool
 	var flags submitFlags
 	var cmd *cobra.Command
@@ -39,6 +40,10 @@ repository determine what is built; try the build first with reprosign build. If
 they must match the repository. With --commit, the tag must point to that commit. If the commit already has a
 release, the command continues with that release, or requests a new release if it has failed. A new tag is refused
 if its keyring/ gives customers a key that no policy has named, or a revoked key without its revocation.
+
+A tag's version is a pre-release unless it has only digits and dots before any +, or matches --final-versions. With
+-o github, the output prerelease says which it is. Write a pre-release with a hyphen, as in v2.0-rc1. A new tag such
+as v2.0rc1 is refused if it builds packages, because they would outrank those of 2.0.
 
 If more operators differ on a tag than the suite allows, --wait withdraws that release, names the operators, and exits
 with status 3. No file is blocked, so you can repeat the command once the cause is fixed.
@@ -60,7 +65,8 @@ the .dsc or the Go module in the recipe. The command looks for that .dsc in the 
 without a URL is also read from that directory, and uploaded.
 
 Sources with an http or https URL are checked first. If all URLs of a file answer 404 or 410, nothing is requested.
-Any other problem is a warning.
+Any other problem is a warning. A URL with a query is not recorded, because it may hold a token; the command uploads
+the file instead.
 
 --claim names the files of your own build. Then the release is signed only if the rebuilders get the same
 bytes. The coordinator keeps your claim secret until the release is decided. Add --claim-public if the files
@@ -109,6 +115,10 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			case source.Name == "":
 				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or pass --policy")
 			}
+			var err error
+			if source.FinalVersions, err = publisher.ParseFinalVersions(finalVersions); err != nil {
+				return err
+			}
 			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the user must see the warnings that precede the question
 				source.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
 			}
@@ -128,6 +138,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	f.StringVar(&source.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
 	f.StringVar(&source.Commit, "commit", "", "full id of the commit that the Git tag must name")
 	f.IntVar((*int)(&source.Rules), "rules", 0, "version of the built-in rules for a Git tag (default as in the commit's earlier release, or else the version that the project requires)")
+	f.StringVar(&finalVersions, "final-versions", "", "regular `expression` for further versions that are no pre-releases, such as '[0-9.]+[a-z]' for 1.1.1w")
 	debianFlags(cmd, &source.Debian, "default the directory of the .dsc")
 	archiveFlags(cmd, &source.Archives)
 	f.BoolVar(&source.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
@@ -205,6 +216,12 @@ func (a *app) submit(ctx context.Context, source publisher.Source, flags submitF
 		return err
 	}
 	defer batch.Catalogs.Close()
+	if prepared.IsTag() && flags.output == "github" {
+		isPrerelease := source.FinalVersions.IsPrerelease(batch.Releases[0].Statement.Version)
+		if err := appendTo(a.getenv("GITHUB_OUTPUT"), fmt.Sprintf("prerelease=%t\n", isPrerelease)); err != nil {
+			return err
+		}
+	}
 	return a.followSubmitted(ctx, c, batch, flags)
 }
 

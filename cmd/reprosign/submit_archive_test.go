@@ -3,9 +3,12 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -125,17 +128,91 @@ func TestALocalSourceIsBuiltWithTheArchivesOfItsSuite(t *testing.T) {
 	if status != failure.OK || len(requests) != 1 {
 		t.Fatalf("status %d, requests %v\n%s", status, requests, stderr)
 	}
-	for _, s := range requests[0].Recipe.Sources { // all are uploaded with the request
-		var uploaded []byte
-		p.coordinator.signing.with(func(x *indexSigner) { uploaded = bytes.Join(x.pieces[s.SHA256], nil) })
-		if attest.SHA256(uploaded) != s.SHA256 || len(s.URLs) > 0 {
-			t.Errorf("source %s: the coordinator has %d bytes of %d; URLs %q", s.Name, len(uploaded), s.Size, s.URLs)
-		}
+	if got := len(requests[0].Recipe.Sources); got != 3 {
+		t.Errorf("got %d sources, want the two files and the build environment", got)
 	}
 	status, _, stderr = p.submit(t, dsc, "--no-environment")
 	requests = p.requested(t)
 	if status != failure.OK || len(requests[0].Recipe.Sources) != 2 || strings.Contains(stderr, "only rebuilders that can read") {
 		t.Errorf("status %d, requests %v\n%s", status, requests, stderr)
+	}
+}
+
+func TestNoLocalPathEntersARequest(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	pool := filepath.Join(p.archive.Dir, "pool/main")
+	dsc := filepath.Join(pool, "foo_1.0-1.dsc")
+	// Debian's tools link to source files in other directories.
+	links := t.TempDir()
+	for _, f := range testkit.Must(os.ReadDir(pool)) {
+		testkit.Check(t, os.Symlink(filepath.Join(pool, f.Name()), filepath.Join(links, f.Name())))
+	}
+	var recipe bytes.Buffer
+	run(t.Context(), []string{"recipe", "debian", dsc, "--url-base", "file://" + pool}, nil, &recipe, t.Output(), p.environ())
+	recipeFile := filepath.Join(p.archive.Dir, "recipe.json")
+	testkit.Check(t, os.WriteFile(recipeFile, recipe.Bytes(), 0o600))
+
+	for _, args := range [][]string{{dsc}, {dsc, "--no-environment"}, {filepath.Join(links, "foo_1.0-1.dsc"), "--build", "all"}, {recipeFile}} {
+		status, _, stderr := p.submit(t, args...)
+		if status != failure.OK {
+			t.Fatalf("%q: status %d\n%s", args, status, stderr)
+		}
+		for _, s := range p.requested(t)[0].Recipe.Sources {
+			if len(s.URLs) > 0 {
+				t.Errorf("%q: source %s has the URLs %q", args, s.Name, s.URLs)
+			}
+			p.wantUploaded(t, s)
+		}
+	}
+}
+
+func TestNoQueryEntersARequest(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	const content = "private"
+	var hasExpired atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/mirror" && (r.URL.RawQuery != "t=hush" || hasExpired.Load()) {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		fmt.Fprint(w, content)
+	}))
+	defer server.Close()
+	recipe := filepath.Join(p.dir, "recipe.yaml")
+	testkit.Check(t, os.WriteFile(recipe, fmt.Appendf(nil, `backend: command
+sources:
+  - {name: a, sha256: "%[1]v", size: 7, urls: ["%[2]s/a?t=hush"]}
+  - {name: b, sha256: "%[1]v", size: 7, urls: ["%[2]s/b?t=hush", "%[2]s/mirror"]}
+`, attest.SHA256([]byte(content)), server.URL), 0o600))
+	args := []string{recipe, "--source", "foo", "--version", "1", "--arch", "amd64"}
+	status, _, stderr := p.submit(t, args...)
+	if status != failure.OK {
+		t.Fatalf("status %d\n%s", status, stderr)
+	}
+	if strings.Contains(stderr, "hush") {
+		t.Errorf("the command prints the token:\n%s", stderr)
+	}
+	sources := p.requested(t)[0].Recipe.Sources
+	if got, want := fmt.Sprint(sources[0].URLs, sources[1].URLs), "[] ["+server.URL+"/mirror]"; got != want {
+		t.Errorf("got the URLs %s, want %s", got, want)
+	}
+	p.wantUploaded(t, sources[0])
+
+	hasExpired.Store(true)
+	if status, _, stderr := p.submit(t, args...); status != failure.OK {
+		t.Errorf("repeating the command after the token has expired: status %d\n%s", status, stderr)
+	}
+}
+
+// wantUploaded checks that the coordinator has the content of s.
+func (p *archiveUser) wantUploaded(t *testing.T, s attest.Source) {
+	t.Helper()
+	var uploaded []byte
+	p.coordinator.signing.with(func(x *indexSigner) { uploaded = bytes.Join(x.pieces[s.SHA256], nil) })
+	if attest.SHA256(uploaded) != s.SHA256 {
+		t.Errorf("source %s: the coordinator has %d bytes of %d", s.Name, len(uploaded), s.Size)
 	}
 }
 

@@ -24,6 +24,7 @@ env:
   # store:BUCKET/PATH, and add the secret STORE_CONFIG. For no repository, write "".
   REMOTE: git+https://github.com/${{ github.repository }}#gh-pages:packages
   PUBLISH_PRERELEASES: "false"
+  FINAL_VERSIONS: "" # only if final versions have more than digits and dots, such as '[0-9.]+[a-z]' for v1.1.1w
   SUITE: stable
   KEYRING: keyring # the committed directory with trust.json and archives.keyring
 
@@ -129,10 +130,11 @@ jobs:
 
       # Whoever can read the project can download the build job's files, so a rebuilder could copy them.
       - name: Submit and wait
+        id: submit
         env:
           PUBLIC: ${{ github.event.repository.visibility != 'private' }}
         run: |
-          reprosign submit ".@$GITHUB_REF_NAME" --commit "$GITHUB_SHA" --suite "$SUITE" \
+          reprosign submit ".@$GITHUB_REF_NAME" --commit "$GITHUB_SHA" --suite "$SUITE" --final-versions="$FINAL_VERSIONS" \
             --claim "$RUNNER_TEMP/built" --claim-public="$PUBLIC" --archive-keyring "$KEYRING/archives.keyring" \
             --wait --timeout 4h --nats-patience 5m --out "$RUNNER_TEMP/dist" --output github
 
@@ -143,11 +145,10 @@ jobs:
           reprosign verify --dir "$RUNNER_TEMP/dist" --suite "$SUITE" --version "$GITHUB_REF_NAME" >/dev/null
 
       - name: Decide where the files go
+        env:
+          PRERELEASE: ${{ steps.submit.outputs.prerelease }}
         run: |
-          prerelease=false # such as v2.0.0-rc1 or v2.0b1
-          if [[ ${GITHUB_REF_NAME%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
-          echo "PRERELEASE=$prerelease" >>"$GITHUB_ENV"
-          if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
+          if [[ $PRERELEASE != false && $PUBLISH_PRERELEASES != true ]]; then
             echo "A pre-release stays out of the package repository."
           elif [[ -n $REMOTE && -n $(find "$RUNNER_TEMP/dist" -name '*.deb' -o -name '*.rpm') ]]; then
             echo PUBLISH=true >>"$GITHUB_ENV"
@@ -222,6 +223,7 @@ jobs:
 
       - name: Upload the release
         env:
+          PRERELEASE: ${{ steps.submit.outputs.prerelease }}
           GH_TOKEN: ${{ github.token }}
         run: |
           export GH_REPO=$GITHUB_REPOSITORY

@@ -14,6 +14,7 @@ variables:
   # repository, write git+URL#BRANCH:PATH, and set GIT_CREDENTIALS instead of STORE_CONFIG. For no repository, write "".
   REMOTE: store:packages/apt
   PUBLISH_PRERELEASES: "false"
+  FINAL_VERSIONS: "" # only if final versions have more than digits and dots, such as '[0-9.]+[a-z]' for v1.1.1w
   SUITE: stable
   KEYRING: keyring # the committed directory with trust.json and archives.keyring
 
@@ -99,14 +100,15 @@ release:
     - mkdir "$work/ci"
     # tr drops the spaces and line ends that pasting adds.
     - tr -cd 'A-Za-z0-9+/=' <"$PUBLISHER_SECRET" | base64 -d | tar -xz -C "$work/ci"
-    - reprosign() { clean "$work/bin/reprosign" "$@" --config "$work/ci/config.toml"; }
+    # With --output github, submit writes its results to that file as lines of NAME=VALUE.
+    - reprosign() { clean GITHUB_OUTPUT="$work/results" "$work/bin/reprosign" "$@" --config "$work/ci/config.toml"; }
     # Whoever can read the project can download the build job's files, so a rebuilder could copy them.
     - public=true
     - if [[ $CI_PROJECT_VISIBILITY == private ]]; then public=false; fi
     - |
-      reprosign submit ".@$CI_COMMIT_TAG" --commit "$CI_COMMIT_SHA" --suite "$SUITE" \
+      reprosign submit ".@$CI_COMMIT_TAG" --commit "$CI_COMMIT_SHA" --suite "$SUITE" --final-versions="$FINAL_VERSIONS" \
         --claim "$work/built" --claim-public="$public" --archive-keyring "$KEYRING/archives.keyring" \
-        --wait --timeout 2h --nats-patience 5m --out "$work/dist"
+        --wait --timeout 2h --nats-patience 5m --out "$work/dist" --output github
     # Attach the signatures of rpm packages and EFI programs, and verify.
     # submit has printed the verdict and its caveats, so the log needs only warnings and errors.
     - reprosign attach --dir "$work/dist" >/dev/null
@@ -114,11 +116,9 @@ release:
     # Update the package repository. A file that has left the index stays for a week, because
     # clients with an older index still ask for it.
     - |
-      prerelease=false # such as v2.0.0-rc1 or v2.0b1
-      if [[ ${CI_COMMIT_TAG%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
       shopt -s nullglob # A project may have only debs, or only rpms.
       packages=("$work"/dist/*.deb "$work"/dist/*.rpm)
-      if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
+      if [[ $PUBLISH_PRERELEASES != true ]] && ! grep -qx prerelease=false "$work/results"; then
         echo "A pre-release stays out of the package repository."
       elif [[ -n $REMOTE && ${#packages[@]} -gt 0 ]]; then
         if [[ $REMOTE != git+* ]]; then apt-get -q -y install --no-install-recommends rclone || exit; fi

@@ -97,6 +97,9 @@ func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) 
 	}
 
 	// No earlier release is reused. The remaining steps apply only to a new release.
+	if err := c.checkPrerelease(ctx, *statement, s, packageKinds(request, plan.Summary().Command, suite)); err != nil {
+		return Submitted{}, err
+	}
 	if err := c.checkKeyring(ctx, *statement, plan.Checked.Project()); err != nil {
 		return Submitted{}, err
 	}

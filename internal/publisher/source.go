@@ -28,6 +28,8 @@ type Source struct {
 	Commit string
 	// Rules, if set, is the version of the built-in rules for a tag.
 	Rules project.Rules
+	// FinalVersions decides whether a tag is a pre-release.
+	FinalVersions FinalVersions
 	// Statement is the template of the request. Its suite is required. Its source, version
 	// and architecture may be empty if they follow from Name.
 	Statement attest.Request
@@ -223,7 +225,10 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 			return Batch{}, err
 		}
 	}
-	submitted, err := c.submitWithCopies(ctx, r, directoryOf(s.Name))
+	if err := c.uploadLocalSources(s, &r); err != nil {
+		return Batch{}, err
+	}
+	submitted, err := c.Submit(ctx, r)
 	if err != nil {
 		return Batch{}, err
 	}

@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 // maxUploads is the maximum total size, in bytes, of the files that coordinators accept
@@ -27,7 +27,7 @@ const maxUploads = 1 << 30
 // because the coordinators may already have it. If a source is the list of the build
 // environment's packages, it adds the archive indexes that the list names, from cacheDir.
 func sourcesBeside(recipePath string, r attest.Recipe, cacheDir string) ([]File, error) {
-	if r.Backend == "golang" { // rebuilders download the module from their proxy
+	if !takesUploads(r) {
 		return nil, nil
 	}
 	sources := slices.DeleteFunc(slices.Clone(r.Sources), func(s attest.Source) bool { return len(s.URLs) > 0 })
@@ -53,6 +53,10 @@ func sourcesBeside(recipePath string, r attest.Recipe, cacheDir string) ([]File,
 	}
 	return files, nil
 }
+
+// takesUploads reports whether rebuilders get the sources of r that have no URL from the
+// coordinators. They download a Go module from their proxy instead.
+func takesUploads(r attest.Recipe) bool { return r.Backend != "golang" }
 
 // directoryOf returns the directory of a recipe or a .dsc, or "." if it is read from a
 // pipe.
@@ -169,60 +173,64 @@ func localPath(s attest.Source) string {
 	return path
 }
 
-// submitWithCopies is like [Client.Submit], but also uploads the sources that have only
-// file URLs and are below dir, for rebuilders that cannot read these URLs. It warns about
-// such a source that it cannot upload. The sources keep their URLs, because older
-// rebuilders and coordinators support nothing else. If the coordinator rejects the request
-// with the copies, it is submitted again without them.
-func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (Submitted, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return Submitted{}, err
-	}
-	withCopies := r
+// uploadLocalSources adds the sources of r that have only file URLs to the files that r
+// uploads, and removes their URLs, so that no path of this machine enters the log. r is the
+// request for s.
+//
+// A source that cannot be uploaded keeps a URL that the user has written, for rebuilders
+// that can read it. For a .dsc without --url-base, such a source is an error.
+func (c *Client) uploadLocalSources(s Source, r *Request) error {
 	remaining := int64(maxUploads)
 	for _, f := range r.Files {
 		remaining -= f.Size
 	}
-	for _, s := range r.Statement.Recipe.Sources {
-		path := localPath(s)
-		if path == "" || s.Size == 0 {
+	sources := slices.Clone(r.Statement.Recipe.Sources)
+	for i, source := range sources {
+		path := localPath(source)
+		if path == "" {
 			continue
 		}
-		if s.Size > remaining {
-			c.warnOfLocal(s, fmt.Errorf("a request may upload %d MiB", maxUploads>>20))
-			continue
+		f, err := localCopy(s.Name, path, source, remaining)
+		switch {
+		case err == nil:
+			sources[i].URLs = nil
+			r.Files = append(slices.Clip(r.Files), f)
+			remaining -= f.Size
+		case recipe.IsDSC(s.Name) && s.Debian.URLBase == "":
+			return failure.Advise(failure.Usagef("%s cannot be uploaded: %w", path, err), "put the files on a web server, and pass its URL with --url-base")
+		default:
+			c.Progress.Warnf("only rebuilders that can read %s can build it; for other rebuilders, provide a download URL. It is not uploaded: %v", path, err)
 		}
-		name, err := filepath.Rel(dir, path)
-		if err != nil || !filepath.IsLocal(name) {
-			c.warnOfLocal(s, fmt.Errorf("it is not below %s", dir))
-			continue
-		}
-		f, err := sourceIn(dir, name, s)
-		if f.absent != nil {
-			err = errors.New("it is not on this machine")
-		}
-		if err != nil {
-			c.warnOfLocal(s, err)
-			continue
-		}
-		withCopies.Files = append(slices.Clip(withCopies.Files), f)
-		remaining -= s.Size
 	}
-	s, copiesErr := c.Submit(ctx, withCopies)
-	// Submit again only if copies were added, and the coordinator has rejected the request
-	// as invalid or denied.
-	if kind := bus.KindOf(copiesErr); len(withCopies.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {
-		return s, copiesErr
-	}
-	s, err = c.Submit(ctx, r)
-	if err == nil {
-		c.Progress.Warnf("only rebuilders that can read %s can build it; for other rebuilders, provide a download URL. The upload was refused: %v",
-			filepath.Dir(withCopies.Files[len(r.Files)].Path), copiesErr)
-	}
-	return s, err
+	r.Statement.Recipe.Sources = sources
+	return nil
 }
 
-func (c *Client) warnOfLocal(s attest.Source, why error) {
-	c.Progress.Warnf("only rebuilders that can read %s can build it; for other rebuilders, provide a download URL. It is not uploaded: %v", localPath(s), why)
+// localCopy returns the file at path as the upload for s, if it has at most limit bytes.
+// name is the recipe or the .dsc that lists s. A recipe chooses the path itself, so the file
+// must be below the recipe's directory. The files of a .dsc may be symlinks to other
+// directories, as Debian's tools make them.
+func localCopy(name, path string, s attest.Source, limit int64) (File, error) {
+	if s.Size > limit {
+		return File{}, fmt.Errorf("a request may upload %d MiB", maxUploads>>20)
+	}
+	dir, err := filepath.Abs(directoryOf(name))
+	if err != nil {
+		return File{}, err
+	}
+	if recipe.IsDSC(name) {
+		if path, err = filepath.EvalSymlinks(path); err != nil {
+			return File{}, err
+		}
+		dir = filepath.Dir(path)
+	}
+	relative, err := filepath.Rel(dir, path)
+	if err != nil || !filepath.IsLocal(relative) {
+		return File{}, fmt.Errorf("it is not below %s", dir)
+	}
+	f, err := sourceIn(dir, relative, s)
+	if f.absent != nil {
+		return File{}, errors.New("it is not on this machine")
+	}
+	return f, err
 }

@@ -3,6 +3,8 @@ package publisher
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -48,7 +50,19 @@ func (s Submitted) Target() query.Target {
 // have. A coordinator opens no second release for a request that it already has, so it is
 // safe to call Submit again after an error. The error wraps [ErrSourceMissing] if
 // [Client.Sources] finds that a source of a new request is missing.
+//
+// The request gets no URL with a query. Submit uploads a source that has no other URL.
 func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
+	if slices.ContainsFunc(r.Statement.Recipe.Sources, hasQuery) {
+		dir, err := os.MkdirTemp("", "reprosign-sources-")
+		if err != nil {
+			return Submitted{}, fmt.Errorf("creating a directory for downloads: %w", err)
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+		if err := c.withholdQueries(ctx, &r, dir); err != nil {
+			return Submitted{}, err
+		}
+	}
 	if err := c.addDerivations(&r); err != nil {
 		return Submitted{}, err
 	}

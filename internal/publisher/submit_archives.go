@@ -21,10 +21,6 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
 )
 
-// maxLocalSources is the maximum total size, in bytes, of the files of a .dsc that are
-// uploaded instead of being named by file URLs.
-const maxLocalSources = 64 << 20
-
 // ErrNoArchives says that the policy names no package archives for a suite.
 var ErrNoArchives = errors.New("has no package archives in the policy")
 
@@ -163,8 +159,7 @@ func (c *Client) claimPublished(ctx context.Context, r attest.Request, p *archiv
 }
 
 // addEnvironment pins the packages that a .dsc is built with, if the policy names archives
-// for the suite. The local files of the .dsc are then uploaded with the request, unless
-// they exceed maxLocalSources.
+// for the suite.
 func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error {
 	conf, err := c.ArchiveConfig(r.Statement, s.Archives)
 	if errors.Is(err, ErrNoArchives) {
@@ -182,7 +177,7 @@ func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	ownRecipe := &r.Statement.Recipe
-	r.Files = append(extractLocalSources(ownRecipe), uploadsOf(e.Files)...)
+	r.Files = uploadsOf(e.Files)
 	ownRecipe.Sources = slices.Concat(ownRecipe.Sources, []attest.Source{e.Source()})
 	archive.SortSources(ownRecipe.Sources)
 	return nil
@@ -194,30 +189,4 @@ func uploadsOf(files []archive.File) []File {
 		uploads[i] = File{RepositoryFile: bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, Path: f.Path}
 	}
 	return uploads
-}
-
-// extractLocalSources removes the URLs from the sources of r that have only file URLs,
-// because other machines cannot read them. It returns the nonempty files among these
-// sources, to be uploaded with the request. If the files exceed maxLocalSources in total,
-// it returns nil and leaves r unchanged.
-func extractLocalSources(r *attest.Recipe) []File {
-	var files []File
-	sources := slices.Clone(r.Sources)
-	left := int64(maxLocalSources)
-	for i, s := range sources {
-		file := localPath(s)
-		if file == "" {
-			continue
-		}
-		left -= s.Size
-		if left < 0 {
-			return nil
-		}
-		sources[i].URLs = nil
-		if s.Size > 0 {
-			files = append(files, File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: file})
-		}
-	}
-	r.Sources = sources
-	return files
 }

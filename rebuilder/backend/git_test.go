@@ -106,6 +106,32 @@ func TestACommandSeesTheTagAndItsInputs(t *testing.T) {
 	}
 }
 
+func TestAnInputWithAQueryMayBeUploaded(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "data") }))
+	digest := attest.SHA256([]byte("data"))
+	g := hello(t, map[string]string{project.FileName: `command: cp "$REPROSIGN_INPUTS/data.bin" hello-1.2.txt
+outputs: [hello-1.2.txt]
+inputs: [{url: '` + server.URL + `/data.bin?token=hush', sha256: ` + digest.String() + `}]`})
+	server.Close()
+	testkit.Check(t, os.WriteFile(filepath.Join(g.uploads, "data.bin"), []byte("data"), 0o600))
+	job := g.job()
+	for i := range job.Recipe.Sources {
+		job.Recipe.Sources[i].URLs = nil
+	}
+	if a := newFixture(t).built(g.backend(), job).Artifacts; len(a) != 1 || a[0].SHA256 != digest {
+		t.Errorf("built %v, want a copy of the input", a)
+	}
+}
+
+func TestAFailureReportRepeatsNoPassword(t *testing.T) {
+	t.Parallel()
+	g := hello(t, map[string]string{"README": ""})
+	job := g.job()
+	job.Recipe.Parameters["https://ann:hush@example.org/"] = "unknown"
+	wantRefusal(t, newFixture(t).run(g.backend(), job), "https://SECRET@example.org/")
+}
+
 func TestThePublisherCannotDepartFromTheTree(t *testing.T) {
 	t.Parallel()
 	_, g := withInput(t)

@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"golang.org/x/mod/modfile"
 	"golang.org/x/mod/module"
@@ -298,6 +299,13 @@ func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Sour
 	return nil
 }
 
+// matches reports whether s stands for the input. If the input's URL has a query, the
+// publisher may have uploaded the file instead of naming the URL.
 func (in Input) matches(s attest.Source) bool {
-	return s.Name == in.Name && s.SHA256 == in.SHA256 && slices.Equal(s.URLs, []string{in.URL})
+	isUploaded := len(s.URLs) == 0 && HasQuery(in.URL)
+	return s.Name == in.Name && s.SHA256 == in.SHA256 && (isUploaded || slices.Equal(s.URLs, []string{in.URL}))
 }
+
+// HasQuery reports whether the URL of a source has a query. A query may hold a token, so
+// publishers keep such a URL out of their requests.
+func HasQuery(url string) bool { return strings.Contains(url, "?") }

@@ -14,6 +14,8 @@ type Summary struct {
 	// These fields report which built-in rules apply. Those rules build a source tarball,
 	// Python packages and Go programs without a command in the project's build file.
 	Tarball, Python, GoPrograms bool
+	// Command is true if the build file has a command.
+	Command bool
 	// CompiledWheel is true if the wheel is likely to contain compiled code.
 	CompiledWheel bool
 	// Chosen is true if the build file has a command, or explicitly turns on the rule for
@@ -25,7 +27,7 @@ type Summary struct {
 func (p *Project) Summary() Summary {
 	return Summary{
 		Builds: p.describeBuilds(), Tarball: p.tarball, Python: p.python != nil, GoPrograms: p.GoPrograms,
-		CompiledWheel: p.python != nil && slices.Contains(p.Packages(), "python3-dev"), Chosen: p.chosen,
+		CompiledWheel: p.python != nil && slices.Contains(p.Packages(), "python3-dev"), Chosen: p.chosen, Command: p.command != "",
 	}
 }
 

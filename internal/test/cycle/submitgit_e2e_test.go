@@ -157,6 +157,42 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.submit(t, failure.OK, "the tag is signed by SSH key "+u.key.Fingerprint, r.Target("v1.0"), "--arch", "all")
 	})
 
+	t.Run("keeps the token of an input out of the log", func(t *testing.T) {
+		u.workspace.Write(t, "font.ttf", "font")
+		server := httptest.NewServer(http.FileServerFS(os.DirFS(u.workspace.Dir)))
+		defer server.Close()
+		r := newTaggedRepository(t, fmt.Sprintf("name: private\ninputs: [{url: '%s/font.ttf?t=hush', sha256: '%v'}]", server.URL, attest.SHA256([]byte("font"))))
+		release := u.submit(t, failure.OK, "rebuilders get font.ttf from the coordinators", r.Dir)
+		request := string(testkit.Must(u.Writer.Release(t.Context(), release)).Body.Payload)
+		for _, private := range []string{"hush", r.Dir} {
+			if strings.Contains(request, private) {
+				t.Errorf("the request has %s: %s", private, request)
+			}
+		}
+	})
+
+	t.Run("refuses a new pre-release whose packages would outrank its final version", func(t *testing.T) {
+		r := gitsourcetest.New(t, map[string]string{".reprosign.yaml": "name: early"})
+		// tag makes a new commit, and returns the arguments that submit it with a package.
+		tag := func(version, inPackage string) []string {
+			r.Commit(map[string]string{"VERSION": version})
+			r.Tag("v" + version)
+			name, deb := u.packages.Add(t, apttest.Package{Name: "early", Version: inPackage})
+			u.workspace.Write(t, filepath.Join(version, filepath.Base(name)), string(deb))
+			return []string{r.Target("v" + version), "--claim", version}
+		}
+		u.submit(t, failure.Usage, "tag it with a hyphen, as version 2.0.0-RC1", tag("2.0.0.RC1", "2.0.0.RC1")...)
+		u.submit(t, failure.OK, "is open", tag("2.0.0-RC1", "2.0.0~RC1")...)
+
+		lettered := tag("1.1.1w", "1.1.1w")
+		u.submit(t, failure.Usage, "such as '[0-9.]+[a-z]'", lettered...)
+		u.failBuilds(t, u.submit(t, failure.OK, "is open", append(lettered, "--final-versions", "[0-9.]+[a-z]")...))
+		u.submit(t, failure.OK, "is open", append(lettered, "--again")...)
+
+		withoutPackages := tag("3.0b1", "3.0b1")[0]
+		u.submit(t, failure.OK, "is open", withoutPackages)
+	})
+
 	t.Run("tells the directories of a commit apart", func(t *testing.T) {
 		r := newTaggedRepository(t, "")
 		r.Commit(map[string]string{"a/twin/README": "", "b/twin/README": ""})

@@ -124,7 +124,7 @@ func (g *fakeGitHub) createRelease(w http.ResponseWriter, r *http.Request) {
 	if err := json.NewDecoder(r.Body).Decode(&release); err != nil {
 		g.t.Errorf("the request for a release: %v", err)
 	}
-	if want := strings.Contains(release.Tag, "-rc"); release.Prerelease != want {
+	if want := strings.Contains(release.Tag, "-"); release.Prerelease != want {
 		g.t.Errorf("%s is a pre-release: got %t, want %t", release.Tag, release.Prerelease, want)
 	}
 	// A pre-release cannot be the latest release. Any other release becomes it by default.

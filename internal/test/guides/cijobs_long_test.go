@@ -51,7 +51,7 @@ type ciService struct {
 
 	home       string            // /home of the machine
 	project    string            // the name of the Git repository in /home
-	visibility string            // of the project: public or private
+	visibility string            // of the project: public, internal or private
 	settings   map[string]string // what users change in the jobs
 	secrets    map[string]string // by ENVIRONMENT/NAME
 	afterBuild string            // a script that runs in the directory with a job's artifacts
@@ -322,9 +322,9 @@ var pinnedAction = regexp.MustCompile(`^actions/([a-z-]+)@[0-9a-f]{40}$`)
 
 // githubStep is a step of a job for GitHub Actions.
 type githubStep struct {
-	Uses, Run, If string
-	Dir           string `yaml:"working-directory"`
-	Env, With     map[string]string
+	ID, Uses, Run, If string
+	Dir               string `yaml:"working-directory"`
+	Env, With         map[string]string
 }
 
 // github returns a script that runs a workflow as GitHub Actions does.
@@ -393,8 +393,13 @@ func expanded(values map[string]string, expressions *strings.Replacer) map[strin
 	return result
 }
 
-// script runs the step's commands, with the variables that earlier steps have set.
+// stepOutput matches an expression for the output of an earlier step, in a word that [exports] has quoted.
+var stepOutput = regexp.MustCompile(`\$\{\{ steps\.(\w+)\.outputs\.(\w+) \}\}`)
+
+// script runs the step's commands, with the variables and outputs that earlier steps have set.
 func (s githubStep) script(expressions *strings.Replacer) string {
+	env := stepOutput.ReplaceAllString(exports(expanded(s.Env, expressions)), `'"$$(sed -n 's/^$2=//p' "$$GITHUB_OUTPUT$1")"'`)
+	env += "GITHUB_OUTPUT=$GITHUB_OUTPUT" + s.ID + "\n"
 	condition := "true"
 	if name, ok := strings.CutPrefix(s.If, "env."); ok {
 		condition = `[ -n "${` + name + `}" ]`
@@ -406,7 +411,7 @@ PATH=$(tr '\n' : <"$GITHUB_PATH")$PATH
 %scd %s
 if %s; then bash --noprofile --norc -eo pipefail -c %s; fi
 )
-`, exports(expanded(s.Env, expressions)), cmp.Or(expressions.Replace(s.Dir), "."), condition, words.ShellQuote(s.Run))
+`, env, cmp.Or(expressions.Replace(s.Dir), "."), condition, words.ShellQuote(s.Run))
 }
 
 // gitlab returns a script that runs the jobs of a file as GitLab's runner does.

@@ -175,6 +175,24 @@ func TestLongReleaseJobForGitHubKeepsARepositoryInABranch(t *testing.T) {
 	}
 }
 
+func TestLongReleaseJobsListOnlyFinalVersions(t *testing.T) {
+	t.Parallel()
+	gitLab := &releaseJob{file: "gitlab-release.yml", scriptOf: (*ciService).gitlab, remote: "bucket/packages/apt"}
+	for name, j := range map[string]*releaseJob{"GitHub": newGitHubJob(), "GitLab": gitLab} {
+		t.Run(name, func(t *testing.T) {
+			j.setUp(t, "apt", debBuildFile)
+			j.secrets["release/STORE_CONFIG"] = storeConfig
+			j.visibility = "internal"
+			j.wantFailure(t, "v1.0w", "would outrank those of 1.0;")
+			j.settings["FINAL_VERSIONS"] = "[0-9.]+[a-z]"
+			j.wantSuccess(t, "v1.0w")
+			harness.Expect(t, j.wantSuccess(t, "v1.1.0-0.1"), "A pre-release stays out", "not blind")
+			j.wantFailure(t, "v2.0.0.RC1", "as version 2.0.0-RC1")
+			j.wantListed(t, "1.0w")
+		})
+	}
+}
+
 func TestLongReleaseJobForGitLabKeepsARepositoryInAnObjectStore(t *testing.T) {
 	t.Parallel()
 	j := &releaseJob{file: "gitlab-release.yml", scriptOf: (*ciService).gitlab, remote: "bucket/packages/apt", outage: lockIndex}
