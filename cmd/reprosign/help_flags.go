@@ -27,6 +27,7 @@ var flagGroups = map[string][]flagGroup{
 	"reprosign init": {
 		importGroup,
 		deviceGroup,
+		{"outside monitors and verifiers", "public-dashboard"},
 		{"separate servers", "database bus bus-ca"},
 		{"rebuilding Debian's packages", "snapshots buildinfo"},
 	},
