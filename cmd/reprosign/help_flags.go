@@ -27,14 +27,14 @@ var flagGroups = map[string][]flagGroup{
 	"reprosign init": {
 		importGroup,
 		deviceGroup,
-		{"outside monitors and verifiers", "public-dashboard"},
+		{"access from other machines", "address public-dashboard"},
 		{"separate servers", "database bus bus-ca"},
 		{"rebuilding Debian's packages", "snapshots buildinfo"},
 	},
 	"reprosign join": {
 		{"rebuilders and publishers", "arch operator admin admin-key key"},
 		{"an encrypted invitation", "identity passphrase-file"},
-		{"servers", "address listen url tls-cert tls-key witness"},
+		{"servers", "address public-dashboard listen url tls-cert tls-key witness"},
 		{"monitors", "webhook dashboard hsm-count"},
 		{"signers", "hsm user-id key-type"},
 		importGroup,
