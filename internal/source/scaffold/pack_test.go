@@ -2,15 +2,10 @@ package scaffold_test
 
 import (
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/reprosign/reprosign/internal/source/archive"
-	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -166,22 +161,4 @@ func TestTheNameOfAPackedProjectIsReviewed(t *testing.T) {
 	testkit.Check(t, err)
 	warnings := sourceOf(files{project.FileName: string(file.Text)}).ReviewPackageName("Hello")
 	expect(t, strings.Join(warnings, "\n"), "Hello")
-}
-
-func TestAVendorIsToldIfAptWouldInstallDebiansPackageOfTheSameName(t *testing.T) {
-	t.Parallel()
-	a := apttest.Stocked(t, "trixie")
-	a.Add(t, apttest.Package{Name: "plain", Version: "1.9-2"})
-	a.Add(t, apttest.Package{Name: "epoch", Version: "1:2.3-1"})
-	a.Publish(t, time.Now())
-	o := quickStart
-	o.Archives = func() (archive.Config, error) { return apttest.Config(t.TempDir(), a), nil }
-	named := func(name string) string { return generated(t, files{"meson.build": "project('" + name + "')"}, o) }
-
-	expect(t, named("plain"), "Debian has the package plain 1.9-2", "unless your version is higher")
-	expect(t, named("epoch"), "Debian has the package epoch 1:2.3-1", "!unless")
-	expect(t, named("plain-upstream"), "!Debian has", "!cannot check")
-
-	testkit.Check(t, os.RemoveAll(filepath.Join(a.Dir, "dists")))
-	expect(t, named("plain"), "cannot check whether Debian has")
 }

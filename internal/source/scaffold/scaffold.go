@@ -183,9 +183,6 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 			"make it with dpkg-source --build ., and check it with: reprosign build ../NAME_VERSION.dsc")
 	}
 	d.mentionNfpm(t)
-	if t.keyring.Deb && makesDeb.MatchString(strings.Join(d.command, "\n")) {
-		d.warnOfDebiansPackage(ctx, cmp.Or(d.name, t.Name), o)
-	}
 	d.supplyNfpmLock(t)
 	d.warnOfMissingLocks(ctx, t)
 	file := &File{Kind: d.kind, Source: cmp.Or(d.name, t.Name), Text: d.encode(), SupportFiles: d.supportFiles, Notes: d.notes, Warnings: d.warnings}

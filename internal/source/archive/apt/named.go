@@ -209,28 +209,3 @@ func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) 
 	}
 	return repoindex.ParseRelease(text)
 }
-
-// PackageVersion returns the version of the binary package name that apt would prefer, or
-// "" if no archive has the package.
-func PackageVersion(ctx context.Context, c archive.Config, name string) (string, error) {
-	// Read only the Packages lists.
-	a, err := open(ctx, c, true)
-	if err != nil {
-		return "", err
-	}
-	defer a.Close()
-	var best *binary
-	for _, x := range a.current {
-		for _, l := range x.lists {
-			for _, b := range l.binaries {
-				if b.name == name && (best == nil || b.isPreferredTo(best)) {
-					best = b
-				}
-			}
-		}
-	}
-	if best == nil {
-		return "", nil
-	}
-	return best.version, nil
-}
