@@ -70,7 +70,7 @@ beside FILE and has the approved name. For the approval of a tag, run the comman
 		}),
 	}
 	cmd.Flags().StringArrayVar(&s.keys, "key", nil, "file with an admin's or approver's key; may be given several times")
-	cmd.Flags().BoolVar(&s.yes, "yes", false, "sign without asking; without a terminal, the command never asks")
+	cmd.Flags().BoolVar(&s.yes, "yes", false, signPolicyYesHelp)
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }

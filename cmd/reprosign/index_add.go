@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	ruleHelp        = "which packages must be rebuilt: report (none; the default), new or all"
+	ruleHelp        = "which packages must be rebuilt: report (none), new or all"
 	publishedAsHelp = "name that clients know: the Codename or Suite for apt, the database's name for pacman"
 	ownKeyHelp      = `
 
@@ -37,7 +37,7 @@ all parties and your customers' verifiers first. The command asks whether you ha
 
 ` + additionHelp + ownKeyHelp,
 		Example: `  reprosign index add apt --repository apt --suite testing --published-as trixie
-  reprosign index add --repository rpm --rule all
+  reprosign index add --repository rpm
   reprosign index add core --repository pacman --architecture x86_64 --import-key old.key --key admin-1.pem`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
@@ -66,7 +66,7 @@ all parties and your customers' verifiers first. The command asks whether you ha
 	flags := cmd.Flags()
 	flags.StringVar((*string)(&newIndex.Format), "repository", "", "format of the repository: "+indexformat.Names())
 	flags.StringVar(&suite, "suite", "", "suite that it belongs to (default the only one)")
-	flags.StringVar((*string)(&newIndex.Rule), "rule", "", ruleHelp)
+	flags.StringVar((*string)(&newIndex.Rule), "rule", "", ruleHelp+" (default the strictest rule in the policy; for a first index, as with reprosign init)")
 	flags.StringVar(&newIndex.PublishedAs, "published-as", "", publishedAsHelp)
 	flags.StringVar(&newIndex.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default the architecture of the first database)")
 	a.defineAdditionFlags(cmd, &f)

@@ -33,8 +33,8 @@ or with --dir, everything is in one directory, and reprosign run starts the proc
 so it listens on 127.0.0.1 unless you pass --public-dashboard.
 
 With --repository the installation also signs the index of a repository, for reprosign publish or the hooks of your
-repository's tool. rpm is for dnf and zypper, and apt,rpm makes both indexes. An index starts with the rule report,
-which allows packages that were not rebuilt.
+repository's tool. rpm is for dnf and zypper, and apt,rpm makes both indexes. An index starts with the rule all,
+which allows only packages that were rebuilt. With --import-key it starts with report, which accepts your existing packages.
 
 With --tag-key the first suite releases the tarballs, debs and rpms of Git tags that this key has signed. The flag
 includes --confirmed-builds, and the index starts with the rule all. A new key for the files is of type rsa4096,
@@ -120,7 +120,7 @@ fingerprint, or the key's user id and type.`,
 	busFlags(cmd, &o.Answers.Bus, &o.BusCA)
 	hsm.defineFirstKeyFlags(cmd, &o.Answers, &o.Import)
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+", or a list such as apt,rpm (default none)")
-	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp+" (the default with --tag-key)")
+	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp+" (default all, but report with --import-key and no --tag-key)")
 	flags.StringArrayVar(&o.TagKeys, "tag-key", nil,
 		"release from Git: [SOURCE=]FILE with the public OpenPGP or SSH keys that sign the tags of SOURCE; may be given several times")
 	flags.StringVar(&o.Answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")

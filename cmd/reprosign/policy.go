@@ -248,6 +248,7 @@ func (a *app) printCheck(checked policyedit.Checked) error {
 
 func (a *app) policySignCommand() *cobra.Command {
 	s := policySigning{previousFlag: "--previous"}
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "sign FILE --key KEY…",
 		Short: "Sign a policy as an admin",
@@ -256,12 +257,16 @@ one more signature for each key. The command prints how many signatures are stil
 
 A policy needs signatures from enough of its own admins, and from enough admins of the previous policy. Name that
 policy with --previous. The command then shows what changes, on standard error. Without --previous it
-explains the whole policy there.`,
+explains the whole policy there. It asks before it signs a policy that may permit more than the previous one.`,
 		Example: `  reprosign policy sign policy.yaml --key admin-1.pem --out policy.json
   reprosign policy sign policy.json --key admin-2.pem --previous policy-1.json --out policy-2.json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.runE(func(ctx context.Context, args []string) error { return a.signPolicy(ctx, args[0], s) }),
+		RunE: a.runE(func(ctx context.Context, args []string) error {
+			s.confirm = a.confirmPolicy(yes).OnlyIfLooser()
+			return a.signPolicy(ctx, args[0], s)
+		}),
 	}
+	cmd.Flags().BoolVar(&yes, "yes", false, signPolicyYesHelp)
 	cmd.Flags().StringArrayVar(&s.keys, "key", nil, "file with an admin's key; may be given several times")
 	cmd.Flags().StringVar(&s.previous, "previous", "", "file with the previous signed policy")
 	cmd.Flags().StringVar(&s.out, "out", "", "file for the signed policy (default standard output)")
@@ -279,7 +284,7 @@ type policySigning struct {
 	previous, out string
 	previousFlag  string // flag that names the previous policy, for hints
 	force, dryRun bool
-	confirm       func(ctx context.Context, serial uint64) (bool, error) // nil to sign without a prompt
+	confirm       policyedit.Confirm // nil to sign without a prompt
 }
 
 // signPolicy explains the policy in file, signs it with options.keys, and writes the result
@@ -295,9 +300,11 @@ func (a *app) signPolicy(ctx context.Context, file string, options policySigning
 	}
 	// Explain the policy on standard error, because the signed policy may go to standard
 	// output.
+	var before *policy.Policy
 	if checked.Before != nil {
+		before = &checked.Before.Policy
 		// A dry run lists every field, including the serial and the dates.
-		a.explainChanges(a.Stderr, checked.Before.Policy, checked.Policy, options.dryRun)
+		a.explainChanges(a.Stderr, *before, checked.Policy, options.dryRun)
 	} else {
 		explainPolicy(a.Stderr, checked.Policy)
 		a.hintPrevious(checked.Policy, options.previousFlag)
@@ -317,14 +324,8 @@ func (a *app) signPolicy(ctx context.Context, file string, options policySigning
 		a.noteDryRun()
 		return nil
 	}
-	if options.confirm != nil {
-		yes, err := options.confirm(ctx, checked.Serial)
-		if err != nil {
-			return err
-		}
-		if !yes {
-			return errors.New("not signed; nothing was written")
-		}
+	if err := options.confirm.Ask(ctx, before, checked.Draft, adminKeys); err != nil {
+		return err
 	}
 	if err := checked.Sign(adminKeys, a.warnSignedAlready); err != nil {
 		return err

@@ -39,6 +39,9 @@ func (e editFlags) isZero() bool {
 		e.derived.IsZero() && e.confirmed.Required == nil
 }
 
+// revokes reports whether the flags declare a key stolen, or remove a signing key.
+func (e editFlags) revokes() bool { return e.theft.Keys != nil || e.rotation.Remove != nil }
+
 // applySuiteFlag copies the value of --suite, which is parsed into e.git.Suite, to the
 // other changes that use it. It returns a usage error if --suite or --index is given
 // without a change that uses it.
@@ -99,10 +102,14 @@ in $EDITOR.
 
 The serial number, the dates and the digest of the previous policy are filled in for you. Every new policy is valid
 for a year from now. The keys of rebuilders are extended with it, unless they were set to expire before the policy.
---renew makes no other change, and works even after the policy has expired.
+--renew works even after the policy has expired. It also turns on --relations and --settle-from-quorum where they have
+never been on, but asks at the terminal before that raises the policy's format.
 
-The command shows what changes. Changes that permit more come first, marked LOOSER. --dry-run also lists the serial,
-digest and dates that change with every policy. The command signs with the keys in --key, and writes the result to a
+The command shows what changes. Changes that permit more come first, marked LOOSER. Without a terminal they require
+--yes, except together with --stolen or --remove-certificate. --dry-run also lists the serial, digest and dates
+that change with every policy.
+
+The command signs with the keys in --key, and writes the result to a
 file. If enough admins have signed, it submits the policy. Otherwise it says whose signatures are missing. Send the
 file to these admins. Each of them runs reprosign countersign, or this command, with that FILE to see the changes and
 add a signature. If no configuration is found, the command uses the configuration in the directory where reprosign
@@ -198,11 +205,16 @@ func (a *app) policyEditCommand() *cobra.Command {
 			return failure.Advise(err, sinceAdvice)
 		}
 		flags.continued, flags.theft = len(args) == 1, edits.theft
+		// A script that revokes a key must not fail because a successor or a lower threshold
+		// comes with that.
+		if edits.revokes() && !a.interactive() {
+			flags.yes = true
+		}
 		return a.withProposal(ctx, flags, func(proposal policyedit.Proposal) (policyedit.Result, error) {
 			if flags.continued {
 				return proposal.Continue(ctx, args[0])
 			}
-			change, err := a.changeOf(ctx, edits, proposal)
+			change, err := a.changeOf(ctx, edits, proposal, flags.yes)
 			if err != nil {
 				return policyedit.Result{}, err
 			}
@@ -217,7 +229,7 @@ func (a *app) policyEditCommand() *cobra.Command {
 func (e *editFlags) define(cmd *cobra.Command) {
 	const several = "; may be given several times"
 	f, o := cmd.Flags(), &e.operators
-	f.BoolVar(&e.renew, "renew", false, "change only the dates")
+	f.BoolVar(&e.renew, "renew", false, "extend the policy by a year, and propose the protections that new installations have")
 	f.StringArrayVar(&o.Add, "add", nil, "request of a party that joins in any role, as reprosign join writes it"+several)
 	f.StringArrayVar(&o.ReplaceKey, "replace-key", nil, "request with new keys of a party that is in the policy"+several)
 	f.StringArrayVar(&o.RemoveRebuilders, "remove-rebuilder", nil, "name of a rebuilder to remove"+several)
@@ -261,8 +273,8 @@ func (e *editFlags) define(cmd *cobra.Command) {
 }
 
 // changeOf returns the change that the flags e describe. If they describe none, the
-// returned change opens the policy in the user's editor.
-func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Proposal) (policyedit.Change, error) {
+// returned change opens the policy in the user's editor. If yes is set, it asks no questions.
+func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Proposal, yes bool) (policyedit.Change, error) {
 	if e.isZero() {
 		return func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) }, nil
 	}
@@ -274,13 +286,24 @@ func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Pro
 	// A stolen key may appear only in an earlier policy, so the changes need the whole
 	// chain.
 	chain, err := proposal.Known()
+	if err != nil {
+		return nil, err
+	}
 	e.operators.Known = chain
 	// reviewRPM changes nothing. It runs last, and warns of new keys that rpm or dnf cannot
 	// handle.
 	reviewRPM := setup.WarnOfRPMKeys(&proposal.Current.Policy, e.rotation.Signer, a.Warnf)
 	// The changes run in this order. The first applies e.operators, and then declares the
-	// stolen keys. err is the error of proposal.Known.
-	return policyedit.All(e.theft.Change(e.operators, chain), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM), err
+	// stolen keys.
+	change := policyedit.All(e.theft.Change(e.operators, chain), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM)
+	if e.renew {
+		renewal := policyedit.Renewal{
+			Known: chain, KeepRelations: e.derived.Relations != nil, KeepSettle: e.operators.SettleFromQuorum != nil,
+			ConfirmFormat: a.confirmFunc(yes), Warn: a.Warnf,
+		}
+		change = policyedit.All(change, renewal.Change(ctx))
+	}
+	return change, nil
 }
 
 // showRequest prints a join request for the admin to confirm. It includes the role, because

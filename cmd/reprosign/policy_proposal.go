@@ -40,12 +40,14 @@ type proposalFlags struct {
 	theft     policyedit.Theft // the keys that the change declares stolen
 }
 
+const signPolicyYesHelp = "sign without asking; without a terminal, a looser policy requires this"
+
 func (a *app) defineProposalFlags(cmd *cobra.Command, p *proposalFlags) {
 	f := cmd.Flags()
 	f.StringVar(&p.current, "policy", "", "file with the signed policy in force (default: ask the coordinator)")
 	f.StringArrayVar(&p.keys, "key", nil, "file with an admin's key; may be given several times")
 	f.StringVar(&p.out, "out", "", "file for the result (default policy-SERIAL.json)")
-	f.BoolVar(&p.yes, "yes", false, "sign without asking; without a terminal, the command never asks")
+	f.BoolVar(&p.yes, "yes", false, signPolicyYesHelp)
 	dryRunFlag(cmd, &p.dryRun)
 	console.OutputFlag(cmd, &p.output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
@@ -139,14 +141,21 @@ func (a *app) warnOwnRemoval(before, after policy.Policy) {
 	}
 }
 
-// confirmPolicy returns a function that asks the user whether to sign a policy. It returns
-// nil if yes is set or there is no terminal.
-func (a *app) confirmPolicy(yes bool) func(context.Context, uint64) (bool, error) {
-	if yes || !a.interactive() {
+// confirmPolicy returns a function that asks the user whether to sign a policy, or nil if
+// yes is set. Without a terminal, the function agrees unless the policy may be looser.
+func (a *app) confirmPolicy(yes bool) policyedit.Confirm {
+	if yes {
 		return nil
 	}
-	return func(ctx context.Context, serial uint64) (bool, error) {
-		return confirm(ctx, fmt.Sprintf("Sign policy %d?", serial), "no")
+	return func(ctx context.Context, serial uint64, mayLoosen bool) (bool, error) {
+		if a.interactive() {
+			return confirm(ctx, fmt.Sprintf("Sign policy %d?", serial), "no")
+		}
+		if mayLoosen {
+			return false, failure.Advise(failure.Usagef("policy %d is not signed: it may permit more than before, and there is no terminal to ask for confirmation", serial),
+				"if you agree with what is shown above, repeat the command with --yes")
+		}
+		return true, nil
 	}
 }
 

@@ -143,7 +143,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(expiringKeyWarnings(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), duplicateRebuilderWarnings(&after))
-	all = slices.Concat(all, understaffedArchitectureWarnings(&before, &after), exemptNamesWarnings(&before, &after), unconfirmedIndexes(&before, &after))
+	all = slices.Concat(all, understaffedArchitectureWarnings(&before, &after), exemptNamesWarnings(&before, &after))
 	all = append(all, newAbsenceWarnings(&before, &after)...)
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all

@@ -1,10 +1,6 @@
 package policyedit
 
 import (
-	"fmt"
-	"slices"
-
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
@@ -30,17 +26,4 @@ func (c Confirmation) Apply(p *policy.Policy) error {
 		}
 	}
 	return nil
-}
-
-// unconfirmedIndexes returns a warning for each suite that begins to require confirmed builds, and
-// has an index that accepts any package. Clients such as apt check only the signature of the index.
-func unconfirmedIndexes(before, after *policy.Policy) (warnings []string) {
-	for _, suite := range after.Suites {
-		old, err := before.Suite(suite.Name)
-		begins := suite.ConfirmedBuilds && (err != nil || !old.ConfirmedBuilds)
-		if begins && slices.ContainsFunc(suite.Indexes, func(x policy.Index) bool { return x.Rule == attest.IndexReport }) {
-			warnings = append(warnings, fmt.Sprintf("an index of suite %s has the rule report, so it can still list packages that nobody confirmed; to prevent this, run reprosign index rule new", suite.Name))
-		}
-	}
-	return warnings
 }

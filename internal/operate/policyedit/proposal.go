@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -87,7 +86,7 @@ type Proposal struct {
 	Note func(format string, args ...any)
 	// Confirm prompts the admin whether to sign. If it is nil, the policy is signed without
 	// a prompt.
-	Confirm func(ctx context.Context, serial uint64) (bool, error)
+	Confirm Confirm
 	// SignedAlready is called for each admin in Keys who has already signed the policy.
 	SignedAlready func(admin string)
 	// Reviewed is called with a signed policy after Review and Confirm, and before Submit.
@@ -278,14 +277,8 @@ func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	if p.DryRun {
 		return Result{Draft: next, State: Shown, Out: p.Out}, nil
 	}
-	if len(keys) > 0 && p.Confirm != nil {
-		yes, err := p.Confirm(ctx, next.Serial)
-		if err != nil {
-			return Result{}, err
-		}
-		if !yes {
-			return Result{}, errors.New("not signed; nothing was written")
-		}
+	if err := p.Confirm.Ask(ctx, &p.Current.Policy, next, keys); err != nil {
+		return Result{}, err
 	}
 	if err := next.Sign(keys, p.SignedAlready); err != nil {
 		return Result{}, err

@@ -82,7 +82,7 @@ func TestASignatureThatIsMadeMeanwhileIsNotLost(t *testing.T) {
 		second := first
 		first.Keys = admins[:1]
 		second.Keys = admins[1:]
-		first.Confirm = func(ctx context.Context, _ uint64) (_ bool, err error) {
+		first.Confirm = func(ctx context.Context, _ uint64, _ bool) (_ bool, err error) {
 			if samePolicy {
 				_, err = second.Continue(ctx, draft)
 			} else {
@@ -138,7 +138,7 @@ func TestNothingIsWrittenUnlessTheAdminConfirmsAfterTheReview(t *testing.T) {
 	var calls []string
 	p.Keys = admins
 	p.Review = func(_, _ policy.Policy) { calls = append(calls, "review") }
-	p.Confirm = func(context.Context, uint64) (bool, error) { calls = append(calls, "confirm"); return false, nil }
+	p.Confirm = func(context.Context, uint64, bool) (bool, error) { calls = append(calls, "confirm"); return false, nil }
 	if _, err := p.Edit(t.Context(), setQuota(7)); err == nil || !slices.Equal(calls, []string{"review", "confirm"}) {
 		t.Errorf("got %v after %q", err, calls)
 	}

@@ -1,6 +1,7 @@
 package policyedit
 
 import (
+	"context"
 	"crypto"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // Tally counts the signatures of a group of admins on an envelope, the signed form of a
@@ -109,6 +111,41 @@ func (d Draft) LoadKeys(files []string, before *Draft, note func(format string, 
 		keys = append(keys, key)
 	}
 	return keys, nil
+}
+
+// Confirm reports whether the admin agrees to sign the policy with the given serial.
+// mayLoosen is true if that policy permits more than its predecessor, or if the predecessor
+// is unknown.
+type Confirm func(ctx context.Context, serial uint64, mayLoosen bool) (bool, error)
+
+// OnlyIfLooser returns a function that calls c if a policy may be looser, and otherwise
+// agrees. c may be nil.
+func (c Confirm) OnlyIfLooser() Confirm {
+	return func(ctx context.Context, serial uint64, mayLoosen bool) (bool, error) {
+		if c == nil || !mayLoosen {
+			return true, nil
+		}
+		return c(ctx, serial, mayLoosen)
+	}
+}
+
+// Ask returns an error unless the admin agrees to sign next with keys. before is the
+// previous policy, and may be nil. Ask returns nil at once if c is nil, or if keys would
+// add no signature.
+func (c Confirm) Ask(ctx context.Context, before *policy.Policy, next Draft, keys []attest.SigningKey) error {
+	addsSignature := slices.ContainsFunc(keys, func(k attest.SigningKey) bool { return !HasSigned(next.Envelope, k.VerifierKey) })
+	if c == nil || !addsSignature {
+		return nil
+	}
+	mayLoosen := next.Serial > 1
+	if before != nil {
+		mayLoosen = slices.ContainsFunc(policydiff.Compare(before, &next.Policy), func(c policydiff.Change) bool { return c.Loosens })
+	}
+	yes, err := c(ctx, next.Serial, mayLoosen)
+	if err == nil && !yes {
+		return errors.New("not signed; nothing was written")
+	}
+	return err
 }
 
 // Sign signs d with each of keys, which come from [Draft.LoadKeys]. If a key has already

@@ -40,7 +40,7 @@ type Answers struct {
 	OperatorName string `toml:"operator,omitempty"`
 
 	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
-	Rule        string `toml:"rule,omitempty"`         // which packages of the index must be rebuilt; empty means [Answers.defaultRule]
+	Rule        string `toml:"rule,omitempty"`         // which packages of the index must be rebuilt; empty means [firstIndexRule]
 	PublishedAs string `toml:"published_as,omitempty"` // name of the index that clients know
 	Imported    bool   `toml:"imported,omitempty"`     // the signing key is an existing key that users already trust
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index

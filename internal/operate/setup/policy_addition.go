@@ -124,7 +124,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 			return Added{}, err
 		}
 		x.Publishers = a.Publishers
-		x.Rule = cmp.Or(x.Rule, defaultIndexRule)
+		x.Rule = cmp.Or(x.Rule, strictestRule(&current.Policy), firstIndexRule(a.Import.File != "", s.Tags != nil))
 		// Compare dependencies with the votes. For rpm, the signer compares the whole entry
 		// anyway.
 		x.Relations = x.Format != policy.IndexRPM

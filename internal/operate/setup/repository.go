@@ -12,19 +12,29 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// defaultIndexRule is the rule of a new index unless the user names another. A rule says
-// which packages of an index must be rebuilt. A stricter rule would refuse the first index
-// of an existing repository, because none of its packages is rebuilt yet.
-const defaultIndexRule = attest.IndexReport
-
-// defaultRule returns the rule of the first index if no flag names one. For a suite that
-// releases signed Git tags it is the rule "all", which requires every package to be
-// rebuilt. Any other rule could admit packages that do not come from a signed tag.
-func (a Answers) defaultRule() attest.IndexRule {
-	if a.Git {
-		return attest.IndexAll
+// firstIndexRule returns the default rule of an installation's first index. A rule says
+// which packages of an index must be rebuilt. An imported key belongs to an existing
+// repository, which any rule but "report" would refuse, because none of its packages is
+// rebuilt yet. A suite with tag keys gets no such exception, because it must list only
+// packages from signed tags.
+func firstIndexRule(importsKey, hasTagKeys bool) attest.IndexRule {
+	if importsKey && !hasTagKeys {
+		return attest.IndexReport
 	}
-	return defaultIndexRule
+	return attest.IndexAll
+}
+
+// strictestRule returns the strictest rule of the indexes in p, or "" if p has no index.
+func strictestRule(p *policy.Policy) (strictest attest.IndexRule) {
+	rules := attest.IndexRules() // from the weakest to the strictest
+	for _, s := range p.Suites {
+		for _, x := range s.Indexes {
+			if slices.Index(rules, x.Rule) > slices.Index(rules, strictest) {
+				strictest = x.Rule
+			}
+		}
+	}
+	return strictest
 }
 
 // checkRepository returns an error if one of the user's answers to reprosign init about the
@@ -57,7 +67,9 @@ func (a Answers) checkRepository() error {
 	return nil
 }
 
-func (a Answers) rule() attest.IndexRule { return cmp.Or(attest.IndexRule(a.Rule), a.defaultRule()) }
+func (a Answers) rule() attest.IndexRule {
+	return cmp.Or(attest.IndexRule(a.Rule), firstIndexRule(a.Imported, a.Git))
+}
 
 // formats returns the formats of the first suite's indexes. It skips unknown names, which
 // [Answers.Check] rejects.

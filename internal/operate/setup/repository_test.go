@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
@@ -42,8 +43,11 @@ func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
 			t.Errorf("%s: keys %s, want %s", name, got, c.want)
 		}
 		suite, index, err := p.AdmitIndex(publisherName, "stable", c.repository)
-		if err != nil || index.Rule != defaultIndexRule || !index.Relations || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
+		if err != nil || !index.Relations || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
 			t.Fatalf("%s: index %+v of %+v, %v", name, index, suite, err)
+		}
+		if (index.Rule == attest.IndexAll) == c.imported {
+			t.Errorf("%s: the rule is %s", name, index.Rule)
 		}
 		if !index.KeepExempted {
 			t.Errorf("%s: the index of a new installation lacks keep_exempted", name)

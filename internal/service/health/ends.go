@@ -62,7 +62,7 @@ func (e Expiry) At(now time.Time) Finding {
 }
 
 // OfPolicy returns findings about the expiry of p, and of the rebuilder keys that expire
-// before p.
+// before p. It also reports the indexes that undo their suite's protections.
 func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 	findings := []Finding{Expiry{
 		Topic: Policy, What: policyTitle(p), Ends: p.Expires, Notice: Notice, After: Stopped,
@@ -74,6 +74,25 @@ func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 				Topic: RebuilderKey, Name: r.Key.Name(), What: "the key of rebuilder " + r.Key.Name(), Ends: r.ValidUntil, Notice: Notice, After: Warning,
 				Advice: "votes with an expired key do not count; an admin changes its valid_until, or removes it, with `reprosign policy edit`",
 			}.At(now))
+		}
+	}
+	return append(findings, ofOpenIndexes(p)...)
+}
+
+// ofOpenIndexes returns a warning for each index that accepts any package, although its
+// suite requires signed tags or confirmed builds. Clients such as apt check only the
+// signature of the index, so a publisher could bypass these requirements.
+func ofOpenIndexes(p *policy.Policy) (findings []Finding) {
+	for _, s := range p.Suites {
+		for _, x := range s.Indexes {
+			if x.Rule != attest.IndexReport || s.Tags == nil && !s.ConfirmedBuilds {
+				continue
+			}
+			findings = append(findings, Finding{
+				Level: Warning, Topic: Policy, Name: s.Name + "." + x.Name,
+				Text:   fmt.Sprintf("index %s of suite %s has the rule report, so a publisher alone can add any package", x.Name, s.Name),
+				Advice: fmt.Sprintf("an admin requires a rebuild of each new package with `reprosign index rule new --suite %s --index %s`", s.Name, x.Name),
+			})
 		}
 	}
 	return findings

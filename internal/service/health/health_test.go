@@ -162,3 +162,18 @@ func TestAPolicyThatRemovesACertificateEndsOnlyTheFindingsAboutIt(t *testing.T) 
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestTheRuleReportIsAWarningWhereItUndoesAProtection(t *testing.T) {
+	t.Parallel()
+	indexes := []policy.Index{{Name: "open", Rule: attest.IndexReport}, {Name: "strict", Rule: attest.IndexNew}}
+	at := time.Unix(0, 0)
+	p := &policy.Policy{Expires: attest.At(at.AddDate(1, 0, 0)), Suites: []policy.Suite{
+		{Name: "adopted", Indexes: indexes},
+		{Name: "confirmed", Indexes: indexes, ConfirmedBuilds: true},
+		{Name: "tags", Indexes: indexes, Tags: []policy.TagRule{{Source: "*"}}},
+	}}
+	want := map[string]health.Level{"": health.OK, "confirmed.open": health.Warning, "tags.open": health.Warning}
+	if diff := cmp.Diff(want, levels(health.OfPolicy(p, at))); diff != "" {
+		t.Errorf("the findings differ (-want +got):\n%s", diff)
+	}
+}

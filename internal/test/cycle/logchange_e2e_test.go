@@ -105,8 +105,8 @@ func changeLog(t *testing.T, verb, origin string) {
 	next, err := harness.LaterKey(origin)
 	testkit.Check(t, err)
 	o.types(t, 0, "log", verb, o.url, "--policy", "policy.json", "--key", next.VerifierKey.String(), "--out", "policy-2.yaml")
-	o.types(t, 0, "policy", "sign", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--out", "policy-2.json")
-	o.types(t, 0, "policy", "sign", "policy-2.json", "--previous", "policy.json", "--key", "admin-2.pem", "--out", "policy-2.json", "--force")
+	o.types(t, 0, "policy", "sign", "--yes", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--out", "policy-2.json")
+	o.types(t, 0, "policy", "sign", "--yes", "policy-2.json", "--previous", "policy.json", "--key", "admin-2.pem", "--out", "policy-2.json", "--force")
 	change := []string{"log", "switch", o.url, "--policy", "policy.json", "--next", "policy-2.json", "--dir", "record"}
 
 	// A release that is logged and not signed is in the way, and in nothing else's.
@@ -191,7 +191,7 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 	next, err := harness.LaterKey(harness.NextOrigin)
 	testkit.Check(t, err)
 	o.types(t, 0, "log", "end", o.url, "--policy", "policy.json", "--key", next.VerifierKey.String(), "--out", "policy-2.yaml")
-	o.types(t, 0, "policy", "sign", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--key", "admin-2.pem", "--out", "policy-2.json")
+	o.types(t, 0, "policy", "sign", "--yes", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--key", "admin-2.pem", "--out", "policy-2.json")
 	_, told := o.types(t, 0, "log", "switch", o.url, "--policy", "policy.json", "--next", "policy-2.json", "--dir", "record", "--at-once")
 	if !strings.Contains(told, "release "+stranded.String()+", is logged, and must be built again: the coordinator opens its next attempt") {
 		t.Errorf("what is stranded is not named: %s", told)

@@ -54,7 +54,7 @@ func TestE2EALogWhoseNewestEntriesAreLostIsEndedInPublicAndTheNextOneSigns(t *te
 	next, err := harness.LaterKey(harness.NextOrigin)
 	testkit.Check(t, err)
 	o.types(t, 0, "log", "end", o.url, "--policy", "policy.json", "--key", next.VerifierKey.String(), "--out", "policy-2.yaml")
-	o.types(t, 0, "policy", "sign", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--key", "admin-2.pem", "--out", "policy-2.json")
+	o.types(t, 0, "policy", "sign", "--yes", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--key", "admin-2.pem", "--out", "policy-2.json")
 	change := []string{"log", "switch", o.url, "--policy", "policy.json", "--next", "policy-2.json", "--dir", "ended", "--at-once", "--last", h.WitnessServers[0].URL}
 	if _, told := o.types(t, 6, change...); !strings.Contains(told, "not cosigned by enough witnesses: 1 of 2") {
 		t.Errorf("with the word of one witness, log switch says: %s", told)

@@ -19,7 +19,7 @@ func startOneMachine(t *testing.T) doctorFixture {
 	t.Helper()
 	p := doctorFixture{harness.NewGuide(t, "solo").Machines["solo"]}
 	p.Mounts = withoutArchives
-	p.Run(t, `reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign
+	p.Run(t, `reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --rule report --dir ./reprosign
 cp reprosign/private/admin/example.pem alice.pem`)
 	p.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml", "SINCE=0"}
 	p.Start(t, "reprosign run ./reprosign")

@@ -123,7 +123,7 @@ const withoutAdminKey = `mv $D/private/admin/example.pem admin.pem
 refused reprosign restore --in-place >steps
 cat steps
 refused timeout 60 reprosign run $D
-sed -n 's/.*an admin signs it: .\(reprosign countersign .*\)KEY.$/\1admin.pem/p' steps | sh -e
+sed -n 's/.*an admin signs it: .\(reprosign countersign .*\)KEY.$/\1admin.pem --yes/p' steps | sh -e
 reprosign restore --in-place
 mv admin.pem $D/private/admin/example.pem
 `

@@ -258,7 +258,7 @@ APT_CONFIG=apt.conf apt-get download reprosign-sample/testing
 `
 
 // pacmanAsPrinted adds an index for pacman, and has a client do what the command prints.
-const pacmanAsPrinted = `reprosign index add core --suite stable --repository pacman --key reprosign/private/admin/example.pem >/srv/said
+const pacmanAsPrinted = `reprosign index add core --suite stable --repository pacman --rule report --key reprosign/private/admin/example.pem >/srv/said
 mkdir -p /srv/package/usr/share /srv/arch/var/lib/pacman && cd /srv/package && touch usr/share/hello
 printf 'pkgname = hello\npkgbase = hello\npkgver = 1-1\npkgdesc = greets\nbuilddate = 1\nsize = 1\narch = any\n' >.PKGINFO
 bsdtar --zstd -cf ../hello-1-1-any.pkg.tar.zst .PKGINFO usr
@@ -287,7 +287,7 @@ reprosign index check /srv/stable/dists/stable/Release | grep '1 of 1 package co
 
 func TestLongSuitesAndIndexesAreAddedWhileTheSignerRuns(t *testing.T) {
 	m := harness.NewGuide(t, "one").Machines["one"]
-	printed := m.Run(t, "reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --dir reprosign --repository apt")
+	printed := m.Run(t, "reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --dir reprosign --repository apt --rule report")
 	m.Start(t, "reprosign run reprosign")
 	m.Ready(t)
 	m.Env = append(m.Env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")

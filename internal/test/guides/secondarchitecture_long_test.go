@@ -19,7 +19,7 @@ func TestLongTheAdvisedCommandsGiveASecondArchitectureItsDatabase(t *testing.T) 
 	t.Parallel()
 	const dir = "/srv/one"
 	m := harness.NewGuide(t, "one").Machines["one"]
-	m.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository pacman --dir "+dir)
+	m.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository pacman --rule report --dir "+dir)
 	m.Start(t, "reprosign run "+dir)
 	m.In(t, dir, packagesForTwoArchitectures)
 	m.In(t, dir, "reprosign publish aarch64 app-1-1-aarch64.pkg.tar.gz")

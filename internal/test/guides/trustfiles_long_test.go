@@ -45,7 +45,7 @@ reprosign log verify $dashboard
 func TestLongTheKeyringIsPublishedAsThePageSaysAndOldEvidenceGetsItsProof(t *testing.T) {
 	g := harness.NewGuide(t, "one")
 	m := g.Machines["one"]
-	m.Run(t, "reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --dir reprosign --repository apt")
+	m.Run(t, "reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --dir reprosign --repository apt --rule report")
 	m.Start(t, "reprosign run reprosign")
 	m.Env = append(m.Env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
 	_, printed := g.Follow(t, "operate/trust-files.md", func(*harness.Machine, string) {})

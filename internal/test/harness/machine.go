@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -61,7 +62,7 @@ if [ -d /run/user ]; then mount -t tmpfs -o ro none /run/user; fi
 %[3]s
 cd
 `, m.Guide.Dir, m.Name, m.Mounts)
-	script = m.withoutSnapshots(script)
+	script = agreeToPolicies(m.withoutSnapshots(script))
 	c := exec.Command("unshare", "-m", "sh", "-ec", mounts+script)
 	inherited := os.Environ() // it may name a proxy
 	switch {
@@ -93,6 +94,14 @@ func (m *Machine) withoutSnapshots(script string) string {
 	}
 	return strings.ReplaceAll(script, "reprosign init", "reprosign init --snapshots none")
 }
+
+// signsPolicy matches the start of a command that can ask whether to sign a policy.
+var signsPolicy = regexp.MustCompile(`(?m)(^|\s|\$\()reprosign( --config[ =]\S+)? ` +
+	`(policy (edit|sign)|countersign|index (add|rule)|suite add|approvals enable|secure-boot (enable|remove))\b`)
+
+// agreeToPolicies adds --yes to each command in script that signs a policy. The flag stands
+// for the answer of a reader, who has a terminal. A later --yes=false in script overrides it.
+func agreeToPolicies(script string) string { return signsPolicy.ReplaceAllString(script, "$0 --yes") }
 
 // Run runs script and returns its combined output. It fails the test if the script fails.
 func (m *Machine) Run(t *testing.T, script string) string {

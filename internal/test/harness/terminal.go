@@ -87,7 +87,7 @@ func (m *Machine) runInTerminal(t *testing.T, script string) string {
 	if m.terminal == nil {
 		m.terminal = openTerminal(t, m)
 	}
-	output, dir, err := m.terminal.run(m.withoutSnapshots(script))
+	output, dir, err := m.terminal.run(agreeToPolicies(m.withoutSnapshots(script)))
 	if err != nil {
 		t.Fatalf("on machine %s: %v\n%s\n%s\n%s", m.Name, err, script, output, m.Guide.LogTails())
 	}

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -179,7 +181,7 @@ func (u *upgraded) submitPolicy(t *testing.T, p policy.Policy, flags ...string) 
 	text, err := p.YAML()
 	testkit.Check(t, err)
 	u.write(t, "next-policy.yaml", text)
-	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--out", "next-policy.json"}, flags...)...)
+	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--yes", "--out", "next-policy.json"}, flags...)...)
 	u.reprosign(t, "submit", "--policy", "next-policy.json")
 }
 
@@ -203,10 +205,12 @@ func (u *upgraded) submitNext(t *testing.T, version int) next {
 		}},
 	})
 	testkit.Check(t, err)
-	u.write(t, "next.json", recipe)
+	// Outside the recipe's directory, the source keeps its file URL. The oldest coordinators take no uploads.
+	recipeFile := filepath.Join(t.TempDir(), "next.json")
+	testkit.Check(t, os.WriteFile(recipeFile, recipe, 0o644))
 	u.write(t, n.file, content)
 	n.id, err = attest.ParseDigest(u.reprosign(t, "submit", "--suite", "stable", "--source", "next", "--version", fmt.Sprint(version),
-		"--arch", "amd64", "--recipe", "next.json", "--claim", n.file))
+		"--arch", "amd64", "--recipe", recipeFile, "--claim", n.file))
 	testkit.Check(t, err)
 	return n
 }

@@ -128,7 +128,7 @@ func (v vendor) start(t *testing.T) {
 	t.Helper()
 	v.shell(t, extendKeys, time.Now().AddDate(10, 0, 0).Format(time.DateOnly))
 	harness.StartUnit(t, v.dir, "run", "reprosign", "run", v.dir)
-	v.reprosign(t, "policy", "edit", "--suite", "text", "--tag-key", "certificates/text_approved.asc", "--key", "private/admin/example.pem")
+	v.reprosign(t, "policy", "edit", "--yes", "--suite", "text", "--tag-key", "certificates/text_approved.asc", "--key", "private/admin/example.pem")
 	v.awaitProcesses(t)
 }
 

@@ -6,11 +6,11 @@ admin_key=reprosign/private/admin/example.pem
 keys='releases releases.apt releases.core releases_approved'
 
 set_up() {
-	reprosign suite add releases --git --key-type rsa4096
-	reprosign policy edit --suite releases --rpm-headers on --key $admin_key
-	reprosign index add apt --suite releases --repository apt --key $admin_key
-	reprosign index add core --suite releases --repository pacman --key $admin_key
-	reprosign approvals enable --suite releases --files --tags
+	reprosign suite add releases --git --key-type rsa4096 --yes
+	reprosign policy edit --suite releases --rpm-headers on --key $admin_key --yes
+	reprosign index add apt --suite releases --repository apt --key $admin_key --yes
+	reprosign index add core --suite releases --repository pacman --key $admin_key --yes
+	reprosign approvals enable --suite releases --files --tags --yes
 	export_trust 0
 	git config --global user.name Maintainer
 	git config --global user.email maintainer@example.org
@@ -55,13 +55,13 @@ begin_rotation() {
 		*) flags= ;;
 		esac
 		reprosign signer add-key $use-$2 $flags --user-id 'Example <packages@example.org>'
-		reprosign policy edit --add-certificate $(certificate $use $2) --beside $(certificate $use $1) --key $admin_key
+		reprosign policy edit --add-certificate $(certificate $use $2) --beside $(certificate $use $1) --key $admin_key --yes
 	done
 }
 
 end_rotation() {
 	for use in $keys; do
-		reprosign policy edit --remove-certificate $(certificate $use $1) --key $admin_key
+		reprosign policy edit --remove-certificate $(certificate $use $1) --key $admin_key --yes
 	done
 }
 
