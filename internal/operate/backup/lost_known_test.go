@@ -14,7 +14,7 @@ func TestTheSecondCallOfARestoreKnowsWhatTheFirstHasFound(t *testing.T) {
 	place := setup.Place{Dir: t.TempDir()}
 	repository := t.TempDir()
 	testkit.Check(t, makeWorkDir(place))
-	testkit.Check(t, storeKnownLoss(place, Lost{Size: 15, SeenBy: "witness w"}, []string{repository, filepath.Join(repository, "deleted")}))
+	testkit.Check(t, (RestoreOptions{Evidence: []string{repository, filepath.Join(repository, "deleted")}}).storeKnownLoss(place, Lost{Size: 15, SeenBy: "witness w"}))
 
 	earlier := testkit.Must(readKnownLoss(place))
 	if got := earlier.withEvidence(nil); !slices.Equal(got, []string{repository}) {
@@ -27,5 +27,17 @@ func TestTheSecondCallOfARestoreKnowsWhatTheFirstHasFound(t *testing.T) {
 	earlier.addTo(&lost)
 	if lost.Size != 15 {
 		t.Errorf("the largest checkpoint has %d entries, want 15", lost.Size)
+	}
+}
+
+func TestTheCallThatFinishesARestoreDropsTheSamePolicy(t *testing.T) {
+	t.Parallel()
+	place := setup.Place{Dir: t.TempDir()}
+	testkit.Check(t, makeWorkDir(place))
+	for _, o := range []RestoreOptions{{DropPolicy: 3}, {droppedEarlier: 3}} {
+		testkit.Check(t, o.storeKnownLoss(place, Lost{}))
+		if got := testkit.Must(readKnownLoss(place)).DropPolicy; got != 3 {
+			t.Errorf("the next call drops policy %d, want 3", got)
+		}
 	}
 }

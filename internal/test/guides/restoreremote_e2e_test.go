@@ -53,6 +53,7 @@ func TestE2EARestoreUndoesNoRollbackAndNoPolicyThatTheRemoteHas(t *testing.T) {
 	m.Interrupt(t)
 	run("rm -r $D\nreprosign restore reprosign-backup.age --identity backup --dir $D")
 	m.Start(t, "reprosign run "+dir)
+	harness.Expect(t, run("release 1.3\nrefused upload 1.3"), "backdoor")
 	refusal := run("release 1.4\nrefused upload 1.4")
 	harness.Expect(t, refusal, "the repository has policy 2, which the coordinator has lost")
 	run(`reprosign rollback reprosign-sample --remote "$REMOTE" --reason crashes --key $KEY

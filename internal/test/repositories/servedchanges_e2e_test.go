@@ -194,6 +194,16 @@ func TestE2ETheRepositorysWithdrawalsAndLiftsReachTheSignerAgain(t *testing.T) {
 	testkit.Check(t, lift.AddSignature(s.Admins[1]))
 	serve(repoevidence.Notices{Approvals: []*attest.Envelope{lift}})
 	s.sign(nil, "aa")
+
+	// The coordinator takes no withdrawal from a former admin, but clients obey it.
+	s.nextPolicy(func(p *policy.Policy) {
+		s.Admins = append(s.Admins, evidencetest.Ed25519Key(t, "admin", "admin-3"))
+		p.Admins.Keys[1] = s.Admins[2].VerifierKey
+	})
+	w.By = s.Admins[1].Name()
+	serve(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(s.Admins[1]))}}})
+	s.sign(publisher.ErrRefused, "aa")
+	s.wantWarning("that the coordinator does not know")
 }
 
 func TestE2EPublishKeepsToItsIndexWhenThePolicyGetsAnother(t *testing.T) {
