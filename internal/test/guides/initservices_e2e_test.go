@@ -49,6 +49,14 @@ systemd-analyze verify --man=no --recursive-errors=no reprosign-coordinator.serv
 cat /etc/systemd/system/reprosign-coordinator.service.d/*.conf | tail -n 1
 runuser -u reprosign-coordinator -- reprosign-coordinator --config /etc/reprosign/coordinator.toml --print-config
 reprosign witness check --config /etc/reprosign/witness.toml --key /etc/reprosign/private/witness/witness.pem
+listens() { grep -qx "listen = '$1:8080'" /etc/reprosign/dashboard.toml; }
+listens 127.0.0.1
+reprosign address --public-dashboard
+reprosign upgrade
+listens 192.0.2.1
+sed -i "/^dashboard = 'public'/d" /etc/reprosign/init.toml # as an earlier init left it
+reprosign upgrade
+listens 127.0.0.1
 `
 
 func TestE2EInitMakesServicesWhereSystemdRuns(t *testing.T) {
@@ -76,5 +84,5 @@ func TestE2EInitMakesServicesWhereSystemdRuns(t *testing.T) {
 		t.Errorf("the second time: %s", again)
 	}
 	harness.Expect(t, again, "systemctl try-restart reprosign-coordinator.service", "LoadCredential=bus:/etc/reprosign/private/coordinator/bus.pem\n",
-		"credential:bus", "Send /etc/reprosign/witness-request.txt", `"url":"http://192.0.2.1:8081"`)
+		"credential:bus", "Send /etc/reprosign/witness-request.txt", `"url":"http://192.0.2.1:8081"`, "the dashboard now listens only on 127.0.0.1")
 }
