@@ -77,7 +77,9 @@ func TestLongAJobPrintsTheLineThatSeveralSignersWaitFor(t *testing.T) {
 	v.StopSigner()
 	testkit.Check(t, v.ShortRPMSignaturesFrom.UnmarshalText([]byte(advised[1])))
 	v.StartSigner(t)
-	v.Await(t, id, "waiting for the time", func(s *bus.ReleaseStatus) bool { return strings.Contains(s.Reason, "wait until "+advised[1]) || s.State == "signed" })
+	v.Await(t, id, "waiting for the time", func(s *bus.ReleaseStatus) bool {
+		return strings.Contains(s.Reason, "wait until "+advised[1]) || s.State == "signed"
+	})
 }
 
 // rpmVendor has a suite that signs rpm headers, and an apt repository. It has no index for rpm, whose
