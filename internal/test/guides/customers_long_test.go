@@ -65,6 +65,7 @@ func (s *clockedVendor) releaseTo(t *testing.T, all customers) {
 	t.Helper()
 	s.release(t)
 	all.upgrade(t, s.version())
+	s.server.BackUp(t, "reprosign")
 	doctorFixture{s.server}.awaitOutput(t, "reprosign doctor", "status 0")
 }
 
@@ -72,6 +73,7 @@ func (s *clockedVendor) releaseTo(t *testing.T, all customers) {
 func (s *clockedVendor) releaseAfter(t *testing.T, days int, all customers) {
 	t.Helper()
 	s.advanceDays(t, days)
+	s.server.BackUp(t, "reprosign")
 	s.followDoctor(t)
 	s.releaseTo(t, all)
 }

@@ -17,6 +17,7 @@ func TestLongDoctorNamesReplicasAndMonitorsOnEachMachine(t *testing.T) {
 	const edit = "reprosign --config /srv/r/config.toml policy edit --key /srv/r/private/admin/example.pem "
 	p.Start(t, "reprosign run /srv/r softhsm coordinator dashboard rebuilder")
 	p.awaitOutput(t, "reprosign doctor /srv/r", "stopped: process signer", "ok: the database answers", "ok: the bus answers")
+	p.BackUp(t, "/srv/r")
 
 	// Two signers with the same keys run elsewhere.
 	startSigner := func(n string) {

@@ -55,6 +55,7 @@ func newTestInstallation(t *testing.T, o options) *testInstallation {
 	s.server.Run(t, install)
 	s.server.Run(t, "cp "+serverDir+"/certificates/stable.apt.asc /home")
 	s.server.start(t)
+	s.server.BackUp(t, serverDir)
 
 	if o.ciPublisher {
 		s.addPublisher(t, newMachine(guide, "ci", ciDir))
