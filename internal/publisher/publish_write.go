@@ -80,8 +80,8 @@ func (run *publishRun) changeListing() error {
 	var clashes []error
 	var tooOld []string
 	for _, file := range run.request.Add {
-		// On a remote, skip a downgrade so that the job of an old tag does not fail. A user
-		// who also removes files may want the downgrade.
+		// On a remote, skip a downgrade, so that the job of an old tag displaces nothing. A
+		// user who also removes files may want the downgrade.
 		if run.request.site.isRemote() && len(run.request.Remove) == 0 && run.repo.IsDowngrade(file) {
 			tooOld = append(tooOld, filepath.Base(file))
 			continue
@@ -113,18 +113,34 @@ func (run *publishRun) changeListing() error {
 	return run.checkOverlaps()
 }
 
-// dropOldVersions drops the versions beyond the number that the index keeps, and reports
-// the added files that are among them. tooOld names further files that were skipped before
-// they were added.
+// dropOldVersions drops the versions that the index does not keep, and reports the added
+// files that are among them. tooOld names further files that were skipped before they were
+// added.
 //
-// The report is an error only if all added files are too old, because a CI job may pass all
-// its packages every time. Even then it is only a warning after the first round (see
-// [publishRun.splitIntoRounds]), and on a remote, where the job still has to make its
-// release.
+// It fails for a file whose users would get neither that file nor a higher version of its
+// major version. Any other file gets a warning, because a job may be repeated, or may pass
+// all its packages every time. In a directory, it also fails if all added files are too old,
+// except after the first round (see [publishRun.splitIntoRounds]).
 func (run *publishRun) dropOldVersions(tooOld []string) error {
 	notListed := append(tooOld, run.repo.DropOldVersions()...)
 	if len(notListed) == 0 {
 		return nil
+	}
+	var unreachable []string
+	for _, f := range run.inspected {
+		if !run.repo.Covers(f) {
+			unreachable = append(unreachable, filepath.Base(f.Path))
+		}
+	}
+	if len(unreachable) > 0 {
+		err := failure.Usagef("the index keeps only the newest version of each package, so it does not list %s; "+
+			"users of that major version would get nothing, so nothing was published", abbreviateList(unreachable))
+		if !run.format.ManyVersions {
+			return failure.Advise(err, "to offer an older version with pacman, give its package a name of its own")
+		}
+		p := run.request
+		p.Keep = keepOnRemote
+		return failure.Advise(err, "to list older versions too, run `%s`", run.publishCommand(p))
 	}
 	// run.inspected feeds the warning that clients stay on a higher version. These files
 	// need no second warning.

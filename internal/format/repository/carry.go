@@ -35,10 +35,10 @@ func PoolFiles(dir string, kind policy.IndexFormat, index string) []string {
 // CarryOver lists file, which is already in the pool, in the next index, in place of the
 // entries that [Repository.Add] would replace. It reports whether it did so.
 //
-// It does nothing if one of these entries has a higher version, or if the index already has
-// [Repository.VersionsKept] newer versions. It replaces an entry of the same version only
-// if isRenewal is true, which means that file is the same rpm with the signature of a
-// current key. A file that is added later may replace the carried file.
+// It does nothing if one of these entries has a higher version, or if file is too old to be
+// listed. It replaces an entry of the same version only if isRenewal is true, which means
+// that file is the same rpm with the signature of a current key. A file that is added later
+// may replace the carried file.
 func (r *Repository) CarryOver(file string, isRenewal bool) (bool, error) {
 	p, err := r.describe(r.Path(file))
 	if err != nil {
@@ -49,7 +49,11 @@ func (r *Repository) CarryOver(file string, isRenewal bool) (bool, error) {
 		order := r.format.CompareVersions(l.version, p.version)
 		return order > 0 || order == 0 && !isRenewal
 	}
-	if slices.ContainsFunc(old, mustStay) || r.countNewer(p) >= r.VersionsKept() {
+	if slices.ContainsFunc(old, mustStay) {
+		return false, nil
+	}
+	others := slices.DeleteFunc(slices.Clone(r.packages), func(l indexEntry) bool { return slices.Contains(old, l) })
+	if stays := r.findStaying(append(others, p)); !stays[len(others)] {
 		return false, nil
 	}
 	// Record the displaced files, so that Remove still accepts their names.

@@ -35,6 +35,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/pure/retention"
 )
 
 // ErrInUse means that another process has opened the same index of the repository.
@@ -141,6 +142,8 @@ type writer interface {
 	newEntry(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error)
 	// parse parses an entry in the same way as the signer.
 	parse(p indexEntry) (repoindex.Entry, error)
+	// relations returns the relations of an entry, which decide whether old versions stay.
+	relations(p indexEntry) retention.Relations
 	// indexName returns the name of the file that is signed.
 	indexName() string
 	// read returns the packages, the date and the expiry of the index in dir.

@@ -8,9 +8,12 @@ import (
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/retention"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 const (
@@ -58,13 +61,18 @@ func (r *Repository) entriesNamed(name string) []indexEntry {
 // already listed, they include its own entry.
 func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	keepsOne := r.VersionsKept() == 1
+	versions := r.entriesNamed(p.name)
+	var isTooOld []bool
+	if keepsOne {
+		isTooOld = r.findTooOld(versions)
+	}
 	var old []indexEntry
-	for _, listed := range r.entriesNamed(p.name) {
+	for i, listed := range versions {
 		// If the keep setting was just lowered to one, drop the older versions too, so that
 		// none of them becomes the newest once the replaced file is gone. Files added in
 		// this run are left to DropOldVersions, because the run may still remove the
 		// version that makes them too old.
-		isSurplus := keepsOne && r.isTooOld(listed) && !r.isNew(listed)
+		isSurplus := keepsOne && isTooOld[i] && !r.isNew(listed)
 		if r.replaces(p, listed) || isSurplus {
 			old = append(old, listed)
 		}
@@ -131,8 +139,8 @@ func (r *Repository) insertEntry(p indexEntry, old []indexEntry) {
 	r.packages = slices.Insert(r.packages, i, p)
 }
 
-// DropOldVersions removes the versions beyond [Repository.VersionsKept] from the next
-// index. If the index has no keep setting, it removes only newly added packages. Published
+// DropOldVersions removes from the next index the versions that package retention does not
+// keep. If the index has no keep setting, it removes only newly added packages. Published
 // files stay on disk, for clients that have an older index.
 //
 // Call it after all other changes, because removing a package can make room for an older
@@ -140,8 +148,9 @@ func (r *Repository) insertEntry(p indexEntry, old []indexEntry) {
 // too old to be listed.
 func (r *Repository) DropOldVersions() (passedOver []string) {
 	var kept []indexEntry
-	for _, p := range r.packages {
-		if !r.isTooOld(p) {
+	isTooOld := r.findTooOld(r.packages)
+	for i, p := range r.packages {
+		if !isTooOld[i] {
 			kept = append(kept, p)
 			continue
 		}
@@ -154,26 +163,44 @@ func (r *Repository) DropOldVersions() (passedOver []string) {
 	return passedOver
 }
 
-// isTooOld reports whether every machine that can install p is offered at least
-// [Repository.VersionsKept] newer versions. If the index has no keep setting, only a newly
-// added package can be too old; a listed package stays until a new version replaces it.
-func (r *Repository) isTooOld(p indexEntry) bool {
-	keep := r.VersionsKept()
-	if keep >= len(r.packages) {
-		return false
+// findTooOld reports for each of entries whether it is to leave an index with these entries.
+// If the index has no keep setting, only a newly added package can be too old; a listed
+// package stays until a new version replaces it.
+func (r *Repository) findTooOld(entries []indexEntry) []bool {
+	hasSetting := r.Field(keepField) != ""
+	isTooOld := make([]bool, len(entries))
+	for i, stays := range r.findStaying(entries) {
+		isTooOld[i] = !stays && (hasSetting || r.isNew(entries[i]))
 	}
-	return r.countNewer(p) >= keep && (r.Field(keepField) != "" || r.isNew(p))
+	return isTooOld
 }
 
-// countNewer returns how many higher versions of a package the next index offers to all machines that can install p.
-func (r *Repository) countNewer(p indexEntry) int {
-	newer := map[string]bool{}
-	for _, other := range r.entriesNamed(p.name) {
-		if r.format.ServesAllOf(other.architecture, p.architecture) && r.format.CompareVersions(other.version, p.version) > 0 {
-			newer[other.version] = true
-		}
+// findStaying returns the result of [retention.Stays] for an index with these entries.
+func (r *Repository) findStaying(entries []indexEntry) []bool {
+	relationsOf := func(i int) retention.Relations { return r.writer.relations(entries[i]) }
+	return retention.Stays(r.format, packagesOf(entries), r.VersionsKept(), relationsOf)
+}
+
+// Covers reports whether the next index lists file, or a higher version of its major version.
+func (r *Repository) Covers(file PackageFile) bool {
+	listed := packagesOf(r.entriesNamed(file.listedName()))
+	return retention.Covers(r.format, listed, retention.Package{Name: file.listedName(), Version: file.Version, Architecture: file.Architecture})
+}
+
+// listedName returns the package name of f's entry, which differs for a source rpm.
+func (f PackageFile) listedName() string {
+	if f.Kind == packaging.RPM {
+		return rpmname.Listed(f.Name, f.Architecture)
 	}
-	return len(newer)
+	return f.Name
+}
+
+func packagesOf(entries []indexEntry) []retention.Package {
+	packages := make([]retention.Package, len(entries))
+	for i, p := range entries {
+		packages[i] = retention.Package{Name: p.name, Version: p.version, Architecture: p.architecture}
+	}
+	return packages
 }
 
 // NotReplacedBy returns the entries of listed that would remain after adding files to an

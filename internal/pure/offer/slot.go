@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/retention"
 )
 
 // Slot is one package as the machines of one architecture see it. A slot has at most one
@@ -125,9 +126,9 @@ func (r *record) lastSpanOf(s Span) Span {
 	return s
 }
 
-// wasPushedOut reports whether s was dropped to make room: the first index without s had at
-// least s.Keep higher versions in slot, the number of versions that it was configured to
-// keep. Only the files for which counts returns true are counted.
+// wasPushedOut reports whether s was dropped to make room: the higher versions that the first
+// index without s had in slot explain its departure, given that this index kept s.Keep
+// versions. Only the files for which counts returns true are counted.
 func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	newer := map[string]bool{}
 	for _, other := range r.listedIn(slot, s.Left) {
@@ -135,7 +136,7 @@ func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 			newer[other.Version] = true
 		}
 	}
-	return len(newer) >= s.Keep
+	return retention.IsPushedOut(s.Version, slices.Collect(maps.Keys(newer)), s.Keep)
 }
 
 // wasRemoved reports whether the publisher removed s: it left the index although there was

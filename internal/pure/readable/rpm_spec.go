@@ -27,6 +27,8 @@ type specParser struct {
 	rest  string // the unread text
 	count int    // dependencies read, where a rich dependency counts as one
 	doubt *Fault // the first doubt about a name or a version
+
+	onSimple func(relation) // if not nil, it is called for each name that was read
 }
 
 func (s *specParser) skipSeparators() { s.rest = specSeparators.trimLeft(s.rest) }
@@ -69,6 +71,9 @@ func (s *specParser) parseSimple(cutWord func(string) (word, rest string)) *Faul
 	}
 	if fault := s.kind.checkSimple(r); fault != nil {
 		return fault
+	}
+	if s.onSimple != nil {
+		s.onSimple(r)
 	}
 	if s.doubt == nil {
 		s.doubt = cmp.Or(s.kind.checkName(r.name), checkRPMVersion(r.version))

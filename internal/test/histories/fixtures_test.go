@@ -73,7 +73,7 @@ func (p *packages) request(r release) attest.Request {
 		Recipe: attest.Recipe{Backend: "command", Parameters: map[string]string{"executable": "build"}},
 	}
 	if p.fromGit {
-		q.Version = r.version.spell(".0.0", "-rc1")
+		q.Version = r.version.spell("-rc1")
 		q.Recipe = evidencetest.GitRecipe(attest.GitSource{Repository: evidencetest.Git().Repository, Tag: "v" + q.Version, Commit: evidencetest.Git().Commit})
 		q.Recipe.Parameters["rules"] = "2"
 	}

@@ -27,7 +27,7 @@ var apt = &format{
 	writeIndex:    writeRelease,
 }
 
-func debVersion(v version) string { return v.spell(".0.0", "~rc1") }
+func debVersion(v version) string { return v.spell("~rc1") }
 
 func debName(f file) string {
 	f.version.epoch = 0

@@ -30,7 +30,7 @@ var (
 	compressor          = testkit.Must(zstd.NewWriter(nil))
 )
 
-func pacmanVersion(v version) string { return v.spell(".0.0", "rc1") + "-1" }
+func pacmanVersion(v version) string { return v.spell("rc1") + "-1" }
 
 func pacmanName(f file) string {
 	return fmt.Sprintf("%s-%s-%s.pkg.tar.zst", f.name, pacmanVersion(f.version), pacmanArchitectures[f.architecture])

@@ -39,7 +39,7 @@ func newRPMFormat() *format {
 
 var rpmArchitectures = map[string]string{"amd64": "x86_64", "arm64": "aarch64", "riscv64": "riscv64", allArchitectures: "noarch"}
 
-func rpmVersion(v version) string { return v.spell(".0.0", "~rc1") + "-1" }
+func rpmVersion(v version) string { return v.spell("~rc1") + "-1" }
 
 func rpmOf(f file, source string) rpmtest.Package {
 	files := map[string]string{}

@@ -50,7 +50,7 @@ func (p *player) mayBeRefused(i *intent) bool {
 	case i.isAdvised:
 		return false
 	case i.publishes.source != "":
-		return !p.canPublish(i.publishes)
+		return !p.canPublish(i.publishes) || p.hasNoRoomFor(i.publishes)
 	case i.bad == nil:
 		return true
 	case i.target.source != "":
@@ -59,6 +59,12 @@ func (p *player) mayBeRefused(i *intent) bool {
 	bad := i.bad[0]
 	wasListed := slices.Contains(o.delivered, bad) || o.isOffered(bad)
 	return !wasListed || o.bestOf(bad.source).source == ""
+}
+
+// hasNoRoomFor reports whether the host keeps one version, which may be of a later major version than r.
+func (p *player) hasNoRoomFor(r release) bool {
+	newest := newestOf(r.source, p.submitted)
+	return p.oracle.served[aptIndex].keep == 1 && !newest.version.hasMajorOf(r.version)
 }
 
 func (p *player) canPublish(r release) bool {
@@ -109,7 +115,7 @@ func adviceForEmptyHost(failed []string) string {
 	if failed[0] == "publish" {
 		return words.Shell(failed...) + " --supersede"
 	}
-	return words.Shell("publish", "--remote", failed[slices.Index(failed, "--remote")+1], "--restore")
+	return words.Shell("publish", "--remote", failed[slices.Index(failed, "--remote")+1], "--restore", "--yes")
 }
 
 // isUnfinished reports whether an honest job has begun to publish r, and could be run again.

@@ -12,6 +12,14 @@ var namedHostHistories = map[string]hostHistory{
 		job app=2
 		want app=2
 	`},
+	"an older major version stays and gets its fix": {branch, `
+		job app=1 --keep=2
+		job app=4
+		job app=5
+		job app=2
+		job app=1
+		want app=5
+	`},
 	"a rollback keeps the fix of a dead job": {branch, `
 		job app=1
 		job app=2

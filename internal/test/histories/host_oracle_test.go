@@ -30,6 +30,7 @@ func (i *intent) takesOut(r release) bool {
 //  1. Each index matches its signature, and the host has each listed file.
 //  2. Only the releases of honest jobs are listed, with the fields and the number of versions that these jobs chose.
 //  3. A release leaves an index only for enough newer versions, by a rollback, or because it is withdrawn.
+//     If the index keeps several versions, one of the newer versions has the same major version.
 //  4. A successful command has announced each change in what clients install, by its arguments or its output.
 //  5. After a successful command, apt and dnf get the same releases, and the command has had its effect.
 //  6. The admins' keys withdraw only bad releases, and a rollback goes no further back than it must.
@@ -145,7 +146,14 @@ func (o *hostOracle) judgeIndex(before, now servedIndex) error {
 // hasOrOutranks reports whether the index lists r, or has no room for r because of newer versions.
 func (x servedIndex) hasOrOutranks(r release) bool {
 	newer := filter(x.listed, func(other release) bool { return other.source == r.source && r.version.isBelow(other.version) })
-	return slices.Contains(x.listed, r) || len(newer) >= max(x.keep, 1)
+	return slices.Contains(x.listed, r) || len(newer) >= max(x.keep, 1) && (x.keep <= 1 || x.covers(r))
+}
+
+// covers reports whether the index lists r, or a newer release of its major version.
+func (x servedIndex) covers(r release) bool {
+	return slices.ContainsFunc(x.listed, func(other release) bool {
+		return other.source == r.source && other.version.hasMajorOf(r.version) && !other.version.isBelow(r.version)
+	})
 }
 
 // judgeSuccess checks the further promises of a command that has ended with status 0 and has printed output.
@@ -195,7 +203,7 @@ func (i *intent) judgeAnnouncement(before, now servedIndex, output string) error
 func (o *hostOracle) judgeEffect(i *intent, index string) error {
 	x := o.served[index]
 	concerns := func(r release) bool { return r.source != "" && slices.Contains(indexesOf(r), index) }
-	if concerns(i.publishes) && o.isGood(i.publishes) && !x.hasOrOutranks(i.publishes) {
+	if concerns(i.publishes) && o.isGood(i.publishes) && (!x.hasOrOutranks(i.publishes) || !x.covers(i.publishes)) {
 		return fmt.Errorf("%v is not listed", i.publishes)
 	}
 	if concerns(i.publishes) && i.keep > 0 && x.keep != i.keep {

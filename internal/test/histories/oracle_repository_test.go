@@ -52,14 +52,17 @@ func (r plainRepository) offers() offers {
 func (r plainRepository) after(add, remove []file, keep int) plainRepository {
 	r.keep = cmp.Or(keep, r.keep, 1)
 	r.listed = union(without(r.listed, remove), add)
-	r.listed = filter(r.listed, r.isAmongNewest)
+	r.listed = filter(r.listed, r.keeps)
 	return r
 }
 
-func (r plainRepository) isAmongNewest(f file) bool {
+// keeps reports whether f is among the newest versions for some machine or, if r keeps several
+// versions, the newest of its major version.
+func (r plainRepository) keeps(f file) bool {
 	return slices.ContainsFunc(r.needsMetBy(f), func(n need) bool {
 		newer := filter(r.listed, func(other file) bool { return other.meets(n) && f.version.isBelow(other.version) })
-		return len(newer) < r.keep
+		hasSuccessor := slices.ContainsFunc(newer, func(other file) bool { return other.version.hasMajorOf(f.version) })
+		return len(newer) < r.keep || r.keep > 1 && !hasSuccessor
 	})
 }
 

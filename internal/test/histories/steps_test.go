@@ -136,12 +136,23 @@ func parseVersion(text string) version {
 	return v
 }
 
-func (v version) String() string { return v.spell("", "rc") }
+func (v version) String() string { return v.around(strconv.Itoa(v.number), "rc") }
 
-// spell formats v with afterNumber appended to its number, followed by candidate if v is a
-// release candidate.
-func (v version) spell(afterNumber, candidate string) string {
-	text := strconv.Itoa(v.number) + afterNumber
+// major returns the major version in v's packages. Every fourth number begins a new one.
+func (v version) major() int { return v.number / 4 }
+
+func (v version) hasMajorOf(other version) bool {
+	return v.epoch == other.epoch && v.major() == other.major()
+}
+
+// spell formats v for a package or a tag, such as 1.5.0 for the number 5. candidate is the
+// ending of a release candidate.
+func (v version) spell(candidate string) string {
+	return v.around(fmt.Sprintf("%d.%d.0", v.major(), v.number), candidate)
+}
+
+// around returns text with v's epoch, followed by candidate if v is a release candidate.
+func (v version) around(text, candidate string) string {
 	if v.epoch > 0 {
 		text = fmt.Sprintf("%d:%s", v.epoch, text)
 	}

@@ -28,7 +28,8 @@ func TestLongAnExistingRepositoryOnARemoteKeepsItsNumberOfVersions(t *testing.T)
 	v.shell(failure.OK, "reprosign publish --remote www 1.0/*")
 	v.shell(failure.OK, "reprosign publish --remote www 1.1/*")
 	v.wantHello("1.1")
-	v.shell(failure.OK, "reprosign publish --remote www 0.9/*", "does not list hello-data_0.9_all.deb")
+	v.shell(failure.OK, "reprosign publish --remote www 1.0/*", "does not list hello-data_1.0_all.deb")
+	v.shell(failure.Usage, "reprosign publish --remote www 0.9/*", "does not list hello-data_0.9_all.deb")
 	v.wantHello("1.1")
 	v.shell(failure.OK, "! find www -name 'hello*0.9*' | grep .")
 }
@@ -94,7 +95,7 @@ func TestLongAJobRefusesABranchThatAnotherToolHasReplaced(t *testing.T) {
 	v.download() // These rebuilders keep no files.
 	v.shell(failure.OK, "git -C host.git branch -D pages")
 	v.wantPublishRefused(job("1.1"), "clients would lose hello 1.0, hello-data 1.0 and the field Origin", "#restore-a-lost-repository")
-	v.shell(failure.OK, job("1.1")+" --restore www", "has no index to compare with")
+	v.shell(failure.OK, job("1.1")+" --restore www --yes", "has no index to compare with")
 	v.wantServed("1.0 1.1")
 	v.shell(failure.OK, "grep -x 'Origin: Example' www/dists/stable/InRelease")
 
