@@ -59,9 +59,8 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 // lastSignedRPMs returns the entries of the last signed version of the rpm index t. It
 // caches the last download in c, because a publication calls it several times.
 //
-// The index is not verified. A wrong response can cause the signer to lack a package, or
-// change which file [publishRun.attachSignatures] adds for a package. It cannot bypass the
-// suite's rule, because the signer checks the resulting index itself.
+// The index is not verified. A wrong response can only cause the signer to lack a package.
+// To choose a file by its entry, call [publishRun.verifiedRPMs].
 func (c *Client) lastSignedRPMs(ctx context.Context, t IndexTarget) ([]repoindex.Entry, error) {
 	last, err := c.lastStatus(ctx, t.Name())
 	if err != nil || last == nil {

@@ -54,7 +54,7 @@ type attacher struct {
 
 	scratch     *scratchDirectory
 	currentKeys []string                          // fingerprints of the certificates that sign files under the newest policy
-	listed      map[attest.Digest]repoindex.Entry // entries of the last signed index, by digest of the built file
+	listed      map[attest.Digest]repoindex.Entry // verified entries of the last signed index, by digest of the built file
 
 	signedByOthers []string // the new files that another program has signed
 	signedLong     []string // the new files whose signature old versions of rpm cannot read
@@ -72,7 +72,7 @@ type attacher struct {
 // run.isListed which packages the last signed index has already.
 func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDirectory) error {
 	defer run.Progress.Idle()
-	last, err := run.lastSignedRPMs(ctx, run.target)
+	last, err := run.verifiedRPMs(ctx)
 	if err != nil {
 		return err
 	}
@@ -102,9 +102,25 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 		run.Progress.Warnf("%s: %v; to get a signature of the current key, submit the source again", abbreviateList(a.signedRetired), errRetired)
 	}
 	if len(a.signedLong) > 0 {
-		run.warnOfLongSignatures(ctx, a.signedLong)
+		run.Progress.Warnf("rpm before 4.17.1, such as on RHEL 8 and 9, cannot install %s, because an earlier version of reprosign "+
+			"has decided on a long signature; upgrade the signers, and release a new version", abbreviateList(a.signedLong))
 	}
 	return nil
+}
+
+// verifiedRPMs returns the entries of the last signed index, which decide what file is added
+// for a package. It returns none if that index fails verification, as it does once its
+// publisher's key is declared stolen. Each package is then checked against its own evidence.
+func (run *publishRun) verifiedRPMs(ctx context.Context) ([]repoindex.Entry, error) {
+	last, err := run.lastSignedRPMs(ctx, run.target)
+	if err != nil || len(last) == 0 || len(run.request.Add) == 0 {
+		return nil, err
+	}
+	_, err = run.VerifySigned(ctx, run.signedRPMs)
+	if errors.Is(err, evidence.ErrNotVerified) {
+		return nil, nil
+	}
+	return last, err
 }
 
 // prepare returns the path of the file to add to the repository for the package at

@@ -33,8 +33,14 @@ type mixedVendor struct {
 // newMixedVendor gives the signer the spare certificates too, which the policy does not name yet.
 func newMixedVendor(t *testing.T, rule attest.IndexRule, spare ...signer.Certificate) *mixedVendor {
 	t.Helper()
+	return startMixedVendor(t, rule, nil, spare...)
+}
+
+// startMixedVendor is like newMixedVendor, but wraps the coordinator's store unless wrap is nil.
+func startMixedVendor(t *testing.T, rule attest.IndexRule, wrap func(coordinator.Store) coordinator.Store, spare ...signer.Certificate) *mixedVendor {
+	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
-	h := harness.Start(t, harness.Options{Also: append(spare, certificate), Change: func(p *policy.Policy) {
+	h := harness.Start(t, harness.Options{Store: wrap, Also: append(spare, certificate), Change: func(p *policy.Policy) {
 		s := &p.Suites[0]
 		for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexRPM} {
 			x := policy.Index{Name: string(format), Format: format, Rule: rule, Relations: format == policy.IndexApt, Publishers: []string{"publisher"}}
@@ -101,9 +107,9 @@ func TestE2EDebsAndRPMsArePublishedRolledBackAndRestoredTogether(t *testing.T) {
 	v.wantFromDnf("1.0")
 	v.shell(failure.Refused, "reprosign publish www 2.0/*.rpm", "it was withdrawn", "leave out the files")
 
-	v.shell(failure.OK, "mv www lost && reprosign publish www lost --restore", "apt of suite stable: 2 of 2", "rpm of suite stable: 2 of 2")
+	v.shell(failure.OK, "mv www lost && reprosign publish www lost --restore --yes", "apt of suite stable: 2 of 2", "rpm of suite stable: 2 of 2")
 	v.shell(failure.Usage, "rm -r www && reprosign publish www 1.0 --restore", "--index apt", "--index rpm")
-	v.shell(failure.OK, "reprosign publish www 1.0 --restore --index apt && reprosign publish www lost --restore --index rpm")
+	v.shell(failure.OK, "reprosign publish www 1.0 --restore --yes --index apt && reprosign publish www lost --restore --yes --index rpm")
 	v.shell(failure.OK, "cp -rL www copy && rm -r www copy/.[a-z]* && mv copy www")
 	v.release("3.0")
 	v.shell(failure.OK, "reprosign publish www 3.0/* --prune 0s")
