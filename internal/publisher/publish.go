@@ -111,6 +111,10 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 // at [continuation]. It gets the signer's verdict on all indexes, and uploads the new
 // packages, before it requests any signature. If an index needs several rounds, this covers
 // only the first.
+//
+// PublishAll fails unless the added packages, or higher versions of their major versions, are
+// listed. It also fails, after it has published, if their release has dropped a format; see
+// [Client.checkProducts].
 func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*IndexResult) error) error {
 	if p.Prune != nil && *p.Prune < 0 {
 		return failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
@@ -130,10 +134,10 @@ func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*Ind
 		results = append(results, result)
 		return report(result)
 	})
-	if err == nil {
-		c.warnOfGaps(ctx, results)
+	if err != nil {
+		return err
 	}
-	return err
+	return c.checkProducts(ctx, p, results)
 }
 
 // publishInDirectory implements [Client.PublishAll] for a local directory.

@@ -3,79 +3,176 @@ package publisher
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// warnOfGaps reports gaps: formats, such as rpm, in which a product has no package, so that
-// the instructions for that format on the dashboard's installation page would fail. A
-// product is a project that the suite releases. warnOfGaps considers only the products
-// whose packages have changed in results, which must all come from one publication.
-func (c *Client) warnOfGaps(ctx context.Context, results []*IndexResult) {
+// productIndex is the last signed version of an index that lists products: the projects that
+// a suite releases from Git tags.
+type productIndex struct {
+	IndexTarget
+
+	entries  []repoindex.Entry
+	packages []indexhealth.Package // the same entries
+}
+
+// checkProducts examines the products of p, after p was published with the given results. It
+// fails if a release has dropped a format, such as rpm, whose index lists an older version.
+// Otherwise it reports the gaps of the products that have changed.
+func (c *Client) checkProducts(ctx context.Context, p Publication, results []*IndexResult) error {
 	isChanged := map[string]bool{}
+	scope := IndexName{Suite: p.Name.Suite}
 	for _, result := range results {
+		scope.Suite = result.Suite
 		for _, change := range result.Changes {
 			isChanged[change.Package] = true
 		}
 	}
-	if len(isChanged) == 0 {
-		return
+	if p.IsRollback {
+		p.Add = nil // A rollback is meant to take releases away.
 	}
-	gaps, err := c.findGaps(ctx, results[0].Suite, isChanged)
-	if err != nil && !errors.Is(err, ErrIndexUnavailable) {
-		c.Progress.Warnf("%s", indexhealth.OfUnlisted(results[0].Suite, err).Summary())
+	if len(isChanged)+len(p.Add) == 0 {
+		return nil
 	}
-	for _, gap := range gaps {
-		f := gap.Finding()
-		if f.Level == health.Note {
-			c.Progress.Notef("%s; %s", f.Text, f.Advice)
+	for i := range c.Policy.Suites {
+		suite := &c.Policy.Suites[i]
+		if scope.Suite != "" && scope.Suite != suite.Name {
 			continue
 		}
-		c.Progress.Warnf("%s", f.Text)
-		c.Progress.Hintf("%s", f.Advice)
+		indexes, err := c.readProductIndexes(ctx, suite)
+		if err != nil && !errors.Is(err, ErrIndexUnavailable) {
+			c.Progress.Warnf("%s", indexhealth.OfUnlisted(suite.Name, err).Summary())
+		}
+		if err := c.checkNoFormatIsDropped(ctx, p, indexes); err != nil {
+			return err
+		}
+		c.warnOfGaps(suite, indexes, isChanged)
 	}
+	return nil
 }
 
-// findGaps returns the gaps of the products that have a package whose name is in isChanged. It reads the last signed
-// indexes from the server, because the suite's other index may be served from another place.
-func (c *Client) findGaps(ctx context.Context, suiteName string, isChanged map[string]bool) ([]indexhealth.Gap, error) {
-	suite, err := c.Policy.Suite(suiteName)
-	if err != nil {
-		return nil, err
-	}
-	listed := map[policy.IndexFormat][]indexhealth.Package{}
-	isAffected := map[string]bool{}
-	for _, t := range targetsOf(&c.Policy.Policy, "").filter(IndexName{Suite: suiteName}.matches).filter(c.mayRequest) {
+// readProductIndexes returns the indexes of suite that list products. It reads them from the
+// server, because the suite's other index may be served from another place.
+func (c *Client) readProductIndexes(ctx context.Context, suite *policy.Suite) ([]productIndex, error) {
+	var indexes []productIndex
+	for _, t := range targetsOf(&c.Policy.Policy, "").filter(IndexName{Suite: suite.Name}.matches).filter(c.mayRequest) {
 		if !indexhealth.HasProducts(suite, t.Index.Format) {
 			continue
 		}
-		packages, err := c.lastSignedPackages(ctx, t)
+		last, err := c.LastSigned(ctx, t)
 		if err != nil {
 			return nil, err
 		}
-		listed[t.Index.Format] = append(listed[t.Index.Format], packages...)
-		for _, p := range packages {
+		x := productIndex{IndexTarget: t}
+		if last != nil {
+			x.entries = last.Packages
+		}
+		for _, e := range x.entries {
+			x.packages = append(x.packages, indexhealth.Package{Name: e.Name, Source: e.Source, Version: e.Version})
+		}
+		indexes = append(indexes, x)
+	}
+	return indexes, nil
+}
+
+// checkNoFormatIsDropped calls [Client.checkReaches] for each listed file of p.Add and each
+// of indexes. It does not depend on what p has changed, so that a repeated job fails again.
+func (c *Client) checkNoFormatIsDropped(ctx context.Context, p Publication, indexes []productIndex) error {
+	for _, own := range indexes {
+		for _, path := range p.Add {
+			file, err := repository.InspectFor(own.Index.Format, path)
+			if err != nil {
+				continue // The file has the other format.
+			}
+			i := slices.IndexFunc(own.entries, func(e repoindex.Entry) bool {
+				return e.Name == file.Name && e.Version == file.Version && e.Architecture == file.Architecture
+			})
+			if i < 0 {
+				continue // A higher version is listed in its place.
+			}
+			for _, x := range indexes {
+				if err := c.checkReaches(ctx, p, own.entries[i], x); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// checkReaches fails if the users of x stay on an older version of a product, because the
+// release of published has no package for them. If the release has one, another command may
+// be about to publish it.
+func (c *Client) checkReaches(ctx context.Context, p Publication, published repoindex.Entry, x productIndex) error {
+	release := indexhealth.Package{Name: published.Name, Source: published.Source, Version: published.Version}
+	var leftBehind []repoindex.Entry
+	for _, i := range indexhealth.FindLeftBehind(x.Suite, x.packages, release) {
+		leftBehind = append(leftBehind, x.entries[i])
+	}
+	if len(leftBehind) == 0 {
+		return nil
+	}
+	format, err := indexformat.Lookup(x.Index.Format)
+	if err != nil {
+		return err
+	}
+	run := &publishRun{Client: c, target: x.IndexTarget}
+	built, err := run.findFilesBuiltWith(ctx, []repoindex.Entry{published})
+	if err != nil {
+		return AdviseRetry(fmt.Errorf("looking for the other packages of %s %s: %w", published.Name, published.Version, err))
+	}
+	product := release.Product(x.Suite)
+	isForIndex := func(name string) bool { return indexhealth.IsProductFile(name, product, format.PackageEnding) }
+	// A file that was never rebuilt has no release.
+	if len(built) == 0 || slices.ContainsFunc(slices.Collect(maps.Keys(built)), isForIndex) {
+		return nil
+	}
+
+	kind := strings.TrimPrefix(format.PackageEnding, ".")
+	removal := Publication{Dir: p.Dir, Remote: p.Remote, Name: x.Name(), Remove: baseNamesOf(leftBehind)}
+	if p.Remote == "" && !x.isIn(p.Dir) {
+		removal.Dir = "DIR"
+	}
+	err = failure.Newf(failure.Failed, "the packages are published, but the release of %s %s has no %s of the product, so the users of %v stay on %s",
+		published.Name, published.Version, kind, x.Name(), summarizePackages(leftBehind))
+	// The advice that is added last is printed first.
+	err = failure.Advise(err, "or, to stop offering it as %ss, run `%s`, and repeat this command", kind, c.publishCommand(removal))
+	return failure.Advise(err, "add the %s to the build file (docs/reference/build-file.md#a-deb-of-your-own), and release another version", kind)
+}
+
+// warnOfGaps reports gaps: formats in which a product has no package, so that the lines for
+// that format on the installation page would fail. It considers only the products that have
+// a package whose name is in isChanged.
+func (c *Client) warnOfGaps(suite *policy.Suite, indexes []productIndex, isChanged map[string]bool) {
+	listed := map[policy.IndexFormat][]indexhealth.Package{}
+	isAffected := map[string]bool{}
+	for _, x := range indexes {
+		listed[x.Index.Format] = append(listed[x.Index.Format], x.packages...)
+		for _, p := range x.packages {
 			if isChanged[p.Name] {
 				isAffected[p.Product(suite)] = true
 			}
 		}
 	}
-	gaps := indexhealth.FindGaps(suite, listed)
-	return slices.DeleteFunc(gaps, func(gap indexhealth.Gap) bool { return !isAffected[gap.Product] }), nil
-}
-
-// lastSignedPackages returns the packages of the last signed version of an index, or nil if none was signed.
-func (c *Client) lastSignedPackages(ctx context.Context, t IndexTarget) ([]indexhealth.Package, error) {
-	last, err := c.LastSigned(ctx, t)
-	if err != nil || last == nil {
-		return nil, err
+	for _, gap := range indexhealth.FindGaps(suite, listed) {
+		f := gap.Finding()
+		switch {
+		case !isAffected[gap.Product]:
+		case f.Level == health.Note:
+			c.Progress.Notef("%s; %s", f.Text, f.Advice)
+		default:
+			c.Progress.Warnf("%s", f.Text)
+			c.Progress.Hintf("%s", f.Advice)
+		}
 	}
-	packages := make([]indexhealth.Package, len(last.Packages))
-	for i, e := range last.Packages {
-		packages[i] = indexhealth.Package{Name: e.Name, Source: e.Source, Version: e.Version}
-	}
-	return packages, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/retention"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -67,6 +68,48 @@ func (p Package) Product(suite *policy.Suite) string {
 		return rule.Source
 	}
 	return ""
+}
+
+// isKeyringOf reports whether p is the keyring package of product, and not the product itself.
+func (p Package) isKeyringOf(product string) bool {
+	return strings.HasSuffix(p.Name, keyringSuffix) && p.Name != product
+}
+
+// major returns p's major version without the epoch, which may differ between formats.
+func (p Package) major() string {
+	_, version, _ := packaging.SplitVersion(p.Version)
+	return retention.Major(version)
+}
+
+// FindLeftBehind returns the positions in listed, the packages of one index, whose users do
+// not get the release of published: the older packages of its product. It returns nil if the
+// index has that release, or a later release of its major version. The keyring package does
+// not count as a release in listed.
+func FindLeftBehind(suite *policy.Suite, listed []Package, published Package) []int {
+	product := published.Product(suite)
+	if product == "" {
+		return nil
+	}
+	var older []int
+	for i, p := range listed {
+		// A pattern can cover several sources, each with its own versions.
+		isOtherSource := isPattern(product) && p.Source != published.Source && p.Name != published.Name
+		switch {
+		case isOtherSource || p.isKeyringOf(product) || p.Product(suite) != product:
+		case published.isNewerThan(p):
+			older = append(older, i)
+		case p.major() == published.major() || !p.isNewerThan(published):
+			return nil
+		}
+	}
+	return older
+}
+
+// IsProductFile reports whether the file of a release with the given name is a package of
+// product, other than its keyring package. ending is the extension of the format's packages.
+func IsProductFile(name, product, ending string) bool {
+	isKeyring := strings.Contains(name, keyringSuffix) && !strings.HasSuffix(product, keyringSuffix)
+	return strings.HasSuffix(name, ending) && !strings.HasSuffix(name, ".src.rpm") && !isKeyring
 }
 
 func isPattern(source string) bool { return strings.HasSuffix(source, "*") }
@@ -136,7 +179,7 @@ func groupByProduct(suite *policy.Suite, packages []Package) (newest map[string]
 	hasKeyring = map[string]bool{}
 	for _, p := range packages {
 		product := p.Product(suite)
-		if strings.HasSuffix(p.Name, keyringSuffix) && p.Name != product {
+		if p.isKeyringOf(product) {
 			hasKeyring[product] = true
 			continue
 		}

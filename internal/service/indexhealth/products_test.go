@@ -73,3 +73,40 @@ func TestAReleasedProductNeedsAPackageInEachFormat(t *testing.T) {
 		})
 	}
 }
+
+func TestAReleaseLeavesBehindTheOlderPackagesOfAnIndexThatLacksIt(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name, products, published, listed string
+		want                              []int
+	}{
+		{"the same release", "widget", "widget=1:2.0.6", "widget=2.0.5-1 widget=2.0.6-1", nil},
+		{"an older release", "widget", "widget=2.0.6", "widget=2.0.4-1 widget=2.0.5-1", []int{0, 1}},
+		{"a later release", "widget", "widget=2.0.6", "widget=2.0.5-1 widget=2.1-1", nil},
+		{"a later major version", "widget", "widget=1.1", "widget=1.0-1 widget=2.0-1", []int{0}},
+		{"only later releases", "widget", "widget=1.1", "widget=2.0-1", nil},
+		{"the keyring package", "widget", "widget-keyring=2.0", "widget=1.0 widget-keyring=2.0", []int{0}},
+		{"another product", "widget gadget", "gadget=2.0", "widget=1.0-1", nil},
+		{"no product", "widget", "tool=2.0", "tool=1.0-1", nil},
+		{"a pattern", "*", "widget=2.0", "gadget=1.0-1 widget=1.0-1", []int{1}},
+	} {
+		suite := &policy.Suite{}
+		for source := range strings.FieldsSeq(test.products) {
+			suite.Tags = append(suite.Tags, policy.TagRule{Source: source})
+		}
+		if got := indexhealth.FindLeftBehind(suite, parsePackages(test.listed), parsePackages(test.published)[0]); !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, want %v", test.name, got, test.want)
+		}
+	}
+}
+
+func TestOnlyAnOrdinaryPackageOfTheFormatIsAFileOfTheProduct(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]bool{
+		"widget-2-1.x86_64.rpm": true, "widget_2_amd64.deb": false, "widget-2-1.src.rpm": false, "widget-keyring-2-1.noarch.rpm": false,
+	} {
+		if got := indexhealth.IsProductFile(name, "widget", ".rpm"); got != want {
+			t.Errorf("%s: got %t, want %t", name, got, want)
+		}
+	}
+}
