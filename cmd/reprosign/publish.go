@@ -42,13 +42,17 @@ pass --supersede.
 --restore brings a lost, outdated or damaged DIR back to what the last signed index lists, without the withdrawn
 packages. It downloads the missing files from the server. If the server does not have a file, nothing is signed:
 pass the file or a directory that contains it, or leave it out with --remove. Anybody with a publisher's key can have
-an index signed, so the command first shows how that index differs from the index in DIR. It requires --yes if a field
-changes, if the newest version of a package disappears without an admin's signature, or if a pre-release comes in.
+an index signed, so the command first shows how that index differs from the index in DIR. You must confirm, at a
+terminal or with --yes, if DIR has no index, if a field changes, if the newest version of a package disappears without
+an admin's signature, or if a pre-release comes in.
 
-In a directory, a new version by default replaces the old version in the index. For apt and rpm, --keep lists the newest versions of each
-package instead, so that users can choose a version; later runs remember the number. A file that leaves the index stays
-in DIR for clients that still have the old index. Lowering the newest version requires the admins; see
-reprosign rollback.
+In a directory, a new version by default replaces the old version in the index. For apt and rpm, --keep lists the
+newest versions of each package instead, and later runs remember the number. The newest version of each major version
+then stays too, and so does each version that a listed package needs. A file that leaves the index stays in DIR for
+clients that still have the old index. Lowering the newest version requires the admins; see reprosign rollback.
+
+The command fails unless the packages that you pass, or higher versions of their major versions, are listed. If a
+release has dropped its rpm or its deb while the index lists an older one, it publishes the rest and then fails.
 
 If --field changes Origin, Label, Codename or the default priority, apt stops on every machine until its user confirms
 the change. The command warns of that, and at a terminal it asks you first. Giving up a component or a name that

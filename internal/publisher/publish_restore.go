@@ -292,8 +292,12 @@ func (run *publishRun) missingFilesError(missing []string) error {
 	without.Remove = slices.Concat(p.Remove, missing)
 	withCopy := p
 	withCopy.copies = slices.Concat(p.copies, []string{"COPY"})
+	var confirmed []string // The advised commands show the same index again.
+	if p.AcceptsLosses {
+		confirmed = []string{"--yes"}
+	}
 	err := refusedf("the server does not have %s of the repository, so nothing was signed: %s", words.Count(len(missing), "file"), abbreviateList(missing))
 	// The advice that is added last is printed first.
-	err = failure.Advise(err, "or leave these packages out, so that clients cannot install them any more: %s", run.restoreCommand(without))
-	return failure.Advise(err, "if you have the files, for example in the web server's copy, name them or their directory in place of COPY: %s", run.restoreCommand(withCopy))
+	err = failure.Advise(err, "or leave these packages out, so that clients cannot install them any more: %s", run.publishCommand(without, confirmed...))
+	return failure.Advise(err, "if you have the files, for example in the web server's copy, name them or their directory in place of COPY: %s", run.publishCommand(withCopy, confirmed...))
 }

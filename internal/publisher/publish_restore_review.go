@@ -41,7 +41,6 @@ type restoreReview struct {
 func reviewRestores(ctx context.Context, runs []*publishRun) error {
 	var suspect []*restoreReview
 	var concerns []string
-	isRemoteEmpty := false
 	for _, run := range runs {
 		if !run.request.Restore {
 			continue
@@ -56,14 +55,10 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 			return err
 		}
 		review.show()
-		isRemoteEmpty = isRemoteEmpty || run.request.site.isRemote() && !review.hasIndex
 		if found := review.concerns(); len(found) > 0 {
 			suspect = append(suspect, review)
 			concerns = append(concerns, fmt.Sprintf("in %v, %s", run.target.Name(), strings.Join(found, ", and ")))
 		}
-	}
-	if len(suspect) == 0 && isRemoteEmpty {
-		return runs[0].confirmUncompared(ctx)
 	}
 	if len(suspect) == 0 {
 		return nil
@@ -82,21 +77,6 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 		}
 	}
 	return adviseAfterReview(refusedf("nothing was restored or signed: %s", text), runs, suspect)
-}
-
-// confirmUncompared warns that a restore to a remote without an index cannot be reviewed.
-// Only the user can know whether the last signed index is genuine, so it also asks for
-// confirmation if the publication has a Confirm function.
-func (run *publishRun) confirmUncompared(ctx context.Context) error {
-	run.Progress.Warnf("%s has no index to compare with, so check that the restore lists what you have published; a thief of CI's secret can have an index signed too", run.request.place())
-	if run.request.Confirm == nil {
-		return nil
-	}
-	agreed, err := run.request.Confirm(ctx, "Restore?")
-	if err == nil && !agreed {
-		err = errors.New("not confirmed; nothing was restored or signed")
-	}
-	return err
 }
 
 // suspectTheft explains why a restore needs a confirmation.
@@ -238,10 +218,13 @@ func (r *restoreReview) show() {
 	}
 }
 
-// concerns describes the changes that need a confirmation: changed fields, lost versions
-// and new pre-releases.
+// concerns describes the changes that need a confirmation: changed fields, lost versions,
+// new pre-releases, and a last signed index that cannot be compared with anything.
 func (r *restoreReview) concerns() []string {
 	var concerns []string
+	if isSigned := !r.run.request.reviewed.IsZero(); isSigned && !r.hasIndex {
+		concerns = append(concerns, "clients would get whatever was signed last, because "+r.run.request.place()+" has no index to compare with")
+	}
 	if changes := r.adoptedFields(); r.hasIndex && len(changes) > 0 {
 		concerns = append(concerns, "clients would see a change of "+describeFields(changes, true))
 	}

@@ -33,7 +33,7 @@ func TestLongKeptVersionsSurviveACopyARestoreAndANewDirectory(t *testing.T) {
 	l.wantVersions(v[3], v[4])
 
 	l.must(os.Rename(l.in("www"), l.in("mirror")))
-	l.shell(failure.OK, publishLine(v[5])+" mirror --restore", "hello: 1.4-1 -> 1.5-1 (")
+	l.shell(failure.OK, publishLine(v[5])+" mirror --restore --yes", "hello: 1.4-1 -> 1.5-1 (")
 	l.wantVersions(v[4], v[5])
 }
 

@@ -112,7 +112,7 @@ func (m modes) publishWithEachUmask() {
 	}
 	if strings.HasPrefix(m.tool.name, "publish") {
 		m.shell("mv www lost")
-		m.Run(m.t, 0, withUmask("077", "./sign", "www", "lost", "--restore")...)
+		m.Run(m.t, 0, withUmask("077", "./sign", "www", "lost", "--restore", "--yes")...)
 		m.wantClosed()
 	}
 }

@@ -58,7 +58,7 @@ func TestLongAMovedRepositoryKeepsItsNamesAndItsComponent(t *testing.T) {
 	job("reprosign rollback hello --dir www --key alice.pem")
 	l.wantUndisturbed(second)
 
-	l.shell(failure.OK, "rm -r www; reprosign publish www store --restore")
+	l.shell(failure.OK, "rm -r www; reprosign publish www store --restore --yes")
 	l.wantUndisturbed(second)
 	fourth := l.rebuilt("hello", 4)
 	l.shell(failure.OK, "rm -r www; "+publishLine(fourth))

@@ -138,7 +138,7 @@ func interruptedFirstUploadIsRestored(h *bucketFixture) {
 	h.runOn(h.newRunner(hello), 1, h.recipe)
 	h.acceptWrites()
 	harness.Expect(h.t, h.runOn(h.newRunner(hello), 1, h.recipe), "pass --restore")
-	h.runOn(h.newRunner(hello), 0, h.recipeWith("--restore"))
+	h.runOn(h.newRunner(hello), 0, h.recipeWith("--restore --yes"))
 	h.wantOffered(hello)
 }
 

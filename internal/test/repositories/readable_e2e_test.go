@@ -90,7 +90,7 @@ func TestE2EAnEntryThatClientsRefuseCanLeaveButNotEnter(t *testing.T) {
 			old, advice := l.packMisspelled("old")
 			l.signUnchecked(time.Minute, old)
 			if strings.HasPrefix(tool.name, "publish") {
-				l.shell(0, "./sign www --restore .", advice)
+				l.shell(0, "./sign www --restore --yes .", advice)
 			} else {
 				l.Run(t, 0, tool.command(l, edit{add: old})...)
 			}
@@ -119,7 +119,7 @@ func TestE2EAListedVersionThatDpkgRefusesLeavesAlthoughItSortsHighest(t *testing
 	first, bad, last := pack("1.5.4"), pack("v1.5.5"), pack("1.7.0")
 	l.signUnchecked(2*time.Minute, first)
 	l.signUnchecked(time.Minute, first, bad)
-	l.shell(0, "./sign www --restore . --keep 5")
+	l.shell(0, "./sign www --restore --yes . --keep 5")
 	warning := l.shell(0, "./sign www "+bad.path+" "+last.path, `write "1.5.5"`)
 	l.shell(0, l.quotedCommand(warning, "reprosign rollback")+" --key alice.pem")
 	l.wantInstalled(last)

@@ -135,7 +135,7 @@ func TestE2EAnInterruptedRestoreCanBeRepeated(t *testing.T) {
 	p.dir = filepath.Join(t.TempDir(), "lost")
 
 	p.IndexDevice.Fail(key.ErrUnavailable)
-	restore := publisher.Publication{Dir: p.dir, Add: []string{mirror}, Restore: true}
+	restore := publisher.Publication{Dir: p.dir, Add: []string{mirror}, Restore: true, AcceptsLosses: true}
 	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), restore); err == nil {
 		t.Fatal("signed without the device")
 	}
@@ -186,7 +186,7 @@ func (p *publisherFixture) restoreError(t *testing.T, dir string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	_, err := p.client.Publish(ctx, publisher.Publication{Dir: dir, Add: []string{p.dir}, Restore: true})
+	_, err := p.client.Publish(ctx, publisher.Publication{Dir: dir, Add: []string{p.dir}, Restore: true, AcceptsLosses: true})
 	return err
 }
 

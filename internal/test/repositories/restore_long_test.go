@@ -82,7 +82,7 @@ func TestLongEveryWayToLoseARepositoryLeadsToItsRestore(t *testing.T) {
 		} {
 			l.sh(c.fault)
 			harness.Expect(t, l.refused("www"), c.says, "#restore-a-lost-repository")
-			l.sh("reprosign publish www --restore")
+			l.sh(l.advised(l.refused("www", "--restore"), "--yes"))
 			l.wantOffered(hello, world)
 		}
 
@@ -99,7 +99,7 @@ func TestLongEveryWayToLoseARepositoryLeadsToItsRestore(t *testing.T) {
 
 		// An index that is cut off can still be read, and lists nothing.
 		out = l.sh(": >" + list + "; ! reprosign publish www")
-		l.sh(l.advised(out, "--restore"))
+		l.sh(l.advised(out, "--restore") + " --yes")
 		l.wantOffered(hello, world)
 
 		added := l.rebuilt("added", 1)
@@ -108,7 +108,7 @@ func TestLongEveryWayToLoseARepositoryLeadsToItsRestore(t *testing.T) {
 		if osfile.Exists(l.in("www")) {
 			t.Error("the refused run has created the directory")
 		}
-		l.sh("reprosign publish www --restore " + added.path)
+		l.sh("reprosign publish www --restore --yes " + added.path)
 		l.wantOffered(added, hello, world)
 		if l.tool.format == policy.IndexPacman {
 			l.sh("test -s " + l.poolPath(hello) + ".sig")
@@ -129,7 +129,7 @@ func TestLongARestoreNamesWhatTheServerLacksAndLeavesOutWhatIsWithdrawn(t *testi
 		l.withdrawFile(bad)
 		l.sh("mv www mirror")
 
-		out := l.refused("www", "--restore")
+		out := l.refused("www", "--restore", "--yes")
 		harness.Expect(t, out, "bad 1.1-1 is not restored, because "+l.Admins[0].Name()+" has withdrawn it: malware",
 			"gone 1.1-1 is missing: no rebuilder has", attest.SHA256(l.read(gone.path)).String(),
 			"unbuilt 1.1-1 is missing: it was never rebuilt", attest.SHA256(l.read(unbuilt.path)).String())
@@ -143,9 +143,9 @@ func TestLongARestoreNamesWhatTheServerLacksAndLeavesOutWhatIsWithdrawn(t *testi
 		l.sh("rm -r www; mv " + unbuilt.path + " original")
 		unbuilt.fields = map[policy.IndexFormat]string{policy.IndexApt: "Homepage: none\n", policy.IndexPacman: "url = none\n"}[l.tool.format]
 		l.pack(unbuilt)
-		harness.Expect(t, l.Run(t, failure.Failed, "reprosign", "publish", "www", "--restore", unbuilt.path), "with other content")
+		harness.Expect(t, l.Run(t, failure.Failed, "reprosign", "publish", "www", "--restore", "--yes", unbuilt.path), "with other content")
 
-		out = l.refused("www", "--restore", gone.path)
+		out = l.refused("www", "--restore", "--yes", gone.path)
 		harness.Expect(t, l.sh(l.advised(out, "leave these packages out")), "unlisted: "+strings.TrimPrefix(l.poolPath(unbuilt), "www/"))
 		l.wantOffered(kept, gone)
 	})
@@ -169,6 +169,7 @@ func TestLongARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *te
 		store.last.Store(&earlier)
 		place.Add = []string{p.dir}
 		place.Restore = true
+		place.AcceptsLosses = true
 		testkit.Check(t, p.client.PublishAll(t.Context(), place, func(*publisher.IndexResult) error { return nil }))
 		p.dir = place.Dir + place.Remote
 		wantListed(t, p.releaseFile(), "hello 1", "world 1")

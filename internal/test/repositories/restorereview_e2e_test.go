@@ -168,3 +168,15 @@ func TestE2EARestoreOfARemoteIsReviewedToo(t *testing.T) {
 	v.shell(failure.OK, v.hintedCommand(out, "--supersede"))
 	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
 }
+
+func TestE2EARestoreOnAWipedHostNeedsAConfirmation(t *testing.T) {
+	t.Parallel()
+	v := newRestoringVendor(t, "1.0")
+	v.withoutUpload("reprosign publish private --field Label=x")
+	for _, place := range []string{"--remote www", "www"} {
+		v.shell(failure.OK, "rm -r www && mkdir www")
+		out := v.refusedJob("reprosign publish "+place+" private --restore", "www has no index to compare with", `Label to "x"`)
+		v.shell(failure.OK, v.hintedCommand(out, "to accept these changes"))
+		v.wantHello("1.0")
+	}
+}

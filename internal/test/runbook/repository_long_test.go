@@ -14,7 +14,7 @@ func TestLongALostRepositoryIsRestoredFromTheServer(t *testing.T) {
 	for _, fault := range []string{"rm -r apt dist", "rm -r apt; mkdir apt"} {
 		s.publisher.Run(t, fault)
 		s.publisher.try(t, "reprosign publish apt").want(t, 3, "hello 1.0, world 1.0", "#restore-a-lost-repository", "!create the directory first")
-		s.publisher.try(t, "reprosign publish apt --restore").want(t, 0, "restored 2 package files")
+		s.publisher.try(t, "reprosign publish apt --restore --yes").want(t, 0, "restored 2 package files")
 		s.wantOffered(t, "hello", "1.0")
 		s.wantOffered(t, "world", "1.0")
 	}
@@ -23,7 +23,7 @@ func TestLongALostRepositoryIsRestoredFromTheServer(t *testing.T) {
 	s.publisher.Run(t, "rm -r apt")
 	s.publisher.Run(t, submit(s.writeSource(t, "hello", "1.1")))
 	s.publisher.try(t, "reprosign publish apt dist/hello_1.1_*.deb").want(t, 3, "would take 1 package out of", "world 1.0")
-	s.publisher.try(t, "reprosign publish apt dist/hello_1.1_*.deb --restore").want(t, 0)
+	s.publisher.try(t, "reprosign publish apt dist/hello_1.1_*.deb --restore --yes").want(t, 0)
 	s.wantOffered(t, "hello", "1.1")
 	s.wantOffered(t, "world", "1.0")
 }
