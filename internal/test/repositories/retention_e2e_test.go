@@ -43,6 +43,11 @@ func TestE2EOlderMajorVersionsAndNeededVersionsStayListed(t *testing.T) {
 
 	v.shell(failure.OK, `reprosign publish --remote "$REMOTE" --remove gadget_1.0_all.deb --remove gadget-1.0-1.noarch.rpm`)
 	v.wantServed("1.1 2.1 2.2 2.3 2.4 2.5")
+
+	// After a rollback in an older major version, the previous job brings its version back.
+	v.shell(failure.OK, `reprosign rollback hello=1.1 --remote "$REMOTE"`+bothAdmins)
+	v.shell(failure.OK, job("1.0"))
+	v.wantServed("1.0 2.1 2.2 2.3 2.4 2.5")
 }
 
 func TestE2EAJobFailsIfItsMajorVersionWouldNotBeListed(t *testing.T) {
