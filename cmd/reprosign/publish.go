@@ -55,8 +55,8 @@ The command fails unless the packages that you pass, or higher versions of their
 release has dropped its rpm or its deb while the index lists an older one, it publishes the rest and then fails.
 
 If --field changes Origin, Label, Codename or the default priority, apt stops on every machine until its user confirms
-the change. The command warns of that, and at a terminal it asks you first. Giving up a component or a name that
-clients may use requires --yes. If DIR has the apt index of another tool, the command prints how to replace that
+the change. That requires --yes, and so does giving up a component or a name that clients may use.
+If DIR has the apt index of another tool, the command prints how to replace that
 index without a change for its clients.
 
 --remove removes one package file from the index and deletes it. Use it for packages that were withdrawn: as long as

@@ -53,12 +53,11 @@ type Publication struct {
 	// [indexRequest.decide].
 	Awaited []string
 
-	// Confirm, if not nil, asks the user to confirm a risky change, such as one that stops
-	// updates for existing clients.
+	// Confirm, if not nil, asks the user to confirm a doubtful restore.
 	Confirm func(ctx context.Context, question string) (bool, error)
 	// AcceptsLosses is set by --yes. It allows an index that cuts existing clients off,
-	// such as an index without their component, and a restore about which [reviewRestores]
-	// has concerns.
+	// such as an index without their component, a new file that some machines would miss or
+	// should not get, and a restore about which [reviewRestores] has concerns.
 	AcceptsLosses bool
 
 	site   *Site          // nil unless a [Site] makes the change

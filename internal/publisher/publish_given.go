@@ -2,10 +2,13 @@ package publisher
 
 import (
 	"cmp"
+	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
@@ -24,25 +27,28 @@ func (c *Client) chooseVariants(files []string) []string {
 
 // reviewGiven inspects the files that the user wants to add, and stores their descriptions
 // in run.inspected. It warns about likely mistakes, such as a misleading file name or an
-// unexpected architecture, and can refuse a second architecture in a pacman database. It
+// unexpected architecture, and can refuse rpms for a second distribution, or a second
+// architecture in a pacman database. It
 // runs before the index changes, and does nothing in a rollback.
 func (run *publishRun) reviewGiven(start *startingPoint) error {
 	if run.request.IsRollback {
 		return nil // The index has listed these files before.
 	}
-	for _, path := range run.request.Add {
-		file, err := run.repo.Inspect(path)
+	for _, added := range run.request.Add {
+		file, err := run.repo.Inspect(added)
 		if err != nil {
 			continue // The run reports this error when it adds the file.
 		}
 		run.inspected = append(run.inspected, file)
-		name := cmp.Or(run.request.originals[path], path) // An rpm is added from a signed copy.
+		name := cmp.Or(run.request.originals[added], added) // An rpm is added from a signed copy.
 		run.warnOfFileName(file, name)
 		if warning := file.ArchitectureWarning(run.format.Name, name); warning != "" {
 			run.Progress.Warnf("%s", warning)
 		}
 	}
-	run.warnOfDistributions(start)
+	if err := run.checkDistributions(start); err != nil {
+		return err
+	}
 	// Only a pacman database is limited to one architecture.
 	if run.format.ManyArchitectures {
 		return nil
@@ -57,8 +63,9 @@ func (run *publishRun) warnOfFileName(file repository.PackageFile, name string) 
 	}
 }
 
-// warnOfDistributions warns if the index would have rpms of one version for several distributions.
-func (run *publishRun) warnOfDistributions(start *startingPoint) {
+// checkDistributions refuses new rpms that would compete with the builds for another
+// distribution. It only warns if that is uncertain, in a restore, or with --yes.
+func (run *publishRun) checkDistributions(start *startingPoint) error {
 	var added []packaging.Description
 	for _, file := range run.inspected {
 		if file.Kind == packaging.RPM && repository.DistributionOf(file.Version) != "" {
@@ -66,15 +73,22 @@ func (run *publishRun) warnOfDistributions(start *startingPoint) {
 		}
 	}
 	if len(added) == 0 {
-		return
+		return nil
 	}
+	p := run.request
 	var listed []packaging.Description
 	for _, e := range start.awaitListed() {
-		listed = append(listed, packaging.Description{Name: e.Name, Version: e.Version, Architecture: e.Architecture})
+		if !slices.ContainsFunc(p.Remove, func(file string) bool { return filepath.Base(file) == path.Base(e.File) }) {
+			listed = append(listed, packaging.Description{Name: e.Name, Version: e.Version, Architecture: e.Architecture})
+		}
+	}
+	if mixed := repository.FindMixedDistributions(added, listed); len(mixed) > 0 && !p.Restore && !p.AcceptsLosses {
+		return failure.Advise(refusedf("%s", mixed[0]), "if all your customers are to get that build, run `%s`", run.publishCommand(p, "--yes"))
 	}
 	for _, warning := range repository.WarnOfDistributions(added, listed) {
 		run.Progress.Warnf("%s", warning)
 	}
+	return nil
 }
 
 // checkDependencies refuses an rpm with a misspelled dependency, and warns of a doubtful

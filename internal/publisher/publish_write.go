@@ -110,7 +110,22 @@ func (run *publishRun) changeListing() error {
 	if err := run.dropOldVersions(tooOld); err != nil {
 		return err
 	}
-	return run.checkOverlaps()
+	if err := run.checkOverlaps(); err != nil {
+		return err
+	}
+	return run.checkLookalikes()
+}
+
+// checkLookalikes refuses a new file that replaces another file of the same version, unless
+// the user has passed --yes.
+func (run *publishRun) checkLookalikes() error {
+	lookalikes := run.repo.Lookalikes()
+	if len(lookalikes) == 0 || run.request.AcceptsLosses {
+		return nil
+	}
+	err := refusedf("%s would replace %s, which has the same version but other content, so machines that have that version may never get it",
+		lookalikes[0].New, lookalikes[0].Old)
+	return failure.Advise(err, "build it with a higher version; to replace the file anyway, run `%s`", run.publishCommand(run.request, "--yes"))
 }
 
 // dropOldVersions drops the versions that the index does not keep, and reports the added

@@ -61,6 +61,25 @@ func WarnOfDistributions(added, listed []packaging.Description) []string {
 	return slices.Compact(warnings)
 }
 
+// wellKnownDistribution matches the tags that are certain to name a distribution. Another tag,
+// such as r1234, may number builds.
+var wellKnownDistribution = regexp.MustCompile(`^(el|rhel|centos|fc|fedora|amzn|azl|mga|lp|sles?|suse|opensuse)[0-9]*$`)
+
+// FindMixedDistributions is like [WarnOfDistributions], but considers only well-known
+// distributions, and only the rpms in added that are not listed yet.
+func FindMixedDistributions(added, listed []packaging.Description) []string {
+	isUnknown := func(d packaging.Description) bool {
+		return !wellKnownDistribution.MatchString(DistributionOf(d.Version))
+	}
+	isListed := func(d packaging.Description) bool {
+		return slices.ContainsFunc(listed, func(l packaging.Description) bool {
+			return l.Name == d.Name && l.Version == d.Version && l.Architecture == d.Architecture
+		})
+	}
+	added = slices.DeleteFunc(slices.DeleteFunc(slices.Clone(added), isUnknown), isListed)
+	return WarnOfDistributions(added, slices.DeleteFunc(slices.Clone(listed), isUnknown))
+}
+
 // rpmKey groups the rpms between which a machine chooses. An empty upstreamVersion stands
 // for all versions.
 type rpmKey struct{ name, architecture, upstreamVersion string }

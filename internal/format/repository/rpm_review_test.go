@@ -135,14 +135,20 @@ func TestOnlyAnAddedRPMThatCompetesWithAnotherDistributionGetsAWarning(t *testin
 	for _, c := range []struct {
 		added, listed string
 		warnings      int
+		refusals      int
 	}{
-		{"2-1.el8", "2-1.fc41", 1},
-		{"2-2.el8", "2-1.el8 1-1.el8", 0},
-		{"2-1.fc41", "1-1.el8", 1},
-		{"3-1.el9", "1-1.el8 2-1.el9", 0}, // The vendor has moved on to another distribution.
-		{"1-1.el8 2-1.el9", "", 0},
-		{"2-1.el9", "1-1.el8 1-1.el9", 0},
+		{"2-1.el8", "2-1.fc41", 1, 1},
+		{"2-2.el8", "2-1.el8 1-1.el8", 0, 0},
+		{"2-1.fc41", "1-1.el8", 1, 1},
+		{"3-1.el9", "1-1.el8 2-1.el9", 0, 0}, // The vendor has moved on to another distribution.
+		{"1-1.el8 2-1.el9", "", 0, 0},
+		{"2-1.el9", "1-1.el8 1-1.el9", 0, 0},
+		{"2-1.el8", "2-1.el8 2-1.fc41", 1, 0},
+		{"2-1.r1235", "1-1.r1234", 1, 0},
 	} {
+		if got := repository.FindMixedDistributions(builds(c.added), builds(c.listed)); len(got) != c.refusals {
+			t.Errorf("%s beside %s: got %q, want %d refusals", c.added, c.listed, got, c.refusals)
+		}
 		if got := repository.WarnOfDistributions(builds(c.added), builds(c.listed)); len(got) != c.warnings {
 			t.Errorf("%s beside %s: got %q, want %d warnings", c.added, c.listed, got, c.warnings)
 		}

@@ -125,6 +125,34 @@ func (r *Repository) Overlaps() []Overlap {
 	return overlaps
 }
 
+// A Lookalike is an added file, New, that takes the place of the published file Old, which has
+// the same version but other content. Machines that have Old see no reason to upgrade.
+type Lookalike struct{ New, Old string }
+
+// Lookalikes returns the lookalikes in the next index, except where the old file is removed.
+// An rpm that has only got another signature is none.
+func (r *Repository) Lookalikes() []Lookalike {
+	var lookalikes []Lookalike
+	for _, old := range r.listed {
+		if !slices.Contains(r.replaced, old.file) || slices.Contains(r.change.Removed, old.file) {
+			continue
+		}
+		for _, p := range r.entriesNamed(old.name) {
+			if r.isNew(p) && r.replaces(p, old) && r.isSameVersion(p, old) && !haveSameHeader(p, old) {
+				lookalikes = append(lookalikes, Lookalike{New: path.Base(p.file), Old: path.Base(old.file)})
+			}
+		}
+	}
+	return lookalikes
+}
+
+// haveSameHeader reports whether a and b are rpms that differ at most in their signatures.
+func haveSameHeader(a, b indexEntry) bool {
+	pathA, errA := rpmname.ParsePath(a.file)
+	pathB, errB := rpmname.ParsePath(b.file)
+	return errA == nil && errB == nil && pathA.Header == pathB.Header
+}
+
 // isNew reports whether [Repository.Add] has brought a package into the index.
 func (r *Repository) isNew(p indexEntry) bool { return slices.Contains(r.entered, p.file) }
 

@@ -108,13 +108,13 @@ func TestE2EARestoreDoesNotServeAThiefsPrerelease(t *testing.T) {
 func TestE2EARestoreDoesNotServeAThiefsFields(t *testing.T) {
 	t.Parallel()
 	v := newRestoringVendor(t, "1.0", "1.1", "1.2")
-	v.withoutUpload("reprosign publish private --field Label=x --keep 2")
+	v.withoutUpload("reprosign publish private --field Label=x --keep 2 --yes")
 	out := v.refusedJob(restoringJob("1.1"), `changes Label from "" to "x"`, `rpm of suite stable changes the number of kept versions from "all" to "2"`)
 	v.shell(failure.OK, v.hintedCommand(out, "--supersede"))
 	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
 	v.wantHello("1.0 1.1")
 
-	v.withoutUpload("reprosign publish private --field Label=ours --keep 2")
+	v.withoutUpload("reprosign publish private --field Label=ours --keep 2 --yes")
 	out = v.refusedJob(restoringJob("1.2"))
 	v.shell(failure.OK, v.hintedCommand(out, "--yes"), "warning: with this restore")
 	v.shell(failure.OK, "grep -x 'Label: ours' www/dists/stable/InRelease")
@@ -163,7 +163,7 @@ func TestE2EARestoreOfARemoteIsReviewedToo(t *testing.T) {
 	v := newMixedVendor(t, attest.IndexAll)
 	v.release("1.0")
 	v.shell(failure.OK, "mkdir www && reprosign publish --remote www 1.0/*")
-	v.withoutUpload("reprosign publish private --field Label=x")
+	v.withoutUpload("reprosign publish private --field Label=x --yes")
 	out := v.refusedJob("reprosign publish --remote www --restore", `compared with www, the last signed index apt of suite stable changes Label`)
 	v.shell(failure.OK, v.hintedCommand(out, "--supersede"))
 	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
@@ -172,7 +172,7 @@ func TestE2EARestoreOfARemoteIsReviewedToo(t *testing.T) {
 func TestE2EARestoreOnAWipedHostNeedsAConfirmation(t *testing.T) {
 	t.Parallel()
 	v := newRestoringVendor(t, "1.0")
-	v.withoutUpload("reprosign publish private --field Label=x")
+	v.withoutUpload("reprosign publish private --field Label=x --yes")
 	for _, place := range []string{"--remote www", "www"} {
 		v.shell(failure.OK, "rm -r www && mkdir www")
 		out := v.refusedJob("reprosign publish "+place+" private --restore", "www has no index to compare with", `Label to "x"`)

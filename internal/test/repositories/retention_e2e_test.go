@@ -6,9 +6,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
@@ -83,4 +85,23 @@ func TestE2EAJobFailsAfterPublishingAReleaseThatHasDroppedItsRPM(t *testing.T) {
 	v.shell(failure.OK, v.hintedCommand(out, "to stop offering it"))
 	v.shell(failure.OK, job("1.2"))
 	v.wantPackageFiles("hello_1.0_amd64.deb", "hello_1.1_amd64.deb", "hello_1.2_amd64.deb")
+}
+
+func TestE2EAnRPMThatSomeMachinesWouldMissOrShouldNotGetNeedsAConfirmation(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexReport)
+	publish := func(version, content string) string {
+		p := rpmtest.Package{Name: "app", Version: version, Files: map[string]string{"/usr/share/app": content}}
+		v.Write(t, p.FileName(), string(repotest.SignAsOther(t, rpmtest.Pack(p))))
+		return "reprosign publish www " + p.FileName()
+	}
+	v.shell(failure.OK, publish("1.0-1.el9", "first"))
+	for _, c := range []struct{ version, reason string }{
+		{"1.0-1.el9", "same version but other content"},
+		{"1.0-1.fc41", "built for el9 and fc41"},
+	} {
+		out := v.Run(t, failure.Refused, "sh", "-c", publish(c.version, "second"))
+		harness.Expect(t, out, c.reason)
+		v.shell(failure.OK, v.hintedCommand(out, "--yes"))
+	}
 }

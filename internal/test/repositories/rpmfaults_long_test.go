@@ -38,7 +38,8 @@ func TestLongPublishNamesWhatDnfWouldMakeOfAnRPM(t *testing.T) {
 
 	v.releaseRPMs("3.0", helloFor("3.0-1.el8", "x86_64"), helloFor("3.0-1.fc41", "x86_64"))
 	v.shell(failure.OK, "reprosign publish www 3.0/*.el8.* 2>printed && ! grep warning printed")
-	v.shell(failure.OK, "reprosign publish www 3.0/*.fc41.*", "hello is built for el8 and fc41", "rpm.md#several-distributions")
+	v.shell(failure.Refused, "reprosign publish www 3.0/*.fc41.*", "hello is built for el8 and fc41", "--yes`")
+	v.shell(failure.OK, "reprosign publish www 3.0/*.fc41.* --yes", "hello is built for el8 and fc41", "rpm.md#several-distributions")
 }
 
 // listUnchecked has an index with one file signed, as a publisher did that checked no dependencies.
