@@ -147,7 +147,9 @@ func (a *app) runE(action func(ctx context.Context, args []string) error) func(*
 		if err := a.describeCommand(cmd).CheckFirstArgument(); err != nil {
 			return err
 		}
-		a.warnOfIgnoredValues(cmd)
+		if err := a.checkRepeatedFlags(cmd); err != nil {
+			return err
+		}
 		return action(cmd.Context(), args)
 	}
 }

@@ -1,28 +1,31 @@
 package main
 
 import (
-	"slices"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// warnOfIgnoredValues warns about each string flag that was given several times with
-// different values. The warning omits the values, because the user may have typed a secret
-// instead of a file name.
-func (a *app) warnOfIgnoredValues(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	values := map[string][]string{}
-	// cobra has accepted this command line, so neither call can fail. ParseAll parses it
+// checkRepeatedFlags refuses a string flag that was given several times with different
+// values, because only the last would count. The error omits the values, because the user
+// may have typed a secret instead of a file name.
+func (a *app) checkRepeatedFlags(cmd *cobra.Command) error {
+	values := map[string]string{}
+	// cobra has accepted this command line, so Find cannot fail. ParseAll parses the line
 	// again without setting any flag.
 	_, line, _ := cmd.Root().Find(a.commandLine)
-	_ = flags.ParseAll(line, func(f *pflag.Flag, value string) error {
-		values[f.Name] = append(values[f.Name], value)
+	var repeated string
+	_ = cmd.Flags().ParseAll(line, func(f *pflag.Flag, value string) error {
+		earlier, seen := values[f.Name]
+		if seen && earlier != value && f.Value.Type() == "string" {
+			repeated = f.Name
+		}
+		values[f.Name] = value
 		return nil
 	})
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Value.Type() == "string" && len(slices.Compact(values[f.Name])) > 1 {
-			a.Warnf("--%s takes one value, so all but the last are ignored; run the command once for each value", f.Name)
-		}
-	})
+	if repeated != "" {
+		return failure.Advise(failure.Usagef("--%s takes one value, but has several", repeated), "run the command once for each value")
+	}
+	return nil
 }

@@ -147,9 +147,9 @@ func TestARefusedFirstDatabaseLeavesNoDirectory(t *testing.T) {
 	}
 }
 
-func TestEveryCommandWarnsIfItIgnoresARepeatedIndex(t *testing.T) {
+func TestEveryCommandRefusesASecondValueOfAFlag(t *testing.T) {
 	t.Parallel()
-	for line, wantsWarning := range map[string]bool{
+	for line, wantsRefusal := range map[string]bool{
 		"publish dir --index apt --index=sid":           true,
 		"publish dir --suite stable --suite testing":    true,
 		"rollback app --index apt --index sid":          true,
@@ -164,8 +164,8 @@ func TestEveryCommandWarnsIfItIgnoresARepeatedIndex(t *testing.T) {
 		write(t, settings, nil, nil)
 		var out bytes.Buffer
 		run(t.Context(), strings.Fields(line), nil, &out, &out, []string{"REPROSIGN_CONFIG=" + settings})
-		if got := strings.Contains(out.String(), "all but the last are ignored"); got != wantsWarning {
-			t.Errorf("%s warns: %t, want %t:\n%s", line, got, wantsWarning, &out)
+		if got := strings.Contains(out.String(), "takes one value, but has several"); got != wantsRefusal {
+			t.Errorf("%s is refused: %t, want %t:\n%s", line, got, wantsRefusal, &out)
 		}
 	}
 }
