@@ -97,7 +97,7 @@ func TestPublishWarnsOfFilesThatAreNotWhatTheySeem(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
 	p.publishWith(t, failure.OK, appDeb(t, "app_1.0_linux_armv6.deb", "1.0", "armhf")).lacks("armv6")
-	p.publishWith(t, failure.OK, appDeb(t, "app_1.0_linux_armv7.deb", "1.0", "armhf")).has("replaces app_1.0_linux_armv6.deb, which has the same version")
+	p.publishWith(t, failure.OK, appDeb(t, "app_1.0_linux_armv7.deb", "1.0", "armhf"), "--yes").has("replaces app_1.0_linux_armv6.deb, which has the same version")
 	p.publishWith(t, failure.OK, appDeb(t, "app.deb", "1.0", "aarch64")).has("build it with arm64")
 	p.publishWith(t, failure.OK, appDeb(t, "app.deb", "1.0", "adm64")).has("dpkg --print-architecture")
 	p.publishWith(t, failure.OK, appDeb(t, "app_2.0_arm64.deb", "1.0", "amd64")).has("another version and architecture: clients see it as app 1.0 for amd64")
@@ -110,7 +110,8 @@ func TestPublishChoosesTheVariantThatRunsOnMoreMachines(t *testing.T) {
 	older, newer := appDeb(t, "app_1.0_linux_armv6.deb", "1.0", "armhf"), appDeb(t, "app_1.0_linux_armv7.deb", "1.0", "armhf")
 	p.publishWith(t, failure.OK, newer, older).has(choice).has("app: nothing -> 1.0 (armhf)")
 	p.publishWith(t, failure.OK, older, newer).has(choice).lacks("replaces")
-	p.publishWith(t, failure.OK, newer).has("replaces app_1.0_linux_armv6.deb")
+	p.publishWith(t, failure.Refused, newer).has("would replace app_1.0_linux_armv6.deb")
+	p.publishWith(t, failure.OK, newer, "--yes").has("replaces app_1.0_linux_armv6.deb")
 }
 
 func TestPublishNamesAllClashesAtOnce(t *testing.T) {
