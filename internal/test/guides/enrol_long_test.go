@@ -150,7 +150,7 @@ reprosign publish apt keyring/*.deb`)
 		user.Run(t, emptyApt)
 		// The sections with an id are for other machines, such as those with an old apt.
 		harness.Expect(t, user.Run(t, `curl -fsSL ${repository}install/index.html |
-	sed -n '/^<details id=/,/^<\/details>/d; s/&gt;/>/g; s/&amp;/\&/g; s,^<pre><code>\(.*\)</code></pre>,\1,p' >page-lines
+	sed -n '/^<details id=/,/^<\/details>/d; s/&gt;/>/g; s/&#39;/\x27/g; s/&amp;/\&/g; s,^<pre><code>\(.*\)</code></pre>,\1,p' >page-lines
 head -n 2 page-lines | cmp - two-lines
 sh -e page-lines`), "Setting up log.example.org-keyring", checksum)
 		user.Run(t, "apt-get update\napt-get install -y --reinstall log.example.org-keyring")
