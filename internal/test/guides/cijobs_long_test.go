@@ -398,8 +398,8 @@ var stepOutput = regexp.MustCompile(`\$\{\{ steps\.(\w+)\.outputs\.(\w+) \}\}`)
 
 // script runs the step's commands, with the variables and outputs that earlier steps have set.
 func (s githubStep) script(expressions *strings.Replacer) string {
-	env := stepOutput.ReplaceAllString(exports(expanded(s.Env, expressions)), `'"$$(sed -n 's/^$2=//p' "$$GITHUB_OUTPUT$1")"'`)
-	env += "GITHUB_OUTPUT=$GITHUB_OUTPUT" + s.ID + "\n"
+	env := stepOutput.ReplaceAllString(exports(expanded(s.Env, expressions)), `'"$$(sed -n 's/^$2=//p' "$${GITHUB_OUTPUT}$1")"'`)
+	env += "GITHUB_OUTPUT=${GITHUB_OUTPUT}" + s.ID + "\n"
 	condition := "true"
 	if name, ok := strings.CutPrefix(s.If, "env."); ok {
 		condition = `[ -n "${` + name + `}" ]`
