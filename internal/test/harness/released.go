@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"compress/gzip"
 	"fmt"
 	"io"
@@ -44,7 +45,7 @@ type QuickStart struct {
 	dir string
 }
 
-// QuickStartOf returns the recording of the version with the given commit, such as bdad4b2e.
+// QuickStartOf returns the recording of the version with the given commit, such as 35ac18e54.
 func QuickStartOf(commit string) QuickStart {
 	return QuickStart{dir: testkit.Path("internal/test/testdata/released", commit, "quickstart")}
 }
@@ -62,17 +63,20 @@ func (q QuickStart) Stopped(t *testing.T) time.Time {
 // placeQuickStart is a script that finishes setting up the unpacked recording in /home. %s
 // is the path of the go command. As in other tests of guides, one Git repository is both
 // the checkout and the project on GitHub.
-const placeQuickStart = `sed -i 's#@DIR@#/home/reprosign#g; s#@GO@#%s#' reprosign/*.toml
+const placeQuickStart = `sed -i 's#@DIR@#/home/reprosign#g' reprosign/*.toml
+sed -i 's#@DIR@#/home#g; s#@GO@#%s#' */*.toml
 git config --global user.name Maintainer
 git config --global user.email maintainer@example.org
 git config --global url.file:///home/.insteadOf https://github.com/example/
-git clone -q widget.git widget
-rm -r widget.git
-cd widget
-git branch --no-track gh-pages origin/gh-pages
-git remote set-url origin https://github.com/example/widget
-git config gpg.format ssh
-git config user.signingKey /home/.ssh/id_ed25519`
+for bare in *.git; do
+	project=${bare%%.git}
+	git clone -q $bare $project
+	rm -r $bare
+	git -C $project remote set-url origin https://github.com/example/$project
+	git -C $project config gpg.format ssh
+	git -C $project config user.signingKey /home/.ssh/id_ed25519
+done
+git -C widget branch --no-track gh-pages origin/gh-pages`
 
 // Restore unpacks the recording into /home, where the commands of the quick start would have put
 // its files, and adds REPROSIGN_CONFIG to the environment of server. It starts no process.
@@ -109,32 +113,68 @@ func (q QuickStart) restoreCluster(t *testing.T, dir string) {
 	testkit.Check(t, os.Rename(elsewhere, dir))
 }
 
-// extendQuickStartKeys is a script that moves the expiry of the signing certificates ten
-// years ahead.
-const extendQuickStartKeys = `for certificate in reprosign/certificates/*.asc; do
-	reprosign-signer key extend "$certificate" --until "$(date -I -d '10 years')" --config reprosign/signer.toml
+// Scripts for a recording that may have expired.
+const (
+	// extendQuickStartKeys moves the expiry of each signing certificate that has one ten years ahead.
+	extendQuickStartKeys = `for certificate in reprosign/certificates/*.asc; do
+	expiry=$(gpg --no-options --homedir /srv --show-keys --with-colons "$certificate" | grep ^pub | cut -d: -f7)
+	if [ -n "$expiry" ]; then
+		reprosign-signer key extend "$certificate" --until "$(date -I -d '10 years')" --config reprosign/signer.toml
+	fi
 done`
 
-// StartRenewed restores the recording on server, extends its keys, starts it, and renews its
-// policy. It is for tests with the real clock, by which keys and policy may have expired.
+	// renewQuickStartPolicy signs with the keys of all admins.
+	renewQuickStartPolicy = `reprosign policy edit --renew --yes $(printf ' --key %s' */private/admin/*.pem)`
+
+	// commitExtendedKey puts the extended key for apt into the project's keyring/, because submit
+	// refuses a new tag without it. The scripts there, and the directory trust, stay as recorded.
+	commitExtendedKey = `cp -r trust /srv/extended
+reprosign trust export --dir /srv/extended
+cp /srv/extended/stable.apt.pgp /srv/extended/web/install/widget.sources widget/keyring
+git -C widget commit -qam 'Extend the key'`
+)
+
+// StartRenewed calls [QuickStart.Restore] and [QuickStart.Renew].
 func (q QuickStart) StartRenewed(t *testing.T, server *Machine) {
 	t.Helper()
 	q.Restore(t, server)
+	q.Renew(t, server)
+}
 
+// Renew extends the keys of the stopped installation on server, and calls [QuickStart.Start].
+// It is for tests with the real clock, by which keys and policy may have expired.
+func (q QuickStart) Renew(t *testing.T, server *Machine) {
+	t.Helper()
 	server.Start(t, "reprosign run reprosign softhsm")
 	server.Ready(t)
 	server.Run(t, extendQuickStartKeys)
 	server.Interrupt(t)
 
+	q.Start(t, server)
+	server.Run(t, commitExtendedKey)
+}
+
+// Start starts the restored installation on server, and renews its policy. It also starts the
+// rebuilders of its partners: on the guide's machine "partners", or on server if there is none.
+func (QuickStart) Start(t *testing.T, server *Machine) {
+	t.Helper()
 	server.Start(t, "reprosign run reprosign")
-	server.Run(t, "reprosign policy edit --renew --key reprosign/private/admin/example.pem --nats-patience "+testkit.Patience.String())
+	server.Run(t, renewQuickStartPolicy+" --nats-patience "+testkit.Patience.String())
 	server.Ready(t)
+
+	m := cmp.Or(server.Guide.Machines["partners"], server)
+	requests, err := filepath.Glob(filepath.Join(m.Guide.Dir, "home/*/request.txt"))
+	testkit.Check(t, err)
+	for _, request := range requests {
+		m.Start(t, "env -u REPROSIGN_CONFIG reprosign run "+filepath.Base(filepath.Dir(request)))
+	}
+	m.Ready(t)
 }
 
 // These scripts print the versions of widget that a repository in the current directory lists.
 const (
 	listedForApt = `sed -n 's,^Filename: .*/widget_\(.*\)_all.deb$,\1,p' dists/stable/main/binary-amd64/Packages`
-	listedForRPM = `zcat "$(grep -o 'repodata/[^"]*primary.xml.gz' repodata/repomd.xml)" | grep -oP '<version [^>]*ver="\K[^"]+'`
+	listedForRPM = `zcat "$(grep -o 'repodata/[^"]*primary.xml.gz' repodata/repomd.xml)" | grep -oP '<location href="([^"]*/)?widget-\K[0-9][^-]*'`
 )
 
 // WantWidgetVersions checks the versions of widget in the indexes for apt and rpm in dir, a

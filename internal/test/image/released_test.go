@@ -13,7 +13,7 @@ import (
 )
 
 // lastRelease is the newest version in internal/test/testdata/released.
-const lastRelease = "bdad4b2e"
+const lastRelease = "35ac18e54"
 
 // unpackLastRelease unpacks the source of the last release. It returns a line for the shell that
 // exports the version and the time of the commit, for which a build would otherwise ask Git.
@@ -40,7 +40,7 @@ func TestTheLastReleaseKnowsItsVersionAndTimeWithoutGit(t *testing.T) {
 	exports := unpackLastRelease(t, dir)
 	got := harness.Succeed(t, dir, nil, "sh", "-ec", exports+".ci/version deb; printenv SOURCE_DATE_EPOCH")
 	// A clone of that commit gives these values.
-	const want = "0.0.0+2588.gbdad4b2ea15d\n1799079339\n"
+	const want = "0.0.0+4122.g35ac18e54855\n1799437682\n"
 	if got != want {
 		t.Errorf("version and time are %q, want %q", got, want)
 	}
