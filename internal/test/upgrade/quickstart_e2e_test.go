@@ -46,6 +46,7 @@ reprosign attach --dir "dist/$version"
 reprosign publish repo "dist/$version"/*.deb "dist/$version"/*.rpm --timeout "$timeout"`
 
 	// The indexes must verify with the extended keys. Versions 1.2.0 and 1.3.0 are withdrawn.
+	// Where partners have joined after 1.0.0, its evidence needs the proof that it was decided before.
 	verifyQuickStart = `reprosign trust export --dir trust
 export REPROSIGN_TRUST=trust/trust.json
 gpgv --keyring "$PWD/trust/stable.apt.pgp" repo/dists/stable/InRelease
@@ -53,6 +54,7 @@ gpgv --keyring "$PWD/trust/stable.rpm.pgp" repo/repodata/repomd.xml.asc repo/rep
 rpmkeys --dbpath /srv/rpm --import trust/stable.asc
 rpmkeys --dbpath /srv/rpm --define '_pkgverify_level all' -K dist/*/*.rpm
 reprosign log verify http://127.0.0.1:8080
+for evidence in dist/1.0.0/*evidence.json; do reprosign evidence update $evidence --dashboard http://127.0.0.1:8080; done
 for version in 1.0.0 1.1.0; do reprosign verify --dir dist/$version; done`
 )
 

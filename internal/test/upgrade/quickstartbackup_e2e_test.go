@@ -22,11 +22,11 @@ func TestE2ETheQuickStartsBackupOfAReleasedVersionReplacesTheServer(t *testing.T
 	q := quickStart{harness.NewGuide(t, "one").Machines["one"]}
 	q.Env = append(q.Env, "timeout="+testkit.Patience.String())
 	recording.Restore(t, q.Machine)
-	t.Log(q.Run(t, replaceLostServer))
+	harness.Expect(t, q.Run(t, replaceLostServer), "Carried over: withdrawal")
 	recording.Renew(t, q.Machine)
 
 	harness.Expect(t, q.Run(t, "reprosign list --state signed"), "gadget", "1.0.0", "1.1.0")
-	t.Log(q.Run(t, `! reprosign publish repo dist/1.2.0/*.deb --timeout "$timeout"`))
+	harness.Expect(t, q.Run(t, `! reprosign publish repo dist/1.2.0/*.deb --timeout "$timeout"`), "it was withdrawn")
 
 	q.release(t, "1.3.0")
 	harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0 1.3.0")
