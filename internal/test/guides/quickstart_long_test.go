@@ -143,9 +143,10 @@ func (v *vendor) addPartner(t *testing.T) {
 	v.follow(t, partnersPage+"5-replace-ci-s-secret")
 	v.storeSecret(t)
 
-	// This vendor uploads the page before the next release, and takes the advice.
+	// This vendor tries to upload the page before the next release, and takes the advice.
 	const uploadPage = partnersPage + "7-upload-the-new-installation-page"
-	advice := regexp.MustCompile("`(reprosign publish [^`]*)`").FindStringSubmatch(v.follow(t, uploadPage))
+	refusal := v.server.Run(t, "if (\n"+harness.Block(t, uploadPage, "one")+"\n); then exit 1; fi")
+	advice := regexp.MustCompile("`(reprosign publish [^`]*)`").FindStringSubmatch(refusal)
 	if advice == nil {
 		t.Fatal("nothing says that the repository lacks the partner's votes")
 	}
