@@ -48,6 +48,7 @@ func TestLongTheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testi
 		}
 	})
 	harness.Expect(t, followed, "If the rebuilder example is still installed, move the new keys there")
+	p.BackUp(t, "reprosign")
 	p.awaitOutput(t, "reprosign doctor", "status 0", "!stolen")
 
 	// The file leads to the release that has confirmed it, and withdrawing it stops both releases.
@@ -86,6 +87,7 @@ cp revoked.asc reprosign/certificates/stable.asc`)
 	p.awaitOutput(t, "reprosign-signer key rotate revoked.asc reprosign/certificates/stable-2.asc", replace)
 	p.Run(t, "reprosign policy edit --add-certificate reprosign/certificates/stable-2.asc "+strings.Replace(replace, "KEY", "alice.pem", 1))
 	p.awaitOutput(t, "reprosign status reprosign-sample", "(stable): signed", "attempt 2")
+	p.BackUp(t, "reprosign")
 	p.awaitOutput(t, "reprosign doctor", "status 0")
 
 	// Of three releases with the file, one has expired and two are signed.

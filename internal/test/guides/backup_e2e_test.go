@@ -44,7 +44,7 @@ func TestE2EAnInstallationIsRestoredMovedAndRepairedAsThePageSays(t *testing.T) 
 	const edit = "reprosign policy edit --yes --key $D/private/admin/example.pem "
 	old.In(t, "/srv/reprosign", edit+"--add witness/request.txt\nrelease 1.1\npublish 1.1\ncp evidence/* first.json\n"+clientUpdates)
 
-	g.Others = []string{"signer"} // The signer has its own machine in another test.
+	g.Others = []string{"signer", "server"} // Other tests have the signer's own machine, and the server of the quick start.
 	before := func(m *harness.Machine, text string) {
 		switch {
 		case strings.Contains(text, "--trust trust/trust.json"): // what the backup lacks

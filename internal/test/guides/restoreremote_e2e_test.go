@@ -53,9 +53,10 @@ func TestE2EARestoreUndoesNoRollbackAndNoPolicyThatTheRemoteHas(t *testing.T) {
 	m.Interrupt(t)
 	run("rm -r $D\nreprosign restore reprosign-backup.age --identity backup --dir $D")
 	m.Start(t, "reprosign run "+dir)
-	harness.Expect(t, run("release 1.3\nrefused upload 1.3"), "backdoor")
-	refusal := run("release 1.4\nrefused upload 1.4")
+	refusal := run("release 1.3\nrelease 1.4\nrefused upload 1.4")
 	harness.Expect(t, refusal, "the repository has policy 2, which the coordinator has lost")
+	// The refused job has given the repository's withdrawal back to the coordinator.
+	harness.Expect(t, run("reprosign explain packages/*_1.3_all.deb 2>&1 || true"), "backdoor")
 	run(`reprosign rollback reprosign-sample --remote "$REMOTE" --reason crashes --key $KEY
 served reprosign/stable/trust.json | cmp - served.json`)
 
@@ -64,7 +65,7 @@ served reprosign/stable/trust.json | cmp - served.json`)
 	harness.Expect(t, run(strings.Replace(drop, "REMOTE", `"$REMOTE"`, 1)), "Dropped: policy 2")
 	m.Start(t, "reprosign run "+dir)
 	run("upload 1.4")
-	harness.Expect(t, run("refused upload 1.3"), "backdoor")
+	harness.Expect(t, run("refused upload 1.3"), "it was withdrawn by example")
 
 	// The same loss, with the commands of the manual.
 	m.Interrupt(t)

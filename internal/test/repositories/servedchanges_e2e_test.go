@@ -203,7 +203,7 @@ func TestE2ETheRepositorysWithdrawalsAndLiftsReachTheSignerAgain(t *testing.T) {
 	w.By = s.Admins[1].Name()
 	serve(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(s.Admins[1]))}}})
 	s.sign(publisher.ErrRefused, "aa")
-	s.wantWarning("that the coordinator does not know")
+	harness.Expect(t, strings.Join(s.warnings, "\n"), "that the coordinator does not know")
 }
 
 func TestE2EPublishKeepsToItsIndexWhenThePolicyGetsAnother(t *testing.T) {
