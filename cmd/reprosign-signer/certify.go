@@ -5,23 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/program"
-)
-
-const (
-	day  = 24 * time.Hour
-	year = 365 * day
-	// maxLifetime limits --lifetime, so that a time.Duration cannot overflow. OpenPGP's
-	// 32-bit timestamps end in the year 2106.
-	maxLifetime = 50 * year
 )
 
 // certification holds the flags of the certify command, which creates the OpenPGP
@@ -52,7 +42,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 	cmd.Flags().StringVar(&c.file, "config", "", "configuration file of the signer (TOML)")
 	cmd.Flags().StringVar(&c.key, "key", "", "id of the key in the HSM")
 	cmd.Flags().StringVar(&c.userID, "user-id", "", "owner of the key, usually written as Name <address>")
-	cmd.Flags().StringVar(&c.lifetime, "lifetime", "2y", "days or years until it expires, such as 90d or 2y, or none")
+	cmd.Flags().StringVar(&c.lifetime, "lifetime", "none", "days or years until it expires, such as 90d or 2y, or none")
 	cmd.Flags().StringVar(&c.out, "out", "", "new file for the certificate")
 	cmd.Flags().StringVar(&c.revocation, "revocation", "", "new file for the revocation certificate (default the name in --out, with the ending .rev)")
 	program.Require(cmd, "config", "key", "user-id", "out")
@@ -64,7 +54,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 
 // run creates the certificate with the signer's device, and prints its fingerprint.
 func (c certification) run(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
-	lifetime, err := parseLifetime(c.lifetime)
+	lifetime, err := signingkey.ParseLifetime(c.lifetime)
 	if err != nil {
 		return &program.UsageError{Err: err}
 	}
@@ -82,25 +72,6 @@ func (c certification) run(ctx context.Context, environ []string, stdout, stderr
 	}
 	_, err = fmt.Fprintln(stdout, fingerprint)
 	return err
-}
-
-// parseLifetime parses a number of days ("90d") or of 365-day years ("2y"). It returns 0
-// for "none".
-func parseLifetime(text string) (time.Duration, error) {
-	if text == "none" {
-		return 0, nil
-	}
-	for suffix, unit := range map[string]time.Duration{"d": day, "y": year} {
-		number, ok := strings.CutSuffix(text, suffix)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseUint(number, 10, 16)
-		if err == nil && n > 0 && time.Duration(n) <= maxLifetime/unit {
-			return time.Duration(n) * unit, nil
-		}
-	}
-	return 0, fmt.Errorf("lifetime %q is invalid, expected days or years up to %dy, such as 90d or 2y, or none", text, maxLifetime/year)
 }
 
 func certifySecureBootCommand(environ []string) *cobra.Command {

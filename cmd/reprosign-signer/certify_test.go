@@ -16,6 +16,11 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
+const (
+	day  = 24 * time.Hour
+	year = 365 * day
+)
+
 // command runs the program in this process.
 func command(t *testing.T, arguments ...string) (stdout string, err error) {
 	t.Helper()

@@ -79,6 +79,8 @@ func TestE2EAptAndPacmanAcceptEarlierSignaturesAfterAnExtensionAndNoneAfterARevo
 		keyRun(t, "extend", in.Lapsed, "--until", inYears(1+years))
 	}
 	want("extended", in.Lapsed, true, true)
+	keyRun(t, "extend", in.Lapsed, "--until", "never")
+	want("extended without an end", in.Lapsed, true, true)
 	keyRun(t, "revoke", in.Lapsed, "--reason", "superseded", "--out", in.Path("revoked.asc"))
 	want("superseded", in.Path("revoked.asc"), false, true)
 	keyRun(t, "revoke", in.Lapsed, "--reason", "compromised", "--out", in.Path("stolen.asc"))

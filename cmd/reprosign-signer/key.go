@@ -69,7 +69,7 @@ func (k *keyCommands) defineIDFlag(cmd *cobra.Command) {
 func (k *keyCommands) extend() *cobra.Command {
 	var until, out string
 	cmd := &cobra.Command{
-		Use:   "extend CERTIFICATE --until DATE [--out FILE]",
+		Use:   "extend CERTIFICATE --until DATE|never [--out FILE]",
 		Short: "Extend a certificate; its fingerprint and earlier signatures stay valid",
 		Long: `Have the HSM extend a certificate, even if it has already expired. The fingerprint stays the same, so the policy
 does not change, and earlier signatures stay valid. If the primary key is offline, the command says how to extend it
@@ -77,18 +77,21 @@ with gpg.
 
 A running signer loads a changed file within seconds, and puts it into all new evidence. Users need the new file before the
 old one expires.`,
-		Example: `  reprosign-signer key extend /etc/reprosign/certificates/stable.asc --until 2041-01-01
+		Example: `  reprosign-signer key extend /etc/reprosign/certificates/stable.apt.asc --until never
   reprosign-signer key extend stable.asc --until 2041-01-01 --out stable-2.asc`,
 		Args: cobra.ExactArgs(1),
 		RunE: k.runE(func(ctx context.Context, ceremony signingkey.Ceremony, args []string) error {
+			if until == signingkey.Never {
+				return ceremony.Extend(ctx, args[0], time.Time{}, out)
+			}
 			end, err := time.Parse(time.DateOnly, until)
 			if err != nil {
-				return &program.UsageError{Err: fmt.Errorf("--until %q is not a date, expected YYYY-MM-DD", until)}
+				return &program.UsageError{Err: fmt.Errorf("--until %q is not a date, expected YYYY-MM-DD or never", until)}
 			}
 			return ceremony.Extend(ctx, args[0], end, out)
 		}),
 	}
-	cmd.Flags().StringVar(&until, "until", "", "day on which the certificate expires, at 00:00 UTC: YYYY-MM-DD")
+	cmd.Flags().StringVar(&until, "until", "", "day on which the certificate expires, at 00:00 UTC: YYYY-MM-DD, or never")
 	cmd.Flags().StringVar(&out, "out", "", "new file for the result (default replace CERTIFICATE)")
 	k.defineIDFlag(cmd)
 	program.Require(cmd, "until")

@@ -51,6 +51,21 @@ func TestAnExpiredCertificateIsExtendedWithoutAGap(t *testing.T) {
 	}
 }
 
+func TestAnExtensionCanRemoveTheExpiry(t *testing.T) {
+	t.Parallel()
+	in := signertest.Install(t)
+	keyRun(t, "extend", in.Lapsed, "--until", "never")
+	signertest.WantText(t, keyRun(t, "extend", in.Lapsed, "--until", "never"), "nothing to do")
+	if got := signertest.Certificate(in.Lapsed).Validity(); got != "valid without end" {
+		t.Errorf("the certificate is %s", got)
+	}
+	in.WantRecorded(t, 1)
+	in.Sign(t, "lapsed", time.Now().Add(-30*day)) // It had expired by then.
+	if err := in.Sqv(t, "lapsed", in.Lapsed); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAnOldCopyIsExtendedWithWhatTheSignerHasSince(t *testing.T) {
 	t.Parallel()
 	in := signertest.Install(t)

@@ -122,7 +122,7 @@ func (s *countersigning) signNextPolicy(ctx context.Context) error {
 		return s.signPolicyWithoutTrust(ctx, flags.out)
 	}
 	proposal := s.newProposal(flags)
-	proposal.Submit = s.policySubmitter()
+	proposal.Submit = s.policySubmitter(flags)
 	var err error
 	if s.isOnline {
 		err = proposal.AskCoordinator(ctx, s.policyLookup(flags))

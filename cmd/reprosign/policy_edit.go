@@ -131,6 +131,9 @@ It requires policy format 5, so upgrade all parties and verifiers first. New ins
 entry in --since. A rebuilder, admin, approver or witness who still uses that key is removed, unless you give them a
 new key with --replace-key or --replace-approver.
 
+--remove-certificate removes a key of a repository only after that repository lists a keyring package with the key's
+successor, unless the key is revoked or lost. If your users get new keys in another way, pass --without-keyring.
+
 --approval says who may approve a file or a Git tag for signing without a rebuild. Prepare the suite with reprosign
 approvals enable first. If you pass only KIND, the admins approve, and as many of them are needed as for a new
 policy. If you list names, more than half of these people must approve, unless you set a threshold. Removing an
@@ -171,6 +174,7 @@ const sinceAdvice = "find the last release before the earliest possible time of 
 func (a *app) policyEditCommand() *cobra.Command {
 	var flags proposalFlags
 	var edits editFlags
+	var withoutKeyring bool
 	cmd := &cobra.Command{
 		Use:   "edit [FILE]",
 		Short: "Change or renew the policy: create the next one, sign it, and submit it when enough admins have signed",
@@ -205,6 +209,9 @@ func (a *app) policyEditCommand() *cobra.Command {
 			return failure.Advise(err, sinceAdvice)
 		}
 		flags.continued, flags.theft = len(args) == 1, edits.theft
+		flags.mayRemove = func(fingerprint string) bool {
+			return withoutKeyring || edits.rotation.IsUnusable(fingerprint, a.signerFile(signerFlags{}))
+		}
 		// A script that revokes a key must not fail because a successor or a lower threshold
 		// comes with that.
 		if edits.revokes() && !a.interactive() {
@@ -222,6 +229,7 @@ func (a *app) policyEditCommand() *cobra.Command {
 		})
 	})
 	edits.define(cmd)
+	cmd.Flags().BoolVar(&withoutKeyring, "without-keyring", false, "remove a key of a repository although no listed keyring package has its successor")
 	a.defineProposalFlags(cmd, &flags)
 	return cmd
 }

@@ -38,6 +38,8 @@ type proposalFlags struct {
 	ownKey    bool             // if keys is empty, sign with the key from [app.ownAdminKeys]
 	continued bool             // the next policy is in a file already
 	theft     policyedit.Theft // the keys that the change declares stolen
+
+	mayRemove func(fingerprint string) bool // whether a signing key may be removed without a keyring package; may be nil
 }
 
 const signPolicyYesHelp = "sign without asking; without a terminal, a looser policy requires this"
@@ -109,9 +111,17 @@ func (a *app) loadProposal(ctx context.Context, f proposalFlags) (p policyedit.P
 	if err == nil && f.ownKey && p.Keys == nil {
 		p.Keys = a.ownAdminKeys(p.Current)
 	}
-	p.Submit = a.policySubmitter()
+	p.Submit = a.policySubmitter(f)
 	if f.current == "" { // --policy may name a policy of another installation
 		a.reviewForOwnTrust(&p)
+	}
+	// Only a publisher may read the indexes. Otherwise the check waits until the submission.
+	if f.current == "" && p.Submit != nil {
+		client := a.adminClient()
+		client.MayRemove = f.mayRemove
+		p.Vet = func(ctx context.Context, before, after *policy.Policy) error {
+			return client.CheckKeyRemovals(ctx, before, after, a.settings.Name)
+		}
 	}
 	return p, err
 }
@@ -162,11 +172,12 @@ func (a *app) confirmPolicy(yes bool) policyedit.Confirm {
 // policySubmitter returns a function that submits the policy in a file. It returns nil
 // unless a bus is configured and the user's role is publisher, because the bus lets only
 // publishers submit.
-func (a *app) policySubmitter() func(context.Context, string) error {
+func (a *app) policySubmitter(f proposalFlags) func(context.Context, string) error {
 	if a.settings.NATS.URL == "" || a.settings.Role != string(bus.RolePublisher) {
 		return nil
 	}
 	client := a.adminClient()
+	client.MayRemove = f.mayRemove
 	client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
 	return func(ctx context.Context, file string) error {
 		p, policies, err := a.sendPolicy(ctx, client, file)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -112,6 +113,7 @@ func (a *app) newKey(f newKeyFlags) setup.NewKey {
 func (a *app) signerAddKeyCommand() *cobra.Command {
 	var f newKeyFlags
 	var approved bool
+	var lifetime *time.Duration
 	cmd := &cobra.Command{
 		Use:   "add-key ID (--user-id TEXT | --import-key FILE | --certificate FILE)",
 		Short: "Give the signer one more signing key",
@@ -123,8 +125,7 @@ ID is the name of the key in the HSM: SUITE for the files of a suite, SUITE.INDE
 approvals. The certificate is written to certificates/ID.asc beside the settings, and its fingerprint is printed on
 standard output.
 
-A new certificate expires after two years. A key of type rsa4096 that is not for approvals counts as a key for rpm, and
-does not expire, because dnf never learns of an extension.
+A new certificate does not expire, unless you pass --lifetime. A certificate for approvals expires after two years.
 
 reprosign suite add, index add and approvals enable do this themselves if the signer is on their machine. Run the command
 again after an interruption: it continues.`,
@@ -134,6 +135,7 @@ again after an interruption: it continues.`,
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			k, nextCommand := a.newKey(f), "reprosign suite add or reprosign index add"
 			k.Approved = approved
+			k.Lifetime = lifetime
 			if approved {
 				nextCommand = "reprosign approvals enable"
 			}
@@ -151,6 +153,13 @@ again after an interruption: it continues.`,
 	f.define(cmd)
 	existingKeyFlag(cmd, &f.old)
 	cmd.Flags().BoolVar(&approved, "approved", false, "the key is for approvals; the user id of a new key gets the comment (approved, not rebuilt)")
+	cmd.Flags().Func("lifetime", "days or years until a new certificate expires, such as 90d or 2y, or none", func(value string) error {
+		parsed, err := signingkey.ParseLifetime(value)
+		lifetime = &parsed
+		return err
+	})
 	cmd.MarkFlagsMutuallyExclusive("certificate", "user-id")
+	cmd.MarkFlagsMutuallyExclusive("lifetime", "certificate")
+	cmd.MarkFlagsMutuallyExclusive("lifetime", "import-key")
 	return cmd
 }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -26,9 +28,9 @@ import (
 // delivers the signing keys to customers.
 //
 // checkKeyring refuses the request q if keyring/ would give customers a key that the
-// installation does not vouch for, and warns if keyring/ is outdated. It skips a commit
-// that was requested before. Otherwise an old tag, whose keyring/ still has a key that was
-// revoked since, could not be signed again.
+// installation does not vouch for, or a key without its extension. It warns if keyring/
+// lacks a new key. It skips a commit that was requested before. Otherwise an old tag, whose
+// keyring/ still has a key that was revoked since, could not be signed again.
 func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS) error {
 	if !hasExportedKeyring(tree) {
 		return nil
@@ -52,7 +54,10 @@ func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS)
 	owner, hasScript := keyringOwner(tree)
 	// The script builds the keyring package only for another product.
 	if owner != "" && policy.NormalName(owner) != policy.NormalName(q.Source) {
-		return nil // This tag builds no keyring package, so the notes and warnings below do not apply.
+		return nil // This tag builds no keyring package, so the rest does not apply.
+	}
+	if err := c.checkExtensions(ctx, accepted); err != nil {
+		return err
 	}
 	// The script builds the keyring package for every product.
 	if hasScript && owner == "" {
@@ -64,10 +69,7 @@ func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS)
 	if len(accepted.Subkeys) > 0 {
 		c.Progress.Notef("dnf and zypper will also trust these subkeys of your primary key, which no policy names: %s", words.And(accepted.Subkeys))
 	}
-	// Both warnings advise a new export, so one of them is enough.
-	if !c.Progress.warnOfChangedKeys(tree, c.Policy, q.Suite) {
-		c.warnOfExtendedKeys(ctx, accepted)
-	}
+	c.Progress.warnOfChangedKeys(tree, c.Policy, q.Suite)
 	c.Progress.warnOfMissingKeyringRPM(tree)
 	return nil
 }
@@ -171,53 +173,72 @@ func (c *Client) signingKeys(ctx context.Context) (keyringdir.Installation, erro
 }
 
 // warnOfChangedKeys warns if the admins have changed the keys that a suite's customers need since
-// keyring/ was exported, and reports whether it has warned. Customers who miss a new key get no
-// more updates once the old key is removed.
-func (p Progress) warnOfChangedKeys(tree fs.FS, current *policy.Version, suiteName string) bool {
+// keyring/ was exported. Customers who miss a new key get no more
+// updates once the old key is removed.
+func (p Progress) warnOfChangedKeys(tree fs.FS, current *policy.Version, suiteName string) {
 	exported, err := readCommittedPolicy(tree)
 	if err != nil || exported.Serial >= current.Serial {
-		return false
+		return
 	}
 	suite, err := current.Suite(suiteName)
 	if err != nil {
-		return false
+		return
 	}
 	var changed []string
 	for _, x := range suite.Indexes {
-		if !slices.Equal(customerKeys(&exported, suiteName, x.Name), customerKeys(&current.Policy, suiteName, x.Name)) {
+		name := IndexName{suiteName, x.Name}
+		// No tag builds the keyring package for pacman.
+		if x.Format != policy.IndexPacman && !slices.Equal(customerKeys(&exported, name), customerKeys(&current.Policy, name)) {
 			changed = append(changed, "index "+x.Name)
 		}
 	}
 	if changed == nil {
-		return false
-	}
-	p.warnOfOldKeyring(fmt.Sprintf("keyring/ is from policy %d, and the keys for %s have changed since", exported.Serial, words.And(changed)))
-	return true
-}
-
-// warnOfExtendedKeys warns if a key in keyring/ expires earlier than the signer's copy of that key.
-func (c *Client) warnOfExtendedKeys(ctx context.Context, accepted keyringdir.Accepted) {
-	report, err := c.Conn.Health(ctx, bus.HealthRequest{})
-	if err != nil { // A warning is no reason to stop the release.
 		return
 	}
-	var extended []string
-	for _, f := range report.Findings {
-		// A finding about a certificate has its fingerprint in Name, and the expiry of the
-		// signer's copy in Ends.
-		end, expires := accepted.Expires[f.Name]
-		if f.Topic == health.Certificate && expires && f.Ends > attest.At(end) {
-			extended = append(extended, "key "+f.Name)
-		}
-	}
-	if extended != nil {
-		c.Progress.warnOfOldKeyring("keyring/ is from before the extension of " + words.And(extended))
-	}
+	p.Warnf("keyring/ is from policy %d, and the keys for %s have changed since, so this release does not bring the change to your users", exported.Serial, words.And(changed))
+	p.Hintf("have an admin run reprosign trust export, commit its keyring/, and release another version")
 }
 
-func (p Progress) warnOfOldKeyring(reason string) {
-	p.Warnf("%s, so this release does not bring the change to your users", reason)
-	p.Hintf("have an admin run reprosign trust export, commit its keyring/, and release another version")
+// checkExtensions returns an error if a key in keyring/ expires earlier than the signer's
+// copy of that key. Customers with such a keyring package would get no updates after that
+// date, and so no later keyring package either.
+func (c *Client) checkExtensions(ctx context.Context, accepted keyringdir.Accepted) error {
+	if len(accepted.Expires) == 0 {
+		return nil
+	}
+	findings, err := c.certificateFindings(ctx)
+	if err != nil {
+		return fmt.Errorf("checking the keys in keyring/: %w", err)
+	}
+	for _, f := range findings {
+		end, expires := accepted.Expires[f.Name]
+		neverExpires := f.Level == health.OK && f.Ends == 0
+		if expires && (neverExpires || f.Ends > attest.At(end)) {
+			err := failure.Newf(failure.Denied, "keyring/ is from before the extension of key %s, so your customers would get no updates after %s",
+				f.Name, end.UTC().Format(time.DateOnly))
+			return failure.Advise(err, "nothing was requested, so the version is still free; "+
+				"have an admin run reprosign trust export with the extended certificate, commit the exported keyring/, and tag that commit")
+		}
+	}
+	return nil
+}
+
+// certificateFindings returns the signers' findings about their certificates. The Name of
+// each is the fingerprint, and Ends is the expiry of the signer's copy. A coordinator that
+// is too old to report its health has no findings.
+func (c *Client) certificateFindings(ctx context.Context) ([]health.Finding, error) {
+	report, err := c.Conn.Health(ctx, bus.HealthRequest{})
+	if bus.KindOf(err) == bus.KindInvalid {
+		return nil, nil
+	}
+	var findings []health.Finding
+	for _, f := range report.Findings {
+		if f.Topic == health.Certificate {
+			f.Name = path.Base(f.Name) // The signer's name may precede the fingerprint.
+			findings = append(findings, f)
+		}
+	}
+	return findings, AdviseRetry(err)
 }
 
 // WarnOfMissingTagKey warns if no Git suite would accept a tag of source, because the keys
@@ -268,28 +289,11 @@ func readCommittedPolicy(tree fs.FS) (policy.Policy, error) {
 	return policy.Parse(trust.Policy.Payload)
 }
 
-// customerKeys returns the sorted fingerprints of the keys that a keyring package must
-// deliver for an index. It returns nil if p lacks the index, or if it is a pacman index,
-// whose keyring package is not built from a tag.
-func customerKeys(p *policy.Policy, suiteName, indexName string) []string {
-	suite, err := p.Suite(suiteName)
-	if err != nil {
-		return nil
-	}
-	index, err := suite.Index(indexName)
-	if err != nil || index.Format == policy.IndexPacman {
-		return nil
-	}
+// customerKeys returns the sorted fingerprints of the [clientKeys] of an index.
+func customerKeys(p *policy.Policy, name IndexName) []string {
 	var fingerprints []string
-	for _, c := range suite.IndexCertificates(indexName) {
-		fingerprints = append(fingerprints, c.Fingerprint)
-	}
-	if index.Format == policy.IndexRPM { // dnf and zypper also verify each package.
-		for _, s := range p.Suites {
-			if s.Name == suiteName || slices.Contains(index.Also, s.Name) {
-				fingerprints = append(fingerprints, s.SigningCertificates(nil)...)
-			}
-		}
+	for _, k := range clientKeys(p, name) {
+		fingerprints = append(fingerprints, k.Fingerprint)
 	}
 	slices.Sort(fingerprints)
 	return slices.Compact(fingerprints)

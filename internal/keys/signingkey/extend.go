@@ -12,11 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
+// Never takes the place of a date for a key that does not expire, here and in gpg.
+const Never = "never"
+
 // Extend makes the certificate in file valid until newExpiry, with a signature from the
-// device. The certificate may already have expired. Extend writes the result to the new
-// file out, or replaces file if out is empty.
+// device. If newExpiry is zero, the certificate no longer expires. It may already have
+// expired. Extend writes the result to the new file out, or replaces file if out is empty.
 func (y Ceremony) Extend(ctx context.Context, file string, newExpiry time.Time, out string) error {
-	if !newExpiry.After(y.Now) {
+	if !newExpiry.IsZero() && !newExpiry.After(y.Now) {
 		return fmt.Errorf("--until %s is in the past; choose a date after today", date(newExpiry))
 	}
 	if newExpiry.Unix() > math.MaxUint32 {
@@ -28,6 +31,10 @@ func (y Ceremony) Extend(ctx context.Context, file string, newExpiry time.Time, 
 	}
 	if err := c.CheckNotRevoked(); err != nil {
 		return err
+	}
+	if _, expires := c.Certificate().Expires(); !expires && newExpiry.IsZero() && out == "" {
+		y.notef("%s: certificate %s does not expire, so there is nothing to do.", file, c.displayName())
+		return nil
 	}
 	switch err := c.Certificate().CheckExtend(newExpiry); {
 	case errors.Is(err, openpgp.ErrSubkey):
@@ -66,12 +73,16 @@ func (y Ceremony) errExtendOffline(c Certificate, newExpiry time.Time) error {
 	if end, expired := c.expired(y.Now); expired {
 		gpg += fmt.Sprintf(" --faked-system-time '%d!'", end.Unix()-1)
 	}
+	until := Never
+	if !newExpiry.IsZero() {
+		until = date(newExpiry)
+	}
 	var commands []string
 	for _, k := range openpgp.ListKeys(c.Certificate().Binary()) {
-		if k.Expires.IsZero() || !k.Expires.Before(newExpiry) {
+		if k.Expires.IsZero() || !newExpiry.IsZero() && !k.Expires.Before(newExpiry) {
 			continue
 		}
-		command := fmt.Sprintf("%s --quick-set-expire %s %s", gpg, c.primaryFingerprint(), date(newExpiry))
+		command := fmt.Sprintf("%s --quick-set-expire %s %s", gpg, c.primaryFingerprint(), until)
 		if k.Fingerprint != c.primaryFingerprint() {
 			command += " " + k.Fingerprint
 		}

@@ -25,7 +25,7 @@ import (
 )
 
 // Client runs the admin commands, and interacts with the user through its callbacks. All
-// fields but Confirm are required.
+// fields but Confirm and MayRemove are required.
 type Client struct {
 	// Connect connects to the bus, the message server through which the coordinator is
 	// reached. A method that calls it also closes the connection.
@@ -41,6 +41,9 @@ type Client struct {
 	// Confirm asks the user a yes-or-no question, such as whether to sign an exemption. If
 	// it is nil, there is no prompt, and the answer is yes.
 	Confirm func(ctx context.Context, question string) (bool, error)
+	// MayRemove reports whether a policy may remove a signing key, although no keyring
+	// package has delivered its successor. It may be nil.
+	MayRemove func(fingerprint string) bool
 }
 
 // confirm returns an error unless the user agrees, or c.Confirm is nil.

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/logkey"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	publishing "github.com/reprosign/reprosign/internal/publisher"
 )
 
 // SubmitPolicy submits the signed policy in file on behalf of publisher, and returns it
@@ -28,7 +30,7 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 	if err := checkSameLogKey(ctx, conn, p, file); err != nil {
 		return nil, err
 	}
-	if err := c.reviewKeys(ctx, conn, p); err != nil {
+	if err := c.reviewKeys(ctx, conn, p, publisher); err != nil {
 		return nil, err
 	}
 	c.Note("%s", policyedit.DescribeSubmission(p, publisher))
@@ -77,7 +79,7 @@ func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current,
 	if next.Digest != current.Digest && next.Previous != current.Digest {
 		return nil, nil, fmt.Errorf("policy %d does not follow policy %d, which is in force; submit the policies between them first", next.Serial, current.Serial)
 	}
-	if err := c.reviewKeys(ctx, conn, next); err != nil {
+	if err := c.reviewKeys(ctx, conn, next, publisher); err != nil {
 		return nil, nil, err
 	}
 	c.Note("%s", policyedit.DescribeSubmission(next, publisher))
@@ -87,7 +89,7 @@ func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current,
 // reviewKeys warns if next brings back keys that an earlier policy has removed, and returns
 // an error if one of them was declared stolen. Admins who signed next offline may not have
 // known the earlier policies.
-func (c Client) reviewKeys(ctx context.Context, conn *bus.Conn, next *policy.Version) error {
+func (c Client) reviewKeys(ctx context.Context, conn *bus.Conn, next *policy.Version, publisher string) error {
 	known, err := allPolicies(ctx, conn)
 	if errors.Is(err, errNoPolicy) { // No key can be retired yet.
 		return nil
@@ -102,7 +104,38 @@ func (c Client) reviewKeys(ctx context.Context, conn *bus.Conn, next *policy.Ver
 	for _, warning := range review.Warnings {
 		c.Warn("%s", warning)
 	}
-	return review.Refusal
+	if review.Refusal != nil {
+		return review.Refusal
+	}
+	return checkKeyRemovals(ctx, conn, publisher, c.keyRemovals(&known[len(known)-1].Policy, &next.Policy))
+}
+
+// CheckKeyRemovals returns an error if the change from the policy before to after removes a
+// signing key that the clients of a repository still need. It connects as publisher, and
+// only if such a key is removed. [Client.SubmitPolicy] repeats the check.
+func (c Client) CheckKeyRemovals(ctx context.Context, before, after *policy.Policy, publisher string) error {
+	removals := c.keyRemovals(before, after)
+	if len(removals) == 0 {
+		return nil
+	}
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return checkKeyRemovals(ctx, conn, publisher, removals)
+}
+
+// keyRemovals returns the removals that c.MayRemove does not allow.
+func (c Client) keyRemovals(before, after *policy.Policy) []publishing.KeyRemoval {
+	return slices.DeleteFunc(publishing.KeyRemovals(before, after), func(r publishing.KeyRemoval) bool {
+		return c.MayRemove != nil && c.MayRemove(r.Fingerprint)
+	})
+}
+
+func checkKeyRemovals(ctx context.Context, conn *bus.Conn, publisher string, removals []publishing.KeyRemoval) error {
+	reader := publishing.Client{Conn: conn, Name: publisher}
+	return reader.CheckKeyRemovals(ctx, removals)
 }
 
 func checkSameLogKey(ctx context.Context, conn *bus.Conn, p *policy.Version, file string) error {

@@ -69,7 +69,7 @@ type Result struct {
 //
 // [Proposal.Edit] and [Proposal.Apply] create the next policy from a [Change], and
 // [Proposal.Continue] reads it from a file. Each of them then calls the callbacks that
-// apply, in this order: Review, Warn, Note, Confirm, SignedAlready, Reviewed, Submit.
+// apply, in this order: Review, Warn, Vet, Note, Confirm, SignedAlready, Reviewed, Submit.
 type Proposal struct {
 	Current *policy.Version
 	Earlier []*attest.Envelope // policies before Current; [Proposal.Known] verifies them
@@ -81,6 +81,8 @@ type Proposal struct {
 	Review func(before, after policy.Policy)
 	// Warn is called with the warnings of [ReviewKeys], after Review. It may be nil.
 	Warn func(format string, args ...any)
+	// Vet returns an error if the change must not be signed. It may be nil.
+	Vet func(ctx context.Context, before, after *policy.Policy) error
 	// Note prints a message, such as which admin each of Keys belongs to. It is called
 	// before Confirm.
 	Note func(format string, args ...any)
@@ -269,6 +271,11 @@ func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	p.Review(p.Current.Policy, next.Policy)
 	if err := p.reviewKeys(&next.Policy); err != nil {
 		return Result{}, err
+	}
+	if p.Vet != nil {
+		if err := p.Vet(ctx, &p.Current.Policy, &next.Policy); err != nil {
+			return Result{}, err
+		}
 	}
 	keys, err := next.LoadKeys(p.Keys, new(p.current()), p.Note)
 	if err != nil {

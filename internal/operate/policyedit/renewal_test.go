@@ -15,7 +15,10 @@ func TestARenewalTurnsOnProtectionsButRaisesNoFormatUnasked(t *testing.T) {
 	answer := func(yes bool) confirm { return func(context.Context, string) (bool, error) { return yes, nil } }
 	withIndex := func(x policy.Index) policy.Policy {
 		x.Name = "main"
-		return policy.Policy{Suites: []policy.Suite{{Name: "stable", Indexes: []policy.Index{x}}}}
+		return policy.Policy{
+			Signers: make([]policy.Party, 1), Rebuilders: make([]policy.Rebuilder, 1), // Without them, the format would be 4.
+			Suites: []policy.Suite{{Name: "stable", Indexes: []policy.Index{x}}},
+		}
 	}
 	type outcome struct {
 		relations, settle bool

@@ -28,8 +28,7 @@ func (t KeyType) Check() error {
 }
 
 // impliesRPM reports whether a key of this type is treated as a key for rpm while its
-// purpose is still unknown. rpm is the usual reason to choose RSA, and a key for rpm must
-// not expire, because rpm clients never learn that its validity was extended.
+// purpose is still unknown. rpm is the usual reason to choose RSA.
 func (t KeyType) impliesRPM() bool { return t == RSA4096 }
 
 // SigningKey is an OpenPGP key in the HSM.
@@ -39,21 +38,26 @@ type SigningKey struct {
 	Type     KeyType
 	Approved bool // it signs approved files and tags; a new key's user id notes this
 	Imported bool // it is a key that users trust already, with its certificate
-
-	forRPM bool // it signs rpm packages or their index
+	// Lifetime is how long a new certificate is valid, or 0 if it does not expire. nil
+	// selects the default.
+	Lifetime *time.Duration
 }
 
-// certificateLifetime is the lifetime of a new OpenPGP certificate, the same as with
-// reprosign-signer certify.
-const certificateLifetime = 2 * 365 * 24 * time.Hour
+// approvedLifetime is the default lifetime of a certificate for approvals.
+const approvedLifetime = 2 * 365 * 24 * time.Hour
 
-// lifetime returns how long a new certificate for k is valid, or 0 if it does not expire. A key for
-// rpm does not expire, because dnf and rpm keep the first version of a certificate that they import.
+// lifetime returns how long a new certificate for k is valid, or 0 if it does not expire.
+// By default, no key that may serve a repository expires. An extension reaches apt and
+// pacman only through a repository that they still accept, and never reaches dnf.
 func (k SigningKey) lifetime() time.Duration {
-	if k.forRPM {
+	switch {
+	case k.Lifetime != nil:
+		return *k.Lifetime
+	case k.Approved:
+		return approvedLifetime
+	default:
 		return 0
 	}
-	return certificateLifetime
 }
 
 // suiteKey returns the key that signs the files of a suite.

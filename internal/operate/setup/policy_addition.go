@@ -356,7 +356,6 @@ func (i Installer) addItemKey(ctx context.Context, a Addition, item policyItem, 
 	k.Type = a.Type
 	if item.signsRPMs && imported == nil { // Older versions of rpm lack Ed25519.
 		k.Type = cmp.Or(k.Type, RSA4096)
-		k.forRPM = true
 	}
 	s, here, err := a.signer()
 	if err != nil {

@@ -128,24 +128,53 @@ func (r Rotation) removeTagKeys(p *policy.Policy, old string) error {
 // that certificate is not valid at the time at. If the signer's files are not accessible
 // from here, it only warns.
 func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
-	isLocal := false
-	s, err := ReadSigner(r.Signer)
-	if err == nil {
-		isLocal, err = s.isOnThisMachine()
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+	s, isLocal, err := readLocalSigner(r.Signer)
+	if err != nil {
 		return err
 	}
 	if !isLocal {
 		r.Warn("the signer's keys cannot be checked from here; before you sign, make sure that it has %s, and that this certificate is valid", fingerprint)
 		return nil
 	}
+	return s.checkCanSign(fingerprint, at)
+}
+
+// IsUnusable reports whether the files on this machine show that the key with fingerprint
+// can no longer sign, because it is revoked, lost or expired. These files are the
+// certificates in r.Remove, and those of the signer whose settings are in signerFile. They
+// show a revocation earlier than the coordinator does.
+func (r Rotation) IsUnusable(fingerprint, signerFile string) bool {
+	for _, name := range r.Remove {
+		if c, err := signingkey.Read(name); err == nil && c.Fingerprint() == fingerprint && c.Revoked() {
+			return true
+		}
+	}
+	s, isLocal, err := readLocalSigner(signerFile)
+	return err == nil && isLocal && s.checkCanSign(fingerprint, attest.At(time.Now())) != nil
+}
+
+// readLocalSigner reads a signer's settings, and reports whether that signer is on this
+// machine and its files are accessible.
+func readLocalSigner(file string) (s *Signer, isLocal bool, err error) {
+	s, err = ReadSigner(file)
+	if err == nil {
+		isLocal, err = s.isOnThisMachine()
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return nil, false, nil
+	}
+	return s, isLocal, err
+}
+
+// checkCanSign returns an error unless s has the certificate with fingerprint, and that
+// certificate is valid at the time at.
+func (s *Signer) checkCanSign(fingerprint string, at attest.Time) error {
 	for _, held := range s.Certificates {
 		if c, err := signingkey.Read(held.File); err == nil && c.Fingerprint() == fingerprint {
 			return checkValid(c.With(signingkey.Revocations(s.Uses().OpenPGP, s.KeyState())), at)
 		}
 	}
-	return failure.Advise(failure.Usagef("the signer does not have certificate %s: it is in no table [[certificate]] of %s", fingerprint, r.Signer),
+	return failure.Advise(failure.Usagef("the signer does not have certificate %s: it is in no table [[certificate]] of %s", fingerprint, s.file),
 		"reprosign signer add-key gives the signer a key and its certificate")
 }
 

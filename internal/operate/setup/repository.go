@@ -137,7 +137,6 @@ func (a Answers) FilesKey() SigningKey {
 	k.Imported = a.Imported && (a.Repository == "" || a.OneKey())
 	if a.signsRPMHeaders() && !k.Imported { // Older versions of rpm lack Ed25519.
 		k.Type = cmp.Or(k.Type, RSA4096)
-		k.forRPM = true
 	}
 	return k
 }
@@ -152,7 +151,6 @@ func (a Answers) IndexKey(x policy.Index) SigningKey {
 	k.Imported = a.Imported
 	if x.Format == policy.IndexRPM { // zypper imports this key into rpm's database.
 		k.Type = cmp.Or(k.Type, RSA4096)
-		k.forRPM = true
 	}
 	return k
 }

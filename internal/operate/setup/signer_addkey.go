@@ -30,6 +30,7 @@ type NewKey struct {
 	// Approved is true if the key signs files that people have approved instead of rebuilt.
 	// The user id of a new key then notes this.
 	Approved bool
+	Lifetime *time.Duration // as in [SigningKey]; only for [Installer.AddKey]
 	Import   KeyImport
 }
 
@@ -45,8 +46,7 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 		return Certificate{}, err
 	}
 	defer existing.Forget()
-	key := SigningKey{ID: id, UserID: k.UserID, Type: k.Type, Approved: k.Approved}
-	key.forRPM = k.Type.impliesRPM() && !k.Approved
+	key := SigningKey{ID: id, UserID: k.UserID, Type: k.Type, Approved: k.Approved, Lifetime: k.Lifetime}
 	return i.addKey(ctx, s, key, existing)
 }
 
@@ -66,7 +66,6 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, existing
 	for _, entry := range s.Certificates {
 		if entry.Key == k.ID {
 			k.Type = cmp.Or(k.Type, KeyType(entry.Type))
-			k.forRPM = k.forRPM || KeyType(entry.Type).impliesRPM()
 			k.UserID = cmp.Or(k.UserID, entry.UserID)
 		}
 	}
@@ -124,7 +123,6 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 // If the certificate file already exists, CreateKey only reads it.
 func (s *Signer) CreateKey(ctx context.Context, hsm HSM, entry settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
 	k := SigningKey{ID: entry.Key, UserID: entry.UserID, Type: KeyType(entry.Type)}
-	k.forRPM = k.Type.impliesRPM()
 	return s.addKey(ctx, entry.Key, "", func(ctx context.Context) ([]byte, error) {
 		return certify(ctx, revocableHSM{hsm, s.Place(), hint}, k)
 	})

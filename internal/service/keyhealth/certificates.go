@@ -173,15 +173,46 @@ func ofCertificate(p *policy.Policy, heldByFingerprint map[string]Held, fingerpr
 		Advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`, "+
 			"and give clients the result (docs/operate/signing-key.md)", file, until),
 	}
+	switch key, isForDNF := FindDNFKey(p, fingerprint); {
 	// Extending a certificate does not help the users of dnf, so advise a new key instead.
-	if key, found := FindDNFKey(p, fingerprint); found {
+	case isForDNF:
 		expiry = h.adviseRotation(expiry, p, key, heldByFingerprint, now)
+	// Whoever steals a primary key can extend it, so only a subkey's expiry protects much.
+	case locksOutClients(p, fingerprint) && fingerprint == h.PrimaryFingerprint():
+		expiry = h.adviseNoExpiry(expiry)
 	}
 	f = expiry.At(now)
 	if f.Level != health.OK {
 		f.Detail = h.File
 	}
 	return f
+}
+
+// locksOutClients reports whether apt or pacman stops updating when the certificate with
+// fingerprint expires. That holds for the key of an index, and of pacman's packages.
+func locksOutClients(p *policy.Policy, fingerprint string) bool {
+	return slices.ContainsFunc(p.Suites, func(s policy.Suite) bool {
+		hasPacman := slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.Format == policy.IndexPacman })
+		return slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
+			return c.Fingerprint == fingerprint && (c.Use == policy.UseIndex || c.Use == policy.UseArtifacts && hasPacman)
+		})
+	})
+}
+
+// unchosenLifetime is the default lifetime of keys from gpg and from earlier versions of reprosign.
+const unchosenLifetime = 2 * 365 * 24 * time.Hour
+
+// adviseNoExpiry returns e, the expiry of the signer's certificate h, with the advice to
+// remove the expiry. If nobody has chosen that date, the warning begins at once, because
+// each client must upgrade its keyring package before then.
+func (h Held) adviseNoExpiry(e health.Expiry) health.Expiry {
+	if e.Ends == attest.At(h.KeyCreated().Add(unchosenLifetime)) {
+		e.Notice = unchosenLifetime
+	}
+	e.Advice = fmt.Sprintf("clients get no updates with an expired key, so in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`; "+
+		"then export the trust files, upload the page, and release the keyring package: commit the exported keyring/, and tag (docs/operate/signing-key.md)",
+		fileName(h.File, h.Fingerprint()), signingkey.Never)
+	return e
 }
 
 // tagKeyFindings returns a finding for each copy of h among the tag keys of p that is

@@ -96,3 +96,30 @@ func TestAKeyThatCannotSignIsReportedWithTheDevicesReason(t *testing.T) {
 		t.Errorf("the detail is %q", found[i].Detail)
 	}
 }
+
+func TestTheDefaultExpiryOfARepositorysKeyIsAWarningAtOnce(t *testing.T) {
+	t.Parallel()
+	byDefault, chosen := certificate(t, "key", 330*day), certificate(t, "key", 331*day)
+	for name, c := range map[string]struct {
+		held   keyhealth.Held
+		format policy.IndexFormat
+		use    policy.Use
+		want   health.Level
+	}{
+		"an index for apt":    {byDefault, policy.IndexApt, policy.UseIndex, health.Warning},
+		"packages for pacman": {byDefault, policy.IndexPacman, policy.UseArtifacts, health.Warning},
+		"packages for apt":    {byDefault, policy.IndexApt, policy.UseArtifacts, health.OK},
+		"a chosen date":       {chosen, policy.IndexApt, policy.UseIndex, health.OK},
+	} {
+		f := findingAbout(c.held, &policy.Policy{Suites: []policy.Suite{{
+			Name: "stable", Indexes: []policy.Index{{Name: "main", Format: c.format}},
+			Certificates: []policy.Certificate{{Fingerprint: c.held.Fingerprint(), Use: c.use, Index: "main"}},
+		}}})
+		if f.Level != c.want {
+			t.Errorf("%s: got %+v, want %s", name, f, c.want)
+		}
+		if c.want == health.Warning && !strings.Contains(f.Advice, "`reprosign-signer key extend key.asc --until never`") {
+			t.Errorf("%s: the advice is %q", name, f.Advice)
+		}
+	}
+}

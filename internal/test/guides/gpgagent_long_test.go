@@ -55,7 +55,7 @@ reprosign publish apt dist/*.deb
 gpg --verify apt/dists/*/InRelease
 reprosign suite add testing`+admin+`
 rm reprosign/certificates/testing.asc
-reprosign signer add-key testing --user-id Example
+reprosign signer add-key testing --user-id Example --lifetime 2y
 reprosign-signer key extend reprosign/certificates/testing.asc --until "$(date -d '5 years' +%F)"
 reprosign secure-boot enable --suite testing
 reprosign secure-boot add-key testing_secureboot

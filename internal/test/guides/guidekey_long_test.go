@@ -3,7 +3,6 @@
 package guides_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -64,18 +63,16 @@ cp reprosign/certificates/stable.apt.asc archive.asc`)
 	one.In(t, "/home/reprosign", "release 1.1\npublish 1.1")
 	follow := func(section string) string {
 		t.Helper()
-		_, printed := g.Follow(t, "operate/signing-key.md#"+section, func(*harness.Machine, string) {})
+		_, printed := g.Follow(t, "operate/signing-key.md#"+section, func(_ *harness.Machine, text string) {
+			if strings.Contains(text, "--remove-certificate") {
+				one.Run(t, harness.Block(t, "operate/trust-files.md#keyring-packages", "one"))
+			}
+		})
 		return printed
 	}
-	uploaded := follow("key-servers")
-	harness.Expect(t, uploaded, "Example <packages@example.org>")
+	harness.Expect(t, follow("key-servers"), "Example <packages@example.org>")
 
-	follow("extend-an-expiring-or-expired-key")
-	extended := regexp.MustCompile(`expires: [\d-]+`).FindString(one.Run(t, "gpg --show-keys reprosign/certificates/stable.asc"))
-	if strings.Contains(uploaded, extended) {
-		t.Fatalf("the key server showed %q before the extension:\n%s", extended, uploaded)
-	}
-	harness.Expect(t, follow("key-servers"), extended)
+	harness.Expect(t, follow("extend-an-expiring-or-expired-key"), "does not expire")
 	one.Run(t, aptUpdate+"update reprosign/certificates/stable.apt.asc")
 
 	harness.Expect(t, follow("rotate"), "revokes key next if it is stolen or lost")
@@ -127,21 +124,23 @@ python3 -B "$VERIFY" --trust trust/trust.json apt/dists/stable/*.evidence.json a
 		"operate/offline-key.md#extend",
 		"operate/signing-key.md#1-create-the-new-key",
 		"operate/offline-key.md#rotate",
-		"operate/signing-key.md#2-add-the-new-key-to-the-policy",
-		"operate/signing-key.md#4-remove-the-old-key")
+		"operate/signing-key.md#2-add-the-new-key-to-the-policy")
+	// This repository has no keyring package.
+	removal := strings.Replace(harness.Block(t, "operate/signing-key.md#4-remove-the-old-key", "one"), " --yes", " --yes --without-keyring", 1)
+	before(one, removal)
+	printed += one.Run(t, removal)
 	one.Run(t, aptUpdate+"update rotation/new.asc\nif update archive.asc; then exit 1; fi")
 	printed += followSections(t, g, before, "operate/offline-key.md#revoke")
-	printed += one.Run(t, `reprosign-signer key extend reprosign/certificates/stable.asc --until $(date -d '+5 years' +%F)
-reprosign-signer key revoke reprosign/certificates/next.asc --reason compromised --out next-revoked.asc`)
+	printed += one.Run(t, "reprosign-signer key revoke reprosign/certificates/next.asc --reason compromised --out next-revoked.asc")
 	harness.Expect(t, printed, "majority: 1 of 1 administrators have attested", "revokes key next if it is stolen or lost", "signed 0 files and 2 index files")
 	harness.Expect(t, one.Run(t, "cat signed.txt"), "  stable  ", "  index apt\n")
 	harness.Expect(t, one.Run(t, "reprosign-signer key revoke reprosign/certificates/stable.asc --list"), "  reprosign-sample_1.0_all.deb\n")
 
-	// Certificate, revocation and extension; test and announcement; and certificate, two
+	// Certificate and revocation; test and announcement; and certificate, two
 	// revocations, certification and announcement.
 	harness.Expect(t, one.Run(t, signerMetrics),
-		`recorded_signatures{key="stable"} 3`, `recorded_signatures{key="stable.apt"} 2`, `recorded_signatures{key="next"} 5`,
-		`key="stable"} 4`, `key="stable.apt"} 6`, `key="next"} 9`)
+		`recorded_signatures{key="stable"} 2`, `recorded_signatures{key="stable.apt"} 2`, `recorded_signatures{key="next"} 5`,
+		`key="stable"} 3`, `key="stable.apt"} 6`, `key="next"} 9`)
 
 	// A stored revocation needs no HSM, and the signer starts with a revoked certificate.
 	one.Interrupt(t)

@@ -47,7 +47,7 @@ func TestLongVaultKeepsTheKeysAsThePageSays(t *testing.T) {
 	installSample(t, one, "/srv/users.pgp")
 	one.Run(t, `reprosign-signer key rotate reprosign/certificates/stable.apt.asc reprosign/certificates/stable.apt.v2.asc
 reprosign policy edit --add-certificate rotation/new.asc --beside rotation/old.asc --key reprosign/private/admin/example.pem --yes
-reprosign policy edit --remove-certificate rotation/old.asc --key reprosign/private/admin/example.pem --yes
+reprosign policy edit --remove-certificate rotation/old.asc --without-keyring --key reprosign/private/admin/example.pem --yes
 vault write reprosign/keys/stable.apt/config min_encryption_version=2
 reprosign publish ./apt`)
 	installSample(t, one, "rotation/new.asc")

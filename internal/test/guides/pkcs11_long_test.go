@@ -38,7 +38,8 @@ func TestLongAPKCS11TokenSignsAsThePageSays(t *testing.T) {
 gpg --quick-generate-key old@example.org ed25519
 gpg --export-secret-keys old@example.org | reprosign signer add-key old --import-key /dev/stdin
 reprosign suite add testing --key reprosign/private/admin/example.pem
-reprosign-signer key extend reprosign/certificates/stable.asc --until $(date -d "+4 years" +%F)`), "signed a test text", "the token created key testing")
+reprosign signer add-key short --user-id Example --lifetime 1y
+reprosign-signer key extend reprosign/certificates/short.asc --until $(date -d "+4 years" +%F)`), "signed a test text", "the token created key testing")
 
 	harness.Expect(t, one.Run(t, "reprosign secure-boot enable --suite stable && reprosign-signer check --config reprosign/signer.toml | grep crt"), "for Secure Boot")
 	harness.Expect(t, one.Run(t, `openssl req -x509 -newkey rsa:2048 -nodes -keyout db.key -out db.crt -subj /CN=db

@@ -5,7 +5,6 @@ package guides_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
@@ -79,6 +78,7 @@ reprosign init --name log.example.org --user-id Example --hsm software --address
 	v.run(t, `mkdir ci
 reprosign ci-secret | base64 -d | tar -xz -C ci
 reprosign suite add tags --git --key-type rsa4096 $admin
+reprosign signer add-key tags.apt --user-id Example --lifetime 2y
 reprosign index add --repository apt --suite tags $admin
 reprosign index add --repository rpm --suite tags $admin
 reprosign trust export --dir trust --url tags.apt=https://example.org/packages --url tags.rpm=https://example.org/packages
@@ -92,11 +92,57 @@ func TestE2EANewTagGivesCustomersOnlyTheInstallationsKeys(t *testing.T) {
 	v.run(t, "tag v1\nsubmit widget@v1")
 	v.refusesForeignKey(t)
 	v.printsOwnKey(t)
-	v.warnsOfExtension(t)
+	v.refusesKeyWithoutExtension(t)
 	v.warnsOfNewPackageKey(t)
 	v.refusesRevokedKey(t)
 	v.warnsOfMissingKeyringRPM(t)
 	v.releasesUnrelatedDirectory(t)
+}
+
+// keyringReleases defines release, which publishes a tag with both keyring packages, and stays, which
+// expects a refusal to remove a key.
+const keyringReleases = `cat >widget/.reprosign.yaml <<END
+name: widget
+command: sh keyring/build out && sh keyring/build --rpm out
+outputs: [out/*]
+END
+release() {
+	tag v$1
+	submit widget@v$1 --wait --out dist/$1
+	reprosign publish repo --suite tags dist/$1/*.deb dist/$1/*.rpm
+}
+edit() { rm -f next.json && reprosign policy edit --out next.json $admin "$@"; }
+stays() { if edit "$@" 2>refusal; then exit 1; fi; grep 'is still needed' refusal; test ! -e next.json; }
+keys=reprosign/certificates
+`
+
+func TestE2EAnOldKeyStaysUntilAListedKeyringPackageHasTheNewKey(t *testing.T) {
+	t.Parallel()
+	v := newKeyringVendor(t)
+	run := func(script string) string { return v.run(t, keyringReleases+script) }
+	run(`release 1
+reprosign signer add-key next --user-id Next
+reprosign signer add-key next-rpm --user-id Next
+stays --add-certificate $keys/next.asc --beside $keys/tags.apt.asc --remove-certificate $keys/tags.apt.asc
+edit --add-certificate $keys/next.asc --beside $keys/tags.apt.asc
+edit --add-certificate $keys/next-rpm.asc --beside $keys/tags.asc
+stays --remove-certificate $keys/tags.apt.asc
+stays --remove-certificate $keys/tags.asc
+edit --remove-certificate $keys/tags.apt.asc --dry-run --without-keyring`)
+
+	// The admin signs while the new keyring package is listed, but a rollback precedes the submission.
+	refusal := run(`follow_advice
+release 2
+edit --remove-certificate $keys/tags.asc --dry-run
+edit --remove-certificate $keys/tags.apt.asc --policy reprosign/policy.json --nats-url=
+reprosign rollback widget --dir repo --reason broken
+if reprosign submit --policy next.json; then exit 1; fi`)
+	harness.Expect(t, refusal, "is still needed")
+
+	run(`reprosign-signer key revoke $keys/tags.asc --reason compromised --out revoked.asc
+edit --remove-certificate revoked.asc --dry-run
+release 3
+edit --remove-certificate $keys/tags.apt.asc`)
 }
 
 func (v keyringVendor) refusesForeignKey(t *testing.T) {
@@ -120,13 +166,19 @@ func (v keyringVendor) printsOwnKey(t *testing.T) {
 	v.wantOnce(t, "submit widget@v2.1", other)
 }
 
-func (v keyringVendor) warnsOfExtension(t *testing.T) {
+// refusesKeyWithoutExtension follows doctor's advice for a key with the lifetime of earlier versions.
+func (v keyringVendor) refusesKeyWithoutExtension(t *testing.T) {
 	t.Helper()
-	until := time.Now().AddDate(5, 0, 0).Format(time.DateOnly)
-	v.run(t, "reprosign-signer key extend reprosign/certificates/tags.apt.asc --until "+until)
-	awaitOutput(t, v.machine, "reprosign doctor --output json", "valid until "+until)
-	v.wantOnce(t, "tag v3\nsubmit widget@v3", "extension of key "+v.fingerprint(t, "trust/tags.apt.pgp"))
+	const extend = "reprosign-signer key extend tags.apt.asc --until never"
+	awaitOutput(t, v.machine, "reprosign doctor || true", "`"+extend+"`")
+	v.run(t, "cd reprosign/certificates\n"+extend+"\n"+extend)
+	awaitOutput(t, v.machine, "reprosign doctor --output json || true", "tags.apt.asc of suite tags does not expire")
+	harness.Expect(t, v.run(t, "tag v3\nrefused widget@v3"), "extension of key "+v.fingerprint(t, "trust/tags.apt.pgp"), versionIsFree)
+	v.run(t, "submit widget@v2.1 --again")
 	v.wantFreshKeyringToPass(t, "v4")
+	if printed := v.run(t, "gpg --show-keys widget/keyring/tags.apt.pgp"); strings.Contains(printed, "expires") {
+		t.Errorf("the key for customers still expires:\n%s", printed)
+	}
 }
 
 func (v keyringVendor) warnsOfNewPackageKey(t *testing.T) {

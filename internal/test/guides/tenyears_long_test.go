@@ -70,12 +70,11 @@ func (d *decadeFixture) expire(t *testing.T) {
 	d.extend(t)
 }
 
-// extend makes the keys in use valid for six more years.
+// extend removes the expiry of the keys in use. The first keys have none.
 func (d *decadeFixture) extend(t *testing.T) {
 	t.Helper()
 	for _, key := range d.keys {
-		d.one.Run(t, fmt.Sprintf("reprosign-signer key extend %s --until %s --out extended.asc\nmv extended.asc %[1]s",
-			certificateOf(key), d.now.AddDate(6, 0, 0).Format("2006-01-02")))
+		d.one.Run(t, "reprosign-signer key extend "+certificateOf(key)+" --until never")
 	}
 }
 
@@ -84,7 +83,7 @@ func (d *decadeFixture) beginRotation(t *testing.T) {
 	d.retiring, d.keys = d.keys, nil
 	for i, old := range d.retiring {
 		next := fmt.Sprintf("key%d-%d", i, d.year)
-		d.one.Run(t, fmt.Sprintf(`reprosign signer add-key %[1]s --user-id 'Example <packages@example.org>'
+		d.one.Run(t, fmt.Sprintf(`reprosign signer add-key %[1]s --lifetime 3y --user-id 'Example <packages@example.org>'
 reprosign-signer key rotate %[2]s %[3]s --out rotation-%[1]s
 cp rotation-%[1]s/old.asc %[2]s
 cp rotation-%[1]s/new.asc %[3]s`, next, certificateOf(old), certificateOf(next)))

@@ -61,7 +61,7 @@ begin_rotation() {
 
 end_rotation() {
 	for use in $keys; do
-		reprosign policy edit --remove-certificate $(certificate $use $1) --key $admin_key --yes
+		reprosign policy edit --remove-certificate $(certificate $use $1) --without-keyring --key $admin_key --yes
 	done
 }
 
