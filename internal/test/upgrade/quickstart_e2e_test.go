@@ -28,7 +28,8 @@ func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0 1.3.0")
 
 		// This rollback must pass over the withdrawn version 1.2.0.
-		q.rollBack(t)
+		harness.Expect(t, q.rollBack(t), "`gh release delete --repo github.com/example/widget -- v1.3.0`")
+		harness.Expect(t, q.Run(t, "! reprosign verify --dir dist/1.3.0"), "withdrawn, according to the server")
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
 		q.Run(t, verifyQuickStart)
 
