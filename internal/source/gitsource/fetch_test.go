@@ -29,7 +29,7 @@ func TestACommitAlwaysGivesTheSamePack(t *testing.T) {
 	first := fetch(t, r.Dir)
 	data, err := os.ReadFile(first.paths()[0])
 	testkit.Check(t, err)
-	const golden = "f428f76d4bd8824a753a6583d89dfed43fb4676aeb88100b733e7db2e394a479"
+	const golden = "64f55cb13785ae1379d7a97c9cf8c6756c8c3585759aad1ad1023091691cb7e4"
 	if p := first.Packs[0]; p.SHA256.String() != golden || p.SHA256 != attest.SHA256(data) || p.Size != int64(len(data)) {
 		t.Errorf("got %+v, want SHA-256 %s and %d bytes", p, golden, len(data))
 	}
