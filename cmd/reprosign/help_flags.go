@@ -53,6 +53,9 @@ var flagGroups = map[string][]flagGroup{
 		{"special requests", "urgent claim-public claim-set no-source-check"},
 		{"submitting a policy", "policy dry-run"},
 	},
+	"reprosign restore": {
+		{"what has happened since the backup", "remote evidence drop-policy"},
+	},
 	"reprosign policy new": {
 		{"the parties", "admin coordinator signer publisher rebuilder witness"},
 	},

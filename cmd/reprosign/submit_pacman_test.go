@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,10 +70,12 @@ func (p *pacmanUser) publishWith(t *testing.T, version, pkgbuild, srcInfo string
 func (p *pacmanUser) run(t *testing.T, stdin, command string, args ...string) (int, string) {
 	t.Helper()
 	var out bytes.Buffer
-	args = append([]string{
-		command, "--arch=amd64", "--suite", evidencetest.Suite, "--archive-keyring", filepath.Join(p.dir, "keyring"), "--cache", filepath.Join(p.dir, "cache"),
-		"--packaging", "file://" + p.dir + "/{base}-{tag}.tar.gz",
-	}, args...)
+	for flag, value := range map[string]string{"--arch": "amd64", "--packaging": "file://" + p.dir + "/{base}-{tag}.tar.gz"} {
+		if !slices.ContainsFunc(args, func(arg string) bool { return arg == flag || strings.HasPrefix(arg, flag+"=") }) {
+			args = append(args, flag, value)
+		}
+	}
+	args = append([]string{command, "--suite", evidencetest.Suite, "--archive-keyring", filepath.Join(p.dir, "keyring"), "--cache", filepath.Join(p.dir, "cache")}, args...)
 	return run(t.Context(), args, strings.NewReader(stdin), &out, &out, p.environ()), out.String()
 }
 
