@@ -264,18 +264,6 @@ func FuzzAKeyringIsReadAgainAsItIsWritten(f *testing.F) {
 	})
 }
 
-// gpg still accepts this one second.
-func TestAKeyringRefusesASignatureInTheSecondOfExpiry(t *testing.T) {
-	t.Parallel()
-	p := newPackager(t)
-	k, err := openpgp.ReadKeyring(p.certificate(), []string{fmt.Sprintf("%X", p.PrimaryKey.Fingerprint)})
-	p.must(err)
-	err = k.VerifyFile(p.sign(p.PrivateKey, 100), openSigned)
-	if !errors.Is(err, openpgp.ErrNotVouched) || !strings.Contains(err.Error(), "expired at 2020-04-10") {
-		t.Errorf("got %v, want a refusal of the expired key", err)
-	}
-}
-
 func TestAKeyringRefusesASignatureWithSHA1(t *testing.T) {
 	t.Parallel()
 	p := newPackager(t)

@@ -34,7 +34,7 @@ func TestTheThreeReadersOfCertificatesDifferOnlyWhereKnown(t *testing.T) {
 	}{
 		"before the key":          {unchanged, -1, false, false, false},
 		"at the first second":     {unchanged, 0, true, true, true},
-		"at the second of expiry": {unchanged, 100, false, false, true},
+		"at the second of expiry": {unchanged, 100, false, false, false},
 		"after the expiry":        {unchanged, 101, false, false, false},
 
 		"after a renewal":                    {func(p *packager) { p.certify(90, lasting(300)) }, 150, true, true, true},

@@ -68,6 +68,7 @@ func (h *fixture) differsFromPublished(source, version string) mismatch {
 	same := build(h.t, "same", "z"+source+"-doc_"+version+"_all.deb")
 	published, rebuilt := build(h.t, "published", file).with(h.t, same), build(h.t, "rebuilt", file).with(h.t, same)
 	n := h.claim(source, version, publicClaim(published))
+	h.publish() // The dashboard offers built files only for a request that is in the log.
 	for i := range rebuilders {
 		h.say(n.ID, i, "log", nil, rebuilt)
 	}
