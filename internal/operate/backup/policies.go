@@ -124,6 +124,7 @@ func envelopes(chain *policy.Chain) (list []*attest.Envelope) {
 // file. Any other policy that cannot be added is an error.
 func (o RestoreOptions) addPublished(chain *policy.Chain) (dropped []*policy.Version, _ error) {
 	dropFrom := cmp.Or(o.DropPolicy, o.droppedEarlier)
+	own := chain.Newest()
 	// filesInEvidence does not filter the files that o.Evidence names directly.
 	for _, file := range slices.DeleteFunc(o.filesInEvidence(isTrustFile), func(file string) bool { return !isTrustFile(file) }) {
 		served, err := config.LoadPolicy(file)
@@ -140,8 +141,8 @@ func (o RestoreOptions) addPublished(chain *policy.Chain) (dropped []*policy.Ver
 				break
 			}
 			if newest := chain.Newest(); v.Previous != newest.Digest || chain.Add(v.Envelope) != nil {
-				return nil, failure.Advise(failure.Usagef("%s has policy %d, which does not continue the signed chain from policy %d", o.display(file), v.Serial, newest.Serial),
-					"if an earlier restore has lost that policy, restore a backup from before that restore into an empty directory; to go on without the policy, add --drop-policy %d", v.Serial)
+				err := failure.Usagef("%s has policy %d, which does not continue the signed chain from policy %d", o.display(file), v.Serial, newest.Serial)
+				return nil, adviseOnFork(err, v, chain.Since(own.Serial))
 			}
 		}
 	}
@@ -150,6 +151,20 @@ func (o RestoreOptions) addPublished(chain *policy.Chain) (dropped []*policy.Ver
 			"to drop a policy, restore a backup from before it into an empty directory, and pass no --trust that has it")
 	}
 	return dropped, nil
+}
+
+// adviseOnFork adds the way out to err, the refusal of the policy v. adopted has the policies that
+// the restore has taken from other files so far.
+func adviseOnFork(err error, v *policy.Version, adopted []*policy.Version) error {
+	// The policy of an earlier restore has a higher serial than the policies that it has lost.
+	for _, rival := range adopted {
+		if rival.Previous == v.Previous && rival.Serial > v.Serial {
+			return failure.Advise(err, "an earlier restore has lost policy %d, and has signed policy %d instead; to keep the lost policy, add --drop-policy %[2]d, "+
+				"and then repeat the changes and revocations that you have made since that restore", v.Serial, rival.Serial)
+		}
+	}
+	return failure.Advise(err, "if an earlier restore has lost that policy, restore a backup from before that restore into an empty directory; "+
+		"to go on without the policy, add --drop-policy %d", v.Serial)
 }
 
 func isTrustFile(file string) bool { return filepath.Base(file) == "trust.json" }

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -74,5 +75,35 @@ func TestARestoreAdoptsOnlyThePublishedPoliciesThatContinueItsChain(t *testing.T
 				t.Errorf("the restore drops policy %d", dropped[0].Serial)
 			}
 		})
+	}
+}
+
+// After a restore without the repository, the installation page has that restore's policy,
+// while the repository keeps the lost one.
+func TestTheAdviceForTwoLinesOfPoliciesKeepsTheLostPolicy(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{})
+	first := []*attest.Envelope{w.Envelope}
+	var o RestoreOptions
+	var lost *attest.Envelope
+	for _, serial := range []uint64{100, 2} {
+		next := w.Policy
+		next.Serial, next.Previous = serial, w.Envelope.Digest()
+		lost = w.Seal(t, next)
+		dir := t.TempDir()
+		put(t, filepath.Join(dir, "trust.json"), testkit.Must(evidence.Trust{Policy: lost, History: first}.Encode()))
+		o.Evidence = append(o.Evidence, dir)
+	}
+
+	_, err := o.addPublished(testkit.Must(chainOf(first)))
+	if advice := strings.Join(failure.Advice(err), "\n"); !strings.Contains(advice, "add --drop-policy 100") {
+		t.Fatalf("got %v with the advice %q", err, advice)
+	}
+	o.DropPolicy = 100
+	own := testkit.Must(chainOf(first))
+	_, err = o.addPublished(own)
+	testkit.Check(t, err)
+	if own.Newest().Digest != lost.Digest() {
+		t.Errorf("the restore continues from policy %d, want 2", own.Newest().Serial)
 	}
 }
