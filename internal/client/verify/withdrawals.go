@@ -138,6 +138,6 @@ func (w *Withdrawals) checkNotices(path string, s Signed) error {
 }
 
 func errWithdrawn(source, description string) error {
-	return failure.Advise(refusedf("withdrawn, according to %s: %s", source, words.Plain(description)),
+	return failure.Advise(refusedf("this version is withdrawn, according to %s: %s", source, words.Plain(description)),
 		"do not use the files of this version; get a version that is not withdrawn")
 }

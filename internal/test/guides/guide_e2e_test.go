@@ -58,7 +58,7 @@ func checkWithdrawnFileFailsUntilLifted(t *testing.T, one *harness.Machine) {
 	run := func(script string) string { return one.Run(t, "cd /srv/user; set +e\n"+script+"\necho status $?") }
 
 	harness.Expect(t, run("cp evidence.json saved.json && "+asAdmin+`withdraw "$file" --as admin`+signing+" && "+asAdmin+"publish /home/apt --remove \"$file\""), "status 0")
-	harness.Expect(t, run(lines), "error: 410", "status 1")
+	harness.Expect(t, run(lines), "error: 410", "status 22")
 	for _, check := range checks {
 		harness.Expect(t, run(check), "was withdrawn by admin", "backdoor", "status 6")
 	}
