@@ -224,12 +224,11 @@ func (c *Client) checkExtensions(ctx context.Context, accepted keyringdir.Accept
 }
 
 // certificateFindings returns the signers' findings about their certificates. The Name of
-// each is the fingerprint, and Ends is the expiry of the signer's copy. A coordinator that
-// is too old to report its health has no findings.
+// each is the fingerprint, and Ends is the expiry of the signer's copy.
 func (c *Client) certificateFindings(ctx context.Context) ([]health.Finding, error) {
 	report, err := c.Conn.Health(ctx, bus.HealthRequest{})
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, nil
+	if err != nil {
+		return nil, AdviseRetry(err)
 	}
 	var findings []health.Finding
 	for _, f := range report.Findings {
@@ -238,7 +237,7 @@ func (c *Client) certificateFindings(ctx context.Context) ([]health.Finding, err
 			findings = append(findings, f)
 		}
 	}
-	return findings, AdviseRetry(err)
+	return findings, nil
 }
 
 // WarnOfMissingTagKey warns if no Git suite would accept a tag of source, because the keys
