@@ -26,7 +26,7 @@ func readPacman(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error
 	var info []byte
 	err = eachMember(z, maxPackage, func(h *tar.Header, content io.Reader) error {
 		// pacman reads only the exact name, but repo-add also takes ./.PKGINFO.
-		if path.Join("/", h.Name) != "/.PKGINFO" {
+		if path.Clean("/"+h.Name) != "/.PKGINFO" {
 			return nil
 		}
 		if info != nil || h.Name != ".PKGINFO" || h.Typeflag != tar.TypeReg {

@@ -215,12 +215,12 @@ func (r *Repository) Covers(file PackageFile) bool {
 	return retention.Covers(r.format, listed, retention.Package{Name: file.listedName(), Version: file.Version, Architecture: file.Architecture})
 }
 
-// listedName returns the package name of f's entry, which differs for a source rpm.
-func (f PackageFile) listedName() string {
-	if f.Kind == packaging.RPM {
-		return rpmname.Listed(f.Name, f.Architecture)
+// listedName returns the package name of p's entry, which differs for a source rpm.
+func (p PackageFile) listedName() string {
+	if p.Kind == packaging.RPM {
+		return rpmname.Listed(p.Name, p.Architecture)
 	}
-	return f.Name
+	return p.Name
 }
 
 func packagesOf(entries []indexEntry) []retention.Package {

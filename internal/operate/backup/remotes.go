@@ -58,14 +58,19 @@ func (o RestoreOptions) download(ctx context.Context, address remote.Address, di
 	if err := c.Close(); err != nil {
 		return err
 	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
 	hasTrust := false
-	err = filepath.WalkDir(dir, func(file string, e fs.DirEntry, err error) error {
+	err = fs.WalkDir(root.FS(), ".", func(file string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
 		}
-		hasTrust = hasTrust || isTrustFile(file)
+		hasTrust = hasTrust || isTrustFile(filepath.Join(dir, file))
 		// The file is published, whatever the umask says. See [isPrivate].
-		return os.Chmod(file, public)
+		return root.Chmod(file, public)
 	})
 	if err == nil && !hasTrust {
 		err = failure.Usagef("%s has no repository with a trust.json", address)

@@ -4,7 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
-	"net/http/cgi"
+	"net/http/cgi" //nolint:gosec // the fault was fixed in Go 1.6.3
 	"net/http/httptest"
 	"os"
 	"os/exec"

@@ -3,13 +3,14 @@ package remote
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/go-json-experiment/json"
 )
 
 // Before version 1.63, rclone truncates a file in a directory or on SFTP, and then writes the

@@ -1,16 +1,13 @@
 package rpmindex
 
-import (
-	"html"
-	"strings"
-)
+import "strings"
 
 // Relations returns the dependencies of one of the [RelationKinds] in l, without their
 // flag IsPre. Each version has an epoch. l must have the form that [Package.Lines] writes.
 func (l Lines) Relations(kind string) []Relation {
 	var relations []Relation
 	for entry := range strings.SplitSeq(enclosed(l[0], "<rpm:"+kind+">", "</rpm:"+kind+">"), "<rpm:entry") {
-		attribute := func(name string) string { return html.UnescapeString(enclosed(entry, " "+name+`="`, `"`)) }
+		attribute := func(name string) string { return unescaper.Replace(enclosed(entry, " "+name+`="`, `"`)) }
 		r := Relation{Name: attribute("name"), Comparison: attribute("flags")}
 		if r.Comparison != "" {
 			r.Version = strings.TrimSuffix(attribute("epoch")+":"+attribute("ver")+"-"+attribute("rel"), "-")
@@ -26,7 +23,7 @@ func (l Lines) Relations(kind string) []Relation {
 func (l Lines) PrimaryFiles() []string {
 	var paths []string
 	for _, element := range strings.Split(l[0], "<file")[1:] {
-		paths = append(paths, html.UnescapeString(enclosed(element, ">", "<")))
+		paths = append(paths, unescaper.Replace(enclosed(element, ">", "<")))
 	}
 	return paths
 }

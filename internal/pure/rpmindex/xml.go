@@ -35,6 +35,9 @@ func (l *line) markupf(format string, args ...any) { l.markup(fmt.Sprintf(format
 // escaper also escapes line ends, so that each package stays on one line.
 var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "\t", "&#9;", "\n", "&#10;", "\r", "&#13;")
 
+// unescaper reverses escaper.
+var unescaper = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">", "&quot;", `"`, "&#9;", "\t", "&#10;", "\n", "&#13;", "\r")
+
 // text appends value with escaping, and sets l.err if XML cannot represent it exactly. what
 // names the value in that error.
 func (l *line) text(what, value string) {

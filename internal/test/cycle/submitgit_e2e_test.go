@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,9 +68,11 @@ func newTagSubmitter(t *testing.T) *tagSubmitter {
 // the zero digest if there is none.
 func (u *tagSubmitter) submit(t *testing.T, status int, wantOutput string, args ...string) attest.Digest {
 	t.Helper()
-	out := u.workspace.Run(t, status, append([]string{
-		"reprosign", "submit", "--suite", evidencetest.Suite, "--archive-keyring", u.packages.Keyring, "--cache", "cache",
-	}, args...)...)
+	command := []string{"reprosign", "submit", "--archive-keyring", u.packages.Keyring, "--cache", "cache"}
+	if !slices.Contains(args, "--suite") {
+		command = append(command, "--suite", evidencetest.Suite)
+	}
+	out := u.workspace.Run(t, status, append(command, args...)...)
 	if !strings.Contains(out, wantOutput) {
 		t.Errorf("%q does not say %q:\n%s", args, wantOutput, out)
 	}
