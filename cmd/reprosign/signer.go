@@ -103,7 +103,7 @@ func (k *newKeyFlags) define(cmd *cobra.Command) {
 }
 
 func keyTypeFlag(cmd *cobra.Command, t *setup.KeyType) {
-	cmd.Flags().StringVar((*string)(t), "key-type", "", "type of a new key: ed25519, or rsa4096 for rpm and other clients that cannot verify that; a key for rpm does not expire (default ed25519, or rsa4096 if this command sets up rpm)")
+	cmd.Flags().StringVar((*string)(t), "key-type", "", "type of a new key: ed25519, or rsa4096 for rpm and other clients that cannot verify that (default ed25519, or rsa4096 if this command sets up rpm)")
 }
 
 func (a *app) newKey(f newKeyFlags) setup.NewKey {

@@ -53,9 +53,10 @@ gpg --export index@example.org >index.pgp
 reprosign index add apt --repository apt --certificate index.pgp`+admin+`
 reprosign publish apt dist/*.deb
 gpg --verify apt/dists/*/InRelease
+reprosign signer add-key testing --user-id Example --lifetime 2y
 reprosign suite add testing`+admin+`
 rm reprosign/certificates/testing.asc
-reprosign signer add-key testing --user-id Example --lifetime 2y
+reprosign signer add-key testing --user-id Example
 reprosign-signer key extend reprosign/certificates/testing.asc --until "$(date -d '5 years' +%F)"
 reprosign secure-boot enable --suite testing
 reprosign secure-boot add-key testing_secureboot
