@@ -223,7 +223,8 @@ func (x *thief) writeList(list string) []byte {
 	const name = "main/binary-amd64/Packages"
 	x.www.Write(x.t, path.Join("dists", x.source.name, name), list)
 	digests := fmt.Sprintf("SHA256:\n %v %d %s\n", attest.SHA256([]byte(list)), len(list), name)
-	return []byte(x.releaseHead(cmp.Or(x.codename, x.source.name), "amd64") + digests)
+	origin := paragraph([]field{{"Origin", evidencetest.Origin}}) // apt refuses an index whose Origin has changed
+	return []byte(origin + x.releaseHead(cmp.Or(x.codename, x.source.name), "amd64") + digests)
 }
 
 // releaseHead returns the fields of a new Release file, without the digests.

@@ -39,7 +39,7 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 		u.write(t, "signer.toml", fmt.Appendf(u.read(t, "signer.toml"),
 			"[[certificate]]\nfile = %q\nkey = \"stable\"\n", u.path("certificates/next.asc")))
 		run.Restart(t)
-		u.submitPolicy(t, u.nextPolicy(t, "policy.json", fingerprint), "--previous", "policy.json", "--key", "private/admin/example.pem")
+		u.submitPolicy(t, u.nextPolicy(t, "policy.json", fingerprint), "--previous", "policy.json", "--key", "private/admin/example.pem", "--yes")
 		u.awaitProcesses(t)
 
 		harness.Succeed(t, u.path("sample"), nil, "sh", "-ec", nextSample)

@@ -26,7 +26,7 @@ func TestE2EAnInstallationOfAReleasedVersionGoesOn(t *testing.T) {
 	harness.BuildPrograms(t, today)
 	eachReleased(t, func(t *testing.T, then released) {
 		u := upgrade(t, then, today)
-		u.renew(t, then, attest.IndexNew) // only this rule tells an exemption that has ended from none
+		u.renew(t, then, attest.IndexNew, "--yes") // only this rule tells an exemption that has ended from none
 		n := u.submitNext(t, 1)
 		u.wantSigned(t, n)
 		if !then.first() {
@@ -130,7 +130,8 @@ func (u *upgraded) wantVerified(t *testing.T, release attest.Digest, kept []byte
 
 // renew has the admins sign the next policy, with a new key and its certificate:
 // one day the original key and certificate will have expired. Its indexes have this rule.
-func (u *upgraded) renew(t *testing.T, then released, rule attest.IndexRule) {
+// flags are further flags of policy sign.
+func (u *upgraded) renew(t *testing.T, then released, rule attest.IndexRule, flags ...string) {
 	t.Helper()
 	u.awaitCutOffBuilds(t, then)
 	u.makeKey(t, "next")
@@ -144,7 +145,7 @@ func (u *upgraded) renew(t *testing.T, then released, rule attest.IndexRule) {
 	for i := range p.Suites[0].Indexes {
 		p.Suites[0].Indexes[i].Rule = rule
 	}
-	u.submitPolicy(t, p, "--previous", "policy-2.json", "--key", "ada/admin.pem", "--key", "grace/admin.pem")
+	u.submitPolicy(t, p, append(flags, "--previous", "policy-2.json", "--key", "ada/admin.pem", "--key", "grace/admin.pem")...)
 }
 
 // policyIn returns the signed policy in a file, and what it says.
@@ -181,7 +182,7 @@ func (u *upgraded) submitPolicy(t *testing.T, p policy.Policy, flags ...string) 
 	text, err := p.YAML()
 	testkit.Check(t, err)
 	u.write(t, "next-policy.yaml", text)
-	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--yes", "--out", "next-policy.json"}, flags...)...)
+	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--out", "next-policy.json"}, flags...)...)
 	u.reprosign(t, "submit", "--policy", "next-policy.json")
 }
 
