@@ -143,8 +143,8 @@ func (c *Client) checkReaches(ctx context.Context, p Publication, published repo
 	if p.Remote == "" && !x.isIn(p.Dir) {
 		removal.Dir = "DIR"
 	}
-	err = failure.Newf(failure.Failed, "the packages are published, but the release of %s %s has no %s of the product, so the users of %v stay on %s",
-		published.Name, published.Version, kind, x.Name(), summarizePackages(leftBehind))
+	err = failure.Newf(failure.Failed, "the packages are published, but their release has no %s of %s, so the users of %v stay on %s",
+		kind, leftBehind[0].Name, x.Name(), summarizePackages(leftBehind))
 	// The advice that is added last is printed first.
 	err = failure.Advise(err, "or, to stop offering it as %ss, run `%s`, and repeat this command", kind, c.publishCommand(removal))
 	return failure.Advise(err, "add the %s to the build file (docs/reference/build-file.md#a-deb-of-your-own), and release another version", kind)

@@ -42,7 +42,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 		m.Run(t, join+" -o json | python3 -m json.tool")
 		m.Start(t, printedCommand(t, joined[m], "run"))
 	}
-	edit := "reprosign --config " + dir + "/config.toml policy edit --key " + dir + "/private/admin/example.pem "
+	edit := "reprosign --config " + dir + "/config.toml policy edit --yes --key " + dir + "/private/admin/example.pem "
 	said := one.Run(t, edit+"--add gamma.txt --add delta.txt")
 	harness.Expect(t, said, "the mark insecure is gone", "Policy 2 needs 1 more signature from its own admins: ")
 	// The new admin signs before the bus admits him.

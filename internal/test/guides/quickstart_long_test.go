@@ -26,6 +26,32 @@ printf 'package main\n\nvar version string\n\nfunc main() { println("widget", ve
 git add .
 git commit -qm Begin`
 
+// alsoBuildRPMs adds rpms to the build file of rewriteInShell, because a job fails if its
+// release leaves the users of dnf on an older version.
+const alsoBuildRPMs = `cat >widget/widget.spec <<'END'
+Name: widget
+Version: %{release_version}
+Release: 1
+Summary: makes widgets
+License: MIT
+BuildArch: noarch
+%description
+%install
+install -D -m 755 /build/source/widget.sh %{buildroot}/usr/bin/widget
+%files
+/usr/bin/widget
+END
+sed -i '$d' widget/.reprosign.yaml
+cat >>widget/.reprosign.yaml <<'END'
+  rpmbuild -bb --nodeps widget.spec --define "release_version $REPROSIGN_VERSION" \
+    --define "_topdir $HOME/rpm" --define "_tmppath $HOME/tmp" --define '_buildhost reproducible' \
+    --define 'use_source_date_epoch_as_buildtime 1' --define 'clamp_mtime_to_source_date_epoch 1'
+  cp "$HOME"/rpm/RPMS/*/*.rpm out
+  sh keyring/build --rpm out
+outputs: [out/*]
+packages: [rpm, file]
+END`
+
 const plantInBuiltPackage = `dpkg-deb --raw-extract widget_1.2.0_all.deb /srv/unpacked
 echo backdoor >/srv/unpacked/planted
 dpkg-deb --root-owner-group --build /srv/unpacked widget_1.2.0_all.deb`
@@ -39,6 +65,7 @@ func TestLongACustomerOfTheQuickStartGetsEveryGoodRelease(t *testing.T) {
 	v.release(t, "1.1.0")
 	harness.Expect(t, v.withDNF.run(t, v.withDNF.upgrade+"\nwidget"), "widget 1.1.0")
 	v.rewriteInShell(t)
+	v.laptop.Run(t, alsoBuildRPMs)
 	v.survivesTamperedBuild(t)
 	v.rollBack(t)
 	v.addPartner(t)
@@ -121,6 +148,7 @@ func (v *vendor) survivesTamperedBuild(t *testing.T) {
 
 	v.wantWorkflowToSucceed(t, "v1.2.0")
 	v.wantAfterUpgrade(t, "1.2.0")
+	harness.Expect(t, v.withDNF.run(t, v.withDNF.upgrade+"\nwidget"), "widget 1.2.0")
 }
 
 var downgradeCommand = regexp.MustCompile("apt(-get)? install [^`\n]*")

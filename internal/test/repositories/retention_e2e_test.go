@@ -77,7 +77,7 @@ func TestE2EAJobFailsAfterPublishingAReleaseThatHasDroppedItsRPM(t *testing.T) {
 	v.shell(failure.OK, job("1.0"))
 	v.shell(failure.OK, job("1.1")+".deb && "+job("1.1")+".rpm") // Each format may have its own command.
 
-	const stuck = "index rpm of suite stable stay on hello 1.0-1, hello 1.1-1"
+	const stuck = "has no rpm of hello, so the users of index rpm of suite stable stay on hello 1.0-1, hello 1.1-1"
 	v.shell(failure.Failed, job("1.2"), "hello: 1.1 -> 1.2 (amd64)", stuck)
 	v.shell(failure.OK, job("1.1"))
 	out := v.Run(t, failure.Failed, "sh", "-c", job("1.2"))
