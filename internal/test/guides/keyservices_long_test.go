@@ -32,7 +32,8 @@ func TestLongVaultKeepsTheKeysAsThePageSays(t *testing.T) {
 	one.Mounts += "mkdir -p /srv/log/vault\nmount --bind /srv/log /var/log\n"
 	vault := keyservices.StartVault(t, one.Command)
 	vault.LogIn(t, one)
-	one.Run(t, theOldKey+"vault audit enable file file_path=/var/log/vault/audit.log")
+	// The page's doctor would ask to remove an expiry after two years.
+	one.Run(t, strings.Replace(theOldKey, "sign 2y", "sign never", 1)+"vault audit enable file file_path=/var/log/vault/audit.log")
 	t.Cleanup(func() { one.Run(t, "gpgconf --kill all") })
 	follow := func(anchor string) string {
 		_, printed := g.Follow(t, keyServicesPage+"#"+anchor, func(*harness.Machine, string) {})

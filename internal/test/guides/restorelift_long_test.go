@@ -69,7 +69,7 @@ reprosign publish apt || true`)
 	}
 }
 
-func TestLongARestoreWithoutEvidenceTakesNoWithdrawalAndNoLiftFromTheRepository(t *testing.T) {
+func TestLongARestoreWithoutEvidenceLosesNoWithdrawalAndNoLiftOfTheRepository(t *testing.T) {
 	t.Parallel()
 	m, run := newRestoreSite(t)
 	m.Start(t, "reprosign run "+restoreDir)
@@ -89,7 +89,8 @@ reprosign restore nightly.age -i identity.txt --dir $D`)
 	awaitPrinted(t, run, "reprosign status packages/*_1.3_all.deb", "signed")
 
 	run("reprosign publish apt")
-	harness.Expect(t, run("refused publish 1.1"), "backdoor")
+	harness.Expect(t, run("refused publish 1.1"), "it was withdrawn by example")
+	harness.Expect(t, run("reprosign status packages/*_1.1_all.deb 2>&1 || true"), "backdoor")
 	notices := testkit.Must(repoevidence.ParseNotices([]byte(run("cat apt/reprosign/stable/notices.json"))))
 	if len(notices.Withdrawals) != 1 {
 		t.Errorf("the repository serves %d withdrawals, want the one that is not lifted", len(notices.Withdrawals))

@@ -205,8 +205,8 @@ check_repositories() {
 	download_as_clients $version trust
 
 	rm -r apt core
-	reprosign publish apt --index apt --restore
-	reprosign publish core --index core --restore
+	reprosign publish apt --index apt --restore --yes
+	reprosign publish core --index core --restore --yes
 	download_as_clients $version trust
 
 	reprosign log verify $dashboard --trust trust/trust.json
