@@ -26,7 +26,7 @@ printf '%s\n' 'Package: loot' 'Version: 1' 'Architecture: all' 'Maintainer: Thie
 dpkg-deb -Zgzip --build loot forged/loot.deb
 (cd forged && apt-ftparchive packages . >dists/stable/main/binary-all/Packages)
 apt-ftparchive release -o APT::FTPArchive::Release::Suite=stable -o APT::FTPArchive::Release::Codename=stable \
-	forged/dists/stable >Release
+	-o APT::FTPArchive::Release::Origin=log.example.org forged/dists/stable >Release
 gpg --batch --local-user $apt_index --clearsign <Release >forged/dists/stable/InRelease
 `
 	forgeForRPM = "pack loot 1 $package forged\nindex $rpm_index forged\n"

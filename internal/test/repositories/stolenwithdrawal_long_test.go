@@ -18,7 +18,7 @@ func TestLongARestoreThatCannotContinueAHandWrittenIndexNamesSupersede(t *testin
 	hello := l.packed("hello", 1)
 	l.shell(failure.OK, publishLine(hello))
 	x := l.writeRelease(time.Now().Add(3*time.Second), []*packageFile{hello})
-	x.Release = strings.Replace(x.Release, "Acquire-By-Hash: yes\n", "", 1)
+	x.Release = strings.Replace(x.Release, "Acquire-By-Hash: yes\n", "Origin: log.example.org\n", 1)
 	l.AwaitIndex(t, l.RequestIndex(t, x), bus.IndexSigned)
 
 	l.shell(failure.Refused, publishLine(hello)+" --restore", "another tool has written it", "--supersede in place of --restore")
