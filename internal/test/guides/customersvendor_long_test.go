@@ -180,6 +180,7 @@ var (
 // followDoctor runs reprosign doctor and follows the advice of each warning.
 func (s *clockedVendor) followDoctor(t *testing.T) {
 	t.Helper()
+	s.server.BackUp(t, "reprosign") // Otherwise doctor warns of the age of the last backup.
 	for _, warning := range warningWithAdvice.FindAllString(s.server.Run(t, "reprosign doctor || true"), -1) {
 		s.followAdvice(t, warning)
 	}

@@ -62,7 +62,7 @@ func TestLongARenewedLiftReachesAMachineThatMissedTheFirstAndFreesNothingElse(t 
 	l.replaceSecondAdmin("dave")
 	l.shell(failure.OK, publish, lift)
 	l.shell(failure.OK, "reprosign withdraw "+good.path+" --only-file --reason broken --as admin --key alice.pem")
-	l.shell(failure.OK, renew+" --reason again --key dave.pem")
+	l.shell(failure.OK, strings.Replace(renew, "--reason renewed", "--reason again", 1)+" --key dave.pem")
 	l.awaitSigner()
 	l.shell(failure.OK, publish+"--remove "+good.path)
 	l.shell(failure.Refused, publish+good.path, "withdr")

@@ -77,6 +77,15 @@ func TestLongObjectStoreScriptTakesTurnsWithTheReleasedScript(t *testing.T) {
 	}
 }
 
+// watchingRclone runs rclone, and then adds a line to the file arrivals if new files for dnf
+// have appeared in the store.
+const watchingRclone = `#!/bin/sh -e
+"$real_rclone" "$@"
+cd "$top/store"
+new=$(find Packages repodata -type f 2>/dev/null | grep -vxFf ../arrivals | xargs)
+[ -z "$new" ] || echo "$new" >>../arrivals
+`
+
 func TestLongObjectStoreScriptSendsTheIndexForRPMLast(t *testing.T) {
 	t.Parallel()
 	w := smallStore(t)
@@ -87,9 +96,11 @@ func TestLongObjectStoreScriptSendsTheIndexForRPMLast(t *testing.T) {
 	for _, name := range order {
 		w.Write(t, "repo/"+name, "1\n")
 	}
-	w.Environ = append(w.Environ, "RCLONE_LOG_LEVEL=INFO", "RCLONE_LOG_FILE=log")
-	w.Run(t, 0, "sh", "-c", "object-store upload repo store")
-	sent := strings.Fields(w.Run(t, 0, "sed", "-En", `s/.* ((Packages|repodata)[^ ]*): Copied.*/\1/p`, "log"))
+	w.Write(t, "watching/rclone", watchingRclone)
+	w.Run(t, 0, "sh", "-ec", `chmod +x watching/rclone
+		touch arrivals
+		real_rclone=$(command -v rclone) top=$PWD PATH=$PWD/watching:$PATH object-store upload repo store`)
+	sent := strings.Split(strings.TrimSpace(w.Run(t, 0, "cat", "arrivals")), "\n")
 	if diff := cmp.Diff(order, sent); diff != "" {
 		t.Errorf("the order differs (-want +got):\n%s", diff)
 	}

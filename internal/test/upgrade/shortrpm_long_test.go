@@ -43,7 +43,11 @@ func TestLongReleasedVerifiersAcceptTheOtherFilesOfAReleaseWithShortSignatures(t
 			v.wantRefusal(t, verifier, short.deb, short.evidence) // It has never read a release with rpm headers.
 			return
 		}
-		v.wantRefusal(t, verifier, short.deb, short.whole)
+		if bytes.Contains(testkit.Must(os.ReadFile(filepath.Join(source, "signer/signer.go"))), []byte("ShortRPMSignaturesFrom")) {
+			v.Run(t, 0, slices.Concat(verifier, []string{short.deb, short.whole})...) // It reads short signatures.
+		} else {
+			v.wantRefusal(t, verifier, short.deb, short.whole)
+		}
 
 		for _, file := range []string{short.deb, short.tarball} {
 			for _, evidence := range []string{short.evidence, short.fromDashboard, file + ".from-dashboard"} {
