@@ -60,7 +60,10 @@ func (s settings) rootOf(index string) string {
 	return repositoryDir
 }
 
-var asBothAdmins = []string{"--reason=test", "--key=" + firstAdmin, "--key=" + secondAdmin}
+var (
+	bothAdminKeys = []string{"--key=" + firstAdmin, "--key=" + secondAdmin}
+	asBothAdmins  = append([]string{"--reason=test"}, bothAdminKeys...)
+)
 
 func (d *commandDriver) take(s step) outcome {
 	switch s.verb {
@@ -181,7 +184,7 @@ func (d *commandDriver) renewLifts(s step, result outcome) outcome {
 	// With the same reason in the same second, a renewal would be the very statement that the log has already.
 	reason := []string{fmt.Sprint("--reason=renewed under policy ", d.Policy.Serial)}
 	for _, match := range advice {
-		wantSuccess(d.t, d.run(slices.Concat(strings.Fields(match[1]), asBothAdmins, reason)...))
+		wantSuccess(d.t, d.run(slices.Concat(strings.Fields(match[1]), bothAdminKeys, reason)...))
 	}
 	if len(advice) > 0 {
 		d.settle()
