@@ -21,6 +21,11 @@ func (p *player) runToCompletion(c *command, s step) {
 	if result == nil || result.status == failure.OK && !p.hasDeclined(c) {
 		return
 	}
+	// A person confirms the restore of an empty host, unless it also warns of what it would list.
+	if strings.Contains(result.output, "no index to compare with") && !advisedCommand.MatchString(result.output) {
+		p.runToCompletion(&command{args: slices.Concat(c.args, []string{"--yes"}), intent: c.intent}, step{})
+		return
+	}
 	if p.mayBeRefused(c.intent) {
 		if isFirstTry && c.args[0] == "rollback" { // It has changed nothing, so the release stays good.
 			p.oracle.intents = filter(p.oracle.intents, func(i *intent) bool { return i != c.intent })
@@ -61,9 +66,10 @@ func (p *player) mayBeRefused(i *intent) bool {
 	return !wasListed || o.bestOf(bad.source).source == ""
 }
 
-// hasNoRoomFor reports whether the host keeps one version, which may be of a later major version than r.
+// hasNoRoomFor reports whether the host keeps one version, which an honest job may have given
+// a later major version than r.
 func (p *player) hasNoRoomFor(r release) bool {
-	newest := newestOf(r.source, p.submitted)
+	newest := newestOf(r.source, filter(p.submitted, p.oracle.isHonest))
 	return p.oracle.served[aptIndex].keep == 1 && !newest.version.hasMajorOf(r.version)
 }
 
@@ -115,7 +121,7 @@ func adviceForEmptyHost(failed []string) string {
 	if failed[0] == "publish" {
 		return words.Shell(failed...) + " --supersede"
 	}
-	return words.Shell("publish", "--remote", failed[slices.Index(failed, "--remote")+1], "--restore", "--yes")
+	return words.Shell("publish", "--remote", failed[slices.Index(failed, "--remote")+1], "--restore")
 }
 
 // isUnfinished reports whether an honest job has begun to publish r, and could be run again.
