@@ -90,9 +90,8 @@ func TestLongBuildStampsGoProgramsAtTheTopAndBelowIt(t *testing.T) {
 	commit := r.Commit(map[string]string{"README": ""})
 	r.Tag("v1.1") // no version for go, which derives one from the earlier tag
 	out := t.TempDir()
-	cache := t.TempDir()
 	for _, c := range []struct{ name, fragment, want string }{{"hello", "", "v1.0.1-0."}, {"cli", "#subdirectory=cli", "vcs.revision=" + commit}} {
-		buildLocally(t.Context(), t, io.Discard, r.Target("v1.1")+c.fragment, "--out", out, "--cache", cache).expect(t, failure.OK)
+		buildLocally(t.Context(), t, io.Discard, r.Target("v1.1")+c.fragment, "--out", out).expect(t, failure.OK)
 		info := testkit.Must(buildinfo.ReadFile(filepath.Join(out, c.name+"_v1.1_linux_"+runtime.GOARCH))).String()
 		if !strings.Contains(info, c.want) || !strings.Contains(info, "vcs.modified=false") {
 			t.Errorf("%q is missing in:\n%s", c.want, info)

@@ -71,6 +71,8 @@ while read -r machine command <&3; do
 		await 'grep "all processes are ready" server.log'
 		;;
 	'export '*) echo "$command" >>"$machine.env" ;;
+	# The reader confirms these at a terminal.
+	'reprosign policy edit '* | 'reprosign index rule '*) bash -ec ". ./$machine.env; $command --yes" ;;
 	'reprosign publish '*)
 		await ". ./$machine.env && reprosign list" # the bus loads a policy a moment after it is in force
 		;&

@@ -65,8 +65,8 @@ test ! -e /usr/bin/reprosign
 test "$(files)" = "$before"
 id reprosign-witness
 
-# Purging removes what the package and its programs made, but not what people wrote.
+# Purging leaves them too, because they may be the only copy.
 apt-get purge -y reprosign
-test -z "$(getent passwd | grep ^reprosign-)"
-test -z "$(find /var/lib /run /etc/systemd /usr -name 'reprosign*')"
-test "$(find /etc/reprosign -type f | sort | xargs)" = "$key /etc/reprosign/witness.toml"
+test "$(files)" = "$before"
+id reprosign-witness
+test -z "$(find /run /etc/systemd /usr -name 'reprosign*')"
