@@ -175,13 +175,3 @@ func TestNothingIsDecidedForACertificateThatTheSignerDoesNotHold(t *testing.T) {
 		}
 	}
 }
-
-// Programs written for released versions know no other method.
-func TestSignStillTakesAnIndex(t *testing.T) {
-	b := newIndexBench(t, attest.IndexReport)
-	request, decision := b.decideIndex(t, b.archive.release(b.clock, hello1))
-	reply := b.signer.Sign(t.Context(), bus.SignRequest{Index: &bus.IndexTask{Request: request, Decision: decision.Digest()}})
-	if reply.Error != nil || len(reply.Signatures) == 0 {
-		t.Errorf("%d signatures: %v", len(reply.Signatures), reply.Error)
-	}
-}

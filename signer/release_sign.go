@@ -26,11 +26,6 @@ const againAdvice = "the release must be built and decided again"
 // The signer stores the decision and the form on disk before it signs (package promise), so
 // a repeated request that succeeds returns the same signatures.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
-	// For compatibility with callers of earlier versions of this package, Sign also accepts
-	// requests for indexes and approvals.
-	if req.Index != nil || req.Approved != nil {
-		return req.Dispatch(ctx, s)
-	}
 	certificate := slog.String("certificate", req.Certificate)
 	w, err := s.releaseWarrant(ctx, req)
 	if err != nil {

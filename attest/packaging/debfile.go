@@ -16,16 +16,15 @@ const maxData = 64 << 30
 // errFound stops the iteration over an archive once the wanted file has been read.
 var errFound = errors.New("found")
 
-// OpenDeb returns a reader for the data archive of a .deb, and a cleanup function to call
-// when done, which currently does nothing. The reader ends after maxData bytes. OpenDeb
-// does not check the archive's members, so use it only for packages with a trusted
-// signature.
-func OpenDeb(r io.ReaderAt, size int64) (*tar.Reader, func(), error) {
+// OpenDeb returns a reader for the data archive of a .deb. The reader ends after maxData
+// bytes. OpenDeb does not check the archive's members, so use it only for packages with a
+// trusted signature.
+func OpenDeb(r io.ReaderAt, size int64) (*tar.Reader, error) {
 	unpacked, err := unpackData(r, size)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return tar.NewReader(io.LimitReader(unpacked, maxData)), func() {}, nil
+	return tar.NewReader(io.LimitReader(unpacked, maxData)), nil
 }
 
 // unpackData returns the decompressed data.tar member of a .deb.

@@ -26,8 +26,8 @@ type PacmanHead struct {
 var compressionByMagic = map[string]string{"\x1f\x8b": ".gz", "\xfd7zXZ\x00": ".xz", "\x28\xb5\x2f\xfd": ".zst"}
 
 // OpenPacman returns a tar reader for a pacman package that is compressed with gzip, xz or
-// zstd, and a cleanup function to call when done, which currently does nothing.
-func OpenPacman(r io.Reader) (*tar.Reader, func(), error) {
+// zstd.
+func OpenPacman(r io.Reader) (*tar.Reader, error) {
 	buffered := bufio.NewReader(r)
 	// If no magic matches, unpack rejects "none" as an unknown method.
 	method := "none"
@@ -38,20 +38,19 @@ func OpenPacman(r io.Reader) (*tar.Reader, func(), error) {
 	}
 	unpacked, err := unpack(buffered, method)
 	if err != nil {
-		return nil, nil, fmt.Errorf("unpacking the pacman package: %w", err)
+		return nil, fmt.Errorf("unpacking the pacman package: %w", err)
 	}
-	return tar.NewReader(io.LimitReader(unpacked, maxPackage)), func() {}, nil
+	return tar.NewReader(io.LimitReader(unpacked, maxPackage)), nil
 }
 
 // ReadPacmanHead reads the metadata at the start of a pacman package. Use it only for
 // packages with a trusted signature. For untrusted packages use [Read], which also rejects
 // a later archive member that could replace .PKGINFO.
 func ReadPacmanHead(r io.Reader) (PacmanHead, error) {
-	archive, closeArchive, err := OpenPacman(r)
+	archive, err := OpenPacman(r)
 	if err != nil {
 		return PacmanHead{}, err
 	}
-	defer closeArchive()
 	head, err := readPacmanHead(archive)
 	if err != nil {
 		return PacmanHead{}, fmt.Errorf("reading the metadata of the pacman package: %w", err)

@@ -109,11 +109,7 @@ type archlinux struct{ cfg GitConfig }
 // Archlinux returns the back-end for PKGBUILDs, which makepkg builds in the build environment that the recipe names. The other
 // sources are the files that makepkg needs beside the PKGBUILD. A git repository is a source named REPOSITORY.git.bundle
 // or REPOSITORY.git.refs. Artifacts are all packages of the PKGBUILD.
-func Archlinux(f Fetcher) Backend { return ArchlinuxWith(GitConfig{Fetcher: f}) }
-
-// ArchlinuxWith is like [Archlinux], and also configures the servers and the cache for the
-// dependencies that lock files list.
-func ArchlinuxWith(cfg GitConfig) Backend { return archlinux{cfg} }
+func Archlinux(cfg GitConfig) Backend { return archlinux{cfg} }
 
 var _ Backend = archlinux{}
 

@@ -210,14 +210,14 @@ echo manual >text && git add text && git commit -q -m Begin && git tag v2 && git
 // rebuild runs the back-end on a plan whose file URLs are below dir. It returns the report and the build log.
 func (d *distribution) rebuild(t *testing.T, plan *archive.Plan, dir string) (backend.Report, string) {
 	t.Helper()
-	b := backend.Archlinux(backend.Fetcher{FileRoots: []string{dir}, Open: func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
+	b := backend.Archlinux(backend.GitConfig{Fetcher: backend.Fetcher{FileRoots: []string{dir}, Open: func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
 		for _, f := range plan.Files {
 			if f.SHA256 == s.SHA256 {
 				return os.Open(f.Path)
 			}
 		}
 		return nil, fs.ErrNotExist
-	}})
+	}}})
 	job := backend.Job{Source: plan.Source, Version: plan.Version, Architecture: plan.Architecture, Recipe: plan.Recipe, Archives: d.pacman.Archives}
 
 	slot, err := d.box.Acquire(t.Context())

@@ -253,7 +253,7 @@ func (d *onlineDistribution) wantRebuilt(t *testing.T, dir string) {
 		}
 		return nil, fs.ErrNotExist
 	}}
-	b := backend.ArchlinuxWith(backend.GitConfig{Fetcher: uploads, Mirrors: d.registry.Mirrors, Go: backend.GoDownloads{Proxy: d.goProxy}})
+	b := backend.Archlinux(backend.GitConfig{Fetcher: uploads, Mirrors: d.registry.Mirrors, Go: backend.GoDownloads{Proxy: d.goProxy}})
 	job := backend.Job{Source: plan.Source, Version: plan.Version, Architecture: plan.Architecture, Recipe: plan.Recipe, Archives: d.pacman.Archives}
 	slot := testkit.Must(d.box.Acquire(t.Context()))
 	defer slot.Close()

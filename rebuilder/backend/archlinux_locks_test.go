@@ -12,9 +12,9 @@ import (
 
 func TestARebuilderRefusesALockFileOfAPKGBUILDThatItCannotVerify(t *testing.T) {
 	const lock = "[[package]]\nname = 'a'\nversion = '1.0.0'\nsource = 'sparse+https://index.crates.io/'\n"
-	b := backend.Archlinux(backend.Fetcher{Open: func(context.Context, attest.Source) (io.ReadCloser, error) {
+	b := backend.Archlinux(backend.GitConfig{Fetcher: backend.Fetcher{Open: func(context.Context, attest.Source) (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader(lock)), nil
-	}})
+	}}})
 	recipe := attest.Recipe{Backend: "archlinux", Parameters: map[string]string{"source_date_epoch": "1", "packager": "A", "builddir": "/build"}}
 	for _, name := range []string{"Cargo.lock", "PKGBUILD", "build-environment.json"} {
 		recipe.Sources = append(recipe.Sources, attest.Source{Name: name, SHA256: attest.SHA256([]byte(lock)), Size: int64(len(lock))})

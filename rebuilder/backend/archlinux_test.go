@@ -9,7 +9,7 @@ import (
 
 func TestArchLinuxRecipesAreReadStrictly(t *testing.T) {
 	t.Parallel()
-	b := backend.Archlinux(backend.Fetcher{})
+	b := backend.Archlinux(backend.GitConfig{})
 	recipe := func() attest.Recipe {
 		return attest.Recipe{
 			Parameters: map[string]string{

@@ -41,11 +41,10 @@ func (i *installation) contains(p buildenv.Package, entry *sandbox.LayoutError) 
 		return false, err
 	}
 	defer f.Close()
-	files, closeFiles, err := i.format.open(io.NewSectionReader(f, 0, p.Size))
+	files, err := i.format.open(io.NewSectionReader(f, 0, p.Size))
 	if err != nil {
 		return false, err
 	}
-	defer closeFiles()
 	for {
 		h, err := files.Next()
 		switch {

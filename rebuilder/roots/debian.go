@@ -75,7 +75,7 @@ var debianInstaller = installer{
 	relations:   debianRelations,
 	bases:       debianBases,
 	install:     installDebian,
-	open:        func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenDeb(f, f.Size()) },
+	open:        func(f *io.SectionReader) (*tar.Reader, error) { return packaging.OpenDeb(f, f.Size()) },
 	packageLine: packageLinePattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
 }
 

@@ -51,9 +51,8 @@ type installer struct {
 	// install installs the step's packages into its root directory, and leaves the
 	// directory ready for builds.
 	install func(context.Context, *step) error
-	// open returns a reader for the files of a package, and a function that closes the
-	// reader.
-	open func(*io.SectionReader) (*tar.Reader, func(), error)
+	// open returns a reader for the files of a package.
+	open func(*io.SectionReader) (*tar.Reader, error)
 	// packageLine matches the lines in which the package manager names a package; see
 	// [packageLinePattern].
 	packageLine *regexp.Regexp

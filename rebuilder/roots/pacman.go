@@ -49,7 +49,7 @@ var pacmanInstaller = installer{
 	relations:      pacmanRelations,
 	bases:          pacmanBases,
 	install:        installPacman,
-	open:           func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenPacman(f) },
+	open:           func(f *io.SectionReader) (*tar.Reader, error) { return packaging.OpenPacman(f) },
 	packageLine:    packageLinePattern(`()installing `),
 	signedPackages: true,
 	checksVersions: true,
@@ -96,11 +96,10 @@ func pacmanRelations(i *installation, p buildenv.Package) (relations, error) {
 
 // packageInfo returns the .PKGINFO of a package, which is among its first files.
 func packageInfo(f io.Reader) ([]byte, error) {
-	files, closeFiles, err := packaging.OpenPacman(f)
+	files, err := packaging.OpenPacman(f)
 	if err != nil {
 		return nil, err
 	}
-	defer closeFiles()
 	for {
 		h, err := files.Next()
 		if err != nil {
@@ -133,11 +132,10 @@ func installPacman(ctx context.Context, s *step) error {
 // their sizes toward the root directory's limit. It omits metadata files such as .PKGINFO.
 // It decompresses because the host may have no zstd program.
 func (i *installation) plainTar(out io.Writer, f *io.SectionReader) error {
-	from, closeArchive, err := packaging.OpenPacman(f)
+	from, err := packaging.OpenPacman(f)
 	if err != nil {
 		return fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 	}
-	defer closeArchive()
 	to := tar.NewWriter(out)
 	for {
 		h, err := from.Next()

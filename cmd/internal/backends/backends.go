@@ -29,7 +29,7 @@ type entry struct {
 // all lists every back-end, sorted by name.
 var all = []entry{
 	{build: func(cfg Config) (backend.Backend, bool) {
-		return backend.ArchlinuxWith(cfg.downloads()), cfg.Environments
+		return backend.Archlinux(cfg.downloads()), cfg.Environments
 	}},
 	{build: func(cfg Config) (backend.Backend, bool) {
 		return backend.Command(cfg.Fetcher, cfg.executables()), len(cfg.Commands) > 0

@@ -95,11 +95,10 @@ func (r reader) readDeb(f io.ReaderAt, size int64) error {
 			r.depends = match[1]
 		}
 	}
-	members, done, err := packaging.OpenDeb(f, size)
+	members, err := packaging.OpenDeb(f, size)
 	if err != nil {
 		return err
 	}
-	defer done()
 	return r.readTar(members, func(string) bool { return true })
 }
 

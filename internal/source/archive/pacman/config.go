@@ -103,11 +103,10 @@ func unpackDevtools(file, dir string) error {
 		return err
 	}
 	defer f.Close()
-	members, closeArchive, err := packaging.OpenPacman(f)
+	members, err := packaging.OpenPacman(f)
 	if err != nil {
 		return err
 	}
-	defer closeArchive()
 	return unpackInside(members, dir, func(name string) (string, bool) { return name, strings.HasPrefix(name, devtoolsDir) })
 }
 
