@@ -83,6 +83,7 @@ linters:
             - golang.org/x/crypto/blake2b
             - golang.org/x/crypto/cryptobyte
             - golang.org/x/mod
+            - golang.org/x/text
             - github.com/ProtonMail/go-crypto
             - filippo.io/mldsa
           # What is not allowed is denied; these say why.

@@ -8,6 +8,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/pure/yamlguard"
 )
 
@@ -24,7 +25,7 @@ const (
 // tags, merge keys, null, block scalars and multiple documents are errors. Admins review
 // the YAML before they sign it, so it must not be able to mean more than it shows.
 func yamlToJSON(data []byte) ([]byte, nodesByPointer, error) {
-	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some editors add a byte order mark
+	data = savedtext.Decode(data)
 	if len(data) > MaxPolicy {
 		return nil, nil, malformed("%d bytes of YAML, at most %d allowed", len(data), MaxPolicy)
 	}

@@ -55,7 +55,7 @@ func openTrustedRoot(s settings.Anchor, w *store.Writer, p *program.Program) (fu
 		if err != nil {
 			return nil, fmt.Errorf("reading anchor.trusted_root: %w", err)
 		}
-		return anchor.ParseTrustedRoot(savedtext.Normalize(data))
+		return anchor.ParseTrustedRoot(savedtext.Decode(data))
 	}
 	a, err := anchor.New(anchor.Config{Store: w, Logs: logs, Recall: w.RecallAnchors, Log: p.Log})
 	if err != nil {

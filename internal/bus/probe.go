@@ -61,8 +61,12 @@ func trustAuthorities(file string) nats.Option {
 		if err != nil {
 			return nil, fmt.Errorf("reading the certificate authority of the bus: %w", err)
 		}
+		text, err := savedtext.Normalize(saved)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
 		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(savedtext.Normalize(saved)) {
+		if !roots.AppendCertsFromPEM(text) {
 			return nil, fmt.Errorf("%s contains no certificate in PEM format", file)
 		}
 		return roots, nil

@@ -78,5 +78,9 @@ func readSecret(root *os.Root, name string) ([]byte, error) {
 	if len(data) > maxKeyFileBytes {
 		return nil, errors.New(name + " is too large for a key file")
 	}
-	return secrettext.Clean(data), nil
+	text, err := secrettext.Clean(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
 }

@@ -118,7 +118,10 @@ func (p *program) run(ctx context.Context, r request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	secret := secrettext.Clean(saved)
+	secret, err := secrettext.Clean(saved)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the file of key_program.secret: %w", key.ErrUnavailable, err)
+	}
 	defer clear(secret)
 
 	stdout, stderr, err := p.execute(ctx, r, secret)

@@ -118,7 +118,7 @@ func (l *loader) loadAll(ctx context.Context, s settings.Signer) error {
 // loadIfChanged loads a certificate, unless its file is the same as when it was last loaded. After a
 // failure it does not store the file's digest, so that the next call tries again.
 func (l *loader) loadIfChanged(ctx context.Context, entry settings.Certificate) error {
-	data, err := userfile.ReadSaved(entry.File, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(entry.File, openpgp.MaxPublishedFile)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 // running the configured program. The file with the program's secret is read for each run.
 func openKeyProgram(s settings.Signer, _ *slog.Logger) (key.Device, error) {
 	readSecret := func() ([]byte, error) {
-		secret, err := config.ReadOptionalSecret(s.KeyProgram.Secret)
+		secret, err := config.ReadOptionalKey(s.KeyProgram.Secret)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w: %w", key.ErrUnavailable, errPassphraseFile, err)
 		}

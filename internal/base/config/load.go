@@ -127,7 +127,7 @@ func loadFile(path string, into any) error {
 		// The library's long message is not used, because it quotes lines, which may hold a secret.
 		line, _ := broken.Position()
 		err := fmt.Errorf("reading the configuration: %s:%d: %s", path, line, strings.TrimPrefix(broken.Error(), "toml: "))
-		return savedtext.ExplainSpaces(err, data)
+		return savedtext.Explain(err, data)
 	case err != nil:
 		return fmt.Errorf("reading the configuration: %s: %w", path, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 const (
@@ -44,8 +45,20 @@ func ReadSecretFile(path string) ([]byte, error) {
 
 // ReadPassphraseFile is like [ReadSecretFile], but does not normalize the content, because
 // every byte of a passphrase or PIN may matter. Pass the result to [secrettext.Passphrases]
-// or [secrettext.PIN].
-func ReadPassphraseFile(path string) ([]byte, error) { return readSecret(path, neverPublic) }
+// or [secrettext.PIN]. It refuses the same files as [savedtext.Normalize].
+func ReadPassphraseFile(path string) ([]byte, error) {
+	saved, err := readSecret(path, neverPublic)
+	if err != nil {
+		return nil, err
+	}
+	text, err := savedtext.Normalize(saved)
+	clear(text)
+	if err != nil {
+		clear(saved)
+		return nil, fmt.Errorf("reading a secret: %s: %w", path, err)
+	}
+	return saved, nil
+}
 
 func neverPublic([]byte) bool { return false }
 
@@ -56,7 +69,10 @@ func readCleaned(path string, isPublic func([]byte) bool) ([]byte, error) {
 		return nil, err
 	}
 	defer clear(saved)
-	text := secrettext.Clean(saved)
+	text, err := secrettext.Clean(saved)
+	if err != nil {
+		return nil, fmt.Errorf("reading a secret: %s: %w", path, err)
+	}
 	if len(text) == 0 {
 		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
 	}
@@ -99,7 +115,7 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	}
 	mode := info.Mode().Perm()
 	isExposed := mode&forbidden != 0
-	if isExposed && !isPublic(secrettext.Clean(data)) {
+	if isExposed && !isPublicText(data, isPublic) {
 		clear(data)
 		return nil, fmt.Errorf("reading a secret: %s has mode %04o, %w: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, ErrExposed, path)
 	}
@@ -110,13 +126,25 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	return data, nil
 }
 
+// isPublicText reports whether isPublic accepts saved after [secrettext.Clean].
+func isPublicText(saved []byte, isPublic func([]byte) bool) bool {
+	text, err := secrettext.Clean(saved)
+	return err == nil && isPublic(text)
+}
+
 // ReadOptionalSecret is [ReadPassphraseFile] for a secret that may be absent. It returns nil for an
 // empty path and for an empty file.
-func ReadOptionalSecret(path string) ([]byte, error) {
+func ReadOptionalSecret(path string) ([]byte, error) { return readOptional(path, ReadPassphraseFile) }
+
+// ReadOptionalKey is like [ReadOptionalSecret], but uses [ReadSecretFile], so the secret may
+// be binary.
+func ReadOptionalKey(path string) ([]byte, error) { return readOptional(path, ReadSecretFile) }
+
+func readOptional(path string, read func(path string) ([]byte, error)) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := ReadPassphraseFile(path)
+	data, err := read(path)
 	if errors.Is(err, errEmpty) {
 		return nil, nil
 	}

@@ -14,21 +14,21 @@ func forms(text string) []string {
 	windows := strings.ReplaceAll(text+"\n", "\n", "\r\n")
 	wide := strings.Join(strings.Split(windows, ""), "\x00")
 	return []string{
-		text, text + "\n", text + "\n\n", "\n" + text + "\n \n", strings.ReplaceAll(text+"\n", "\n", "\r"),
-		windows, "\ufeff" + windows, windows + "\x1a", "\xff\xfe" + wide + "\x00", "\xfe\xff\x00" + wide, wide + "\x00",
+		text, text + "\n", text + "\n\n", "\n" + text + "\n \n",
+		windows, "\ufeff" + windows, windows + "\x1a", "\xff\xfe" + wide + "\x00", "\xfe\xff\x00" + wide,
 	}
 }
 
 func TestAKeyIsTheSameHoweverItIsSaved(t *testing.T) {
 	const key = "-----BEGIN\n\nAAAA\n-----END"
 	for _, saved := range append(forms(key), "  -----BEGIN \n  \n  AAAA\t\n  -----END\u00a0\n") {
-		if got := secrettext.Clean([]byte(saved)); string(got) != key {
-			t.Errorf("%q: got %q", saved, got)
+		if got, err := secrettext.Clean([]byte(saved)); err != nil || string(got) != key {
+			t.Errorf("%q: got %q, %v", saved, got, err)
 		}
 	}
 	const binary = "\x94\x58\x04 \r\n"
-	if got := secrettext.Clean([]byte(binary)); string(got) != binary {
-		t.Errorf("a binary key became %q", got)
+	if got, err := secrettext.Clean([]byte(binary)); err != nil || string(got) != binary {
+		t.Errorf("a binary key became %q, %v", got, err)
 	}
 }
 

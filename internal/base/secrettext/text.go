@@ -1,5 +1,5 @@
 // Package secrettext extracts a secret from a file that a person has saved with an editor.
-// The file may have any line endings, blank lines or a byte-order mark, or be in UTF-16.
+// The file may have blank lines, and be in any form that [savedtext.Normalize] accepts.
 //
 // Use [Clean] for keys and other secrets with a syntax, [Passphrases] where a wrong attempt
 // is harmless, and [PIN] for a device that counts wrong attempts. Errors never contain the
@@ -16,25 +16,35 @@ import (
 )
 
 // Clean returns a copy of saved in UTF-8, with each line trimmed and without leading or
-// trailing blank lines. Binary content is copied unchanged.
-func Clean(saved []byte) []byte {
-	text := savedtext.Decode(saved)
-	// Treat the content as binary if it is not UTF-8 and has control bytes that text does
-	// not have.
-	if !utf8.Valid(text) && slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
-		return bytes.Clone(saved)
+// trailing blank lines. A binary key is copied unchanged. The errors are those of
+// [savedtext.Normalize].
+func Clean(saved []byte) ([]byte, error) {
+	if isBinaryKey(saved) {
+		return bytes.Clone(saved), nil
 	}
+	text, err := savedtext.Normalize(saved)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(text)
 	all := lines(text)
 	for i := range all {
 		all[i] = trim(all[i])
 	}
-	return trim(bytes.Join(all, []byte("\n")))
+	return trim(bytes.Join(all, []byte("\n"))), nil
 }
 
-// lines splits a text at LF, CR LF and CR.
+// isBinaryKey reports whether saved is not UTF-8 and has control bytes that text does not have.
+func isBinaryKey(saved []byte) bool {
+	text := savedtext.Decode(saved)
+	defer clear(text)
+	return !utf8.Valid(text) && slices.ContainsFunc(text, func(b byte) bool { return b < '\t' })
+}
+
+// lines splits a text at LF and CR LF.
 func lines(text []byte) (all [][]byte) {
 	for line := range bytes.Lines(text) {
-		all = append(all, bytes.Split(bytes.TrimRight(line, "\r\n"), []byte("\r"))...)
+		all = append(all, withoutLineBreak(line))
 	}
 	return all
 }

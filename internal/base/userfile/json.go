@@ -46,7 +46,10 @@ func ReadJSON(path string, limit int64) ([]byte, error) {
 // CanonicalJSON normalizes the text encoding of data and returns its canonical JSON form.
 // Errors wrap [attest.ErrMalformed].
 func CanonicalJSON(data []byte) ([]byte, error) {
-	text := savedtext.Normalize(data)
+	text, err := savedtext.Normalize(data)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", attest.ErrMalformed, err)
+	}
 	value := jsontext.Value(bytes.TrimSpace(text))
 	if err := checkComplexity(value); err != nil {
 		return nil, err

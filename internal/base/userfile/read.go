@@ -1,7 +1,6 @@
 package userfile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -91,27 +90,39 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// ReadSaved reads a text file that a person has saved, and converts it to UTF-8 with Unix
-// line endings, as [savedtext.Normalize] does. A binary file stays as it is, so ReadSaved
-// also suits keys and signatures, which may be text or binary. The limit applies before the
-// conversion.
+// ReadSaved reads a text file that a person has saved, and converts it with
+// [savedtext.Normalize]. The limit applies before the conversion.
 func ReadSaved(path string, limit int64) ([]byte, error) {
 	saved, err := ReadFile(path, limit)
 	if err != nil {
 		return nil, err
 	}
-	return savedtext.Normalize(saved), nil
+	text, err := savedtext.Normalize(saved)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", path, err)
+	}
+	return text, nil
 }
 
-// ReadText is like [ReadSaved], but fails unless the converted text is valid UTF-8 without
-// NUL bytes.
+// ReadText is like [ReadSaved], but fails unless the converted text is valid UTF-8.
 func ReadText(path string, limit int64) ([]byte, error) {
 	text, err := ReadSaved(path, limit)
 	if err != nil {
 		return nil, err
 	}
-	if bytes.IndexByte(text, 0) >= 0 || !utf8.Valid(text) {
+	if !utf8.Valid(text) {
 		return nil, fmt.Errorf("reading %s: it is not UTF-8 text; save it as UTF-8", path)
 	}
 	return text, nil
+}
+
+// ReadDecoded reads a file that may be text or binary, such as a key or a signature, and
+// converts it with [savedtext.Decode]. The caller's parser must accept CRLF in text. The
+// limit applies before the conversion.
+func ReadDecoded(path string, limit int64) ([]byte, error) {
+	saved, err := ReadFile(path, limit)
+	if err != nil {
+		return nil, err
+	}
+	return savedtext.Decode(saved), nil
 }

@@ -132,7 +132,7 @@ func (k *keys) applyRevocations(revocations openpgp.Revocations) {
 // is an OpenPGP keyring or an X.509 certificate. It is an error if none of its certificates
 // can be imported. source is as in [keys.importCertificate].
 func (k *keys) readKeyring(path string, source map[string]bool) error {
-	data, err := userfile.ReadSaved(path, openpgp.MaxKeyring)
+	data, err := userfile.ReadDecoded(path, openpgp.MaxKeyring)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (k *keys) readOverwritten(dir string) {
 		for _, ending := range []string{".asc", ".pgp"} {
 			// Ignore errors: no client can have seen a revocation in a missing or damaged
 			// file.
-			data, _ := userfile.ReadSaved(filepath.Join(dir, name+ending), openpgp.MaxKeyring)
+			data, _ := userfile.ReadDecoded(filepath.Join(dir, name+ending), openpgp.MaxKeyring)
 			certificates, _ := openpgp.SplitKeyring(data)
 			k.found = append(k.found, certificates...)
 		}

@@ -39,7 +39,7 @@ func readRevoked(dir string, m manifest) ([]string, error) {
 		if !isKeyring || !filepath.IsLocal(name) {
 			continue
 		}
-		data, err := userfile.ReadSaved(filepath.Join(dir, name), openpgp.MaxKeyring)
+		data, err := userfile.ReadDecoded(filepath.Join(dir, name), openpgp.MaxKeyring)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

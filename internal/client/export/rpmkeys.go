@@ -30,7 +30,7 @@ type ownRPMKeys struct {
 // known, because rpm would trust that key again.
 func readOwnRPMKeys(dir string, known certificates) (ownRPMKeys, error) {
 	file := filepath.Join(dir, ownRPMKeysFile)
-	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxKeyring)
 	if errors.Is(err, fs.ErrNotExist) {
 		return ownRPMKeys{}, nil
 	}

@@ -75,7 +75,7 @@ const maxDpkgStatus = 256 << 20
 // readDpkg returns the installed packages in dpkg's status file. It skips the entries of
 // removed and half-installed packages.
 func readDpkg(file string) ([]Package, error) {
-	text, err := userfile.ReadSaved(file, maxDpkgStatus)
+	text, err := userfile.ReadDecoded(file, maxDpkgStatus)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package installed
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -19,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/status/standing"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -41,7 +41,7 @@ type Export struct {
 // downloaded.
 func LoadExport(ctx context.Context, file, dashboard, suite string, packages []Package) (Export, error) {
 	if file != "" {
-		data, err := userfile.ReadSaved(file, query.MaxExport)
+		data, err := userfile.ReadFile(file, query.MaxExport)
 		return Export{From: file, Data: data, Dashboard: dashboard}, err
 	}
 	if dashboard == "" {
@@ -146,18 +146,14 @@ func (x Export) each(visit func(exportEntry)) error {
 
 // text returns the export uncompressed, and without a byte order mark.
 func (x Export) text() (io.Reader, error) {
-	text := bufio.NewReader(bytes.NewReader(x.Data))
+	var text io.Reader = bytes.NewReader(x.Data)
 	// These two bytes are gzip's magic number.
 	if bytes.HasPrefix(x.Data, []byte{0x1f, 0x8b}) {
 		unpacked, err := decompress.Gzip(text)
 		if err != nil {
 			return nil, fmt.Errorf("unpacking %s: %w", x.From, err)
 		}
-		text = bufio.NewReader(decompress.Limit(unpacked, query.MaxExport))
+		text = decompress.Limit(unpacked, query.MaxExport)
 	}
-	const byteOrderMark = "\ufeff"
-	if begin, _ := text.Peek(len(byteOrderMark)); string(begin) == byteOrderMark {
-		_, _ = text.Discard(len(byteOrderMark))
-	}
-	return text, nil
+	return savedtext.NewReader(text), nil
 }

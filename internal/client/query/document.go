@@ -59,7 +59,7 @@ func readDocument(f io.ReaderAt) (*document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parse(savedtext.Normalize(data)), nil
+	return parse(savedtext.Decode(data)), nil
 }
 
 // parseJSON reads evidence, a statement, a Sigstore bundle, or the output of a command.

@@ -118,7 +118,7 @@ func checkNotRevoked(p *openpgp.Published) error {
 // readCertificate reads a certificate from file. It fails if the certificate is revoked, or
 // has expired at the time now.
 func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
-	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, err
 	}

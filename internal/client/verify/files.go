@@ -86,7 +86,7 @@ func (r *Result) checkDetached(path string, compare func(signature []byte) error
 	if path == "" {
 		return nil
 	}
-	data, err := userfile.ReadSaved(path, maxSignatureFile)
+	data, err := userfile.ReadDecoded(path, maxSignatureFile)
 	if err != nil {
 		return err
 	}

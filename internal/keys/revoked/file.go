@@ -26,7 +26,7 @@ func AddToFile(path string, revocations []Revocation) error {
 }
 
 func addToFile(path string, r Revocation) error {
-	data, err := userfile.ReadSaved(path, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(path, openpgp.MaxPublishedFile)
 	if err != nil {
 		return fmt.Errorf("%s %w: %w", path, ErrNotOneCertificate, err)
 	}

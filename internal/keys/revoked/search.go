@@ -61,7 +61,7 @@ func IsKeyFile(path string) bool {
 // ReadFile adds the certificates in a file, with their revocations. It ignores a text file
 // without an armored certificate, such as an armored signature.
 func (s *Search) ReadFile(path string) error {
-	data, err := userfile.ReadSaved(path, openpgp.MaxKeyring)
+	data, err := userfile.ReadDecoded(path, openpgp.MaxKeyring)
 	if err != nil {
 		return err
 	}

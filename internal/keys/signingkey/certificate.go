@@ -22,7 +22,7 @@ type Certificate struct {
 // Read reads an armored or binary certificate from file. The certificate may be expired or
 // revoked.
 func Read(file string) (Certificate, error) {
-	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
 	}
@@ -108,7 +108,7 @@ func (c Certificate) displayName() string {
 // readAddition reads a file that is to be merged into a certificate with
 // [Certificate.merge]. The file may be a pipe.
 func readAddition(file string) ([]byte, error) {
-	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxKeyring)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
 	}
@@ -142,7 +142,7 @@ func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 // Fingerprint reads an OpenPGP or X.509 certificate from a file, and returns the fingerprint by which
 // a policy names it.
 func Fingerprint(file string) (string, error) {
-	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return "", fmt.Errorf("reading certificate: %w", err)
 	}

@@ -122,7 +122,10 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 	if n == len(data) {
 		return none, fmt.Errorf("reading the secret key: %s has more than %d bytes", path, openpgp.MaxExportedKey)
 	}
-	cleaned := secrettext.Clean(data[:n])
+	cleaned, err := secrettext.Clean(data[:n])
+	if err != nil {
+		return none, fmt.Errorf("reading the secret key: %s: %w", path, err)
+	}
 	defer clear(cleaned)
 	secret, err := parse(cleaned)
 	if err != nil {
@@ -180,7 +183,7 @@ func ExistingOnDevice(c *openpgp.Certificate) *Existing {
 // from file. fingerprint selects the signing key, and may be empty unless several subkeys
 // can sign. It rejects a certificate that is revoked or has expired.
 func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
-	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
 	}

@@ -25,7 +25,7 @@ const JoinedEnding = ".all.asc"
 // policy accept it for Git tags, and every subkey in it is then trusted.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
 	file := filepath.Join(filepath.Dir(c.File), c.primaryFingerprint()+JoinedEnding)
-	existing, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	existing, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading the other subkeys: %w", err)
 	}

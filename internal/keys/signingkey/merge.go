@@ -130,7 +130,7 @@ func (y Ceremony) warnOfLapse(merged, original Certificate) {
 func (y Ceremony) readAdmins(files []string) ([]openpgp.Certifier, error) {
 	var admins []openpgp.Certifier
 	for _, file := range files {
-		data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
+		data, err := userfile.ReadDecoded(file, openpgp.MaxKeyring)
 		if err != nil {
 			return nil, fmt.Errorf("reading an administrator's certificate: %w", err)
 		}

@@ -36,7 +36,7 @@ func Revocations(keys []Key, state State) openpgp.Revocations {
 	slices.Sort(files)
 	var all openpgp.Revocations
 	for _, file := range slices.Compact(files) {
-		if data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile); err == nil {
+		if data, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile); err == nil {
 			all.Collect(data)
 		}
 	}

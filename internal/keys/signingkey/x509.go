@@ -38,7 +38,7 @@ type X509 struct {
 
 // ReadX509 reads a file with one certificate, in PEM or DER.
 func ReadX509(file string) (X509, error) {
-	data, err := userfile.ReadSaved(file, MaxX509File)
+	data, err := userfile.ReadDecoded(file, MaxX509File)
 	if err != nil {
 		return X509{}, fmt.Errorf("reading certificate: %w", err)
 	}

@@ -137,7 +137,7 @@ func fingerprintsOfFile(file string) (all []string) {
 	if fingerprint, err := signingkey.Fingerprint(file); err == nil {
 		all = append(all, fingerprint)
 	}
-	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxKeyring)
 	if err != nil {
 		return all
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -16,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -97,15 +96,14 @@ func droppedCheckpoints(ctx context.Context, tree monitor.Tree, size int64, seen
 	return list, nil
 }
 
+// maxSeen is the largest size of a saved checkpoint in bytes, with room for UTF-16 and CRLF.
+const maxSeen = 4 * translog.MaxCheckpoint
+
 // readSeen reads a checkpoint from the file where. If where is a URL, it fetches the
 // checkpoint of origin from that witness instead.
 func readSeen(ctx context.Context, origin, where string) ([]byte, error) {
 	if !strings.Contains(where, "://") {
-		data, err := os.ReadFile(where)
-		if err != nil {
-			return nil, fmt.Errorf("reading a file: %w", err)
-		}
-		return savedtext.Normalize(data), nil
+		return userfile.ReadSaved(where, maxSeen)
 	}
 	witness, err := monitor.Open(where)
 	if err != nil {

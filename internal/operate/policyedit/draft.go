@@ -79,7 +79,7 @@ func parseYAML(data []byte) (Draft, error) {
 			return Draft{}, damage
 		}
 	}
-	return Draft{Policy: p}, savedtext.ExplainSpaces(err, data)
+	return Draft{Policy: p}, savedtext.Explain(err, data)
 }
 
 // ReadSigned reads the policy at path, and verifies that enough of its own admins have

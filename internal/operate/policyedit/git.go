@@ -46,7 +46,7 @@ func ReadTagKeys(args []string) ([]TagKeyFile, error) {
 		} else if source == "" {
 			return nil, failure.Usagef("--tag-key %s: the source before = is empty; * stands for all sources", arg)
 		}
-		data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
+		data, err := userfile.ReadDecoded(file, openpgp.MaxKeyring)
 		if err != nil {
 			return nil, fmt.Errorf("--tag-key: %w", err)
 		}

@@ -180,7 +180,11 @@ func (a Answers) save(file string) error {
 // parseAnswers reads what Encode wrote.
 func parseAnswers(data []byte) (Answers, error) {
 	var a Answers
-	if err := toml.NewDecoder(bytes.NewReader(savedtext.Normalize(data))).DisallowUnknownFields().Decode(&a); err != nil {
+	text, err := savedtext.Normalize(data)
+	if err != nil {
+		return a, err
+	}
+	if err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&a); err != nil {
 		return a, fmt.Errorf("not a file that reprosign init wrote: %w", err)
 	}
 	return a, a.Check()

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // invitationsDir has the invitations for the roles other than rebuilder and witness. An
@@ -25,11 +24,11 @@ const invitationsDir = "invitations"
 func NewInvitation(p *attest.Envelope, busURL, ca string) (Invitation, error) {
 	i := Invitation{Bus: busURL, Policy: p}
 	if ca != "" {
-		certificate, err := os.ReadFile(ca)
+		certificate, err := userfile.ReadSaved(ca, maxInvitation)
 		if err != nil {
 			return i, fmt.Errorf("reading the certificate of the bus: %w", err)
 		}
-		i.CA = string(savedtext.Normalize(certificate))
+		i.CA = string(certificate)
 	}
 	return i, nil
 }

@@ -129,7 +129,7 @@ func (g joiner) invitedFiles(s *Signer) ([]File, error) {
 // in file, so that it would undo an extension or a revocation. It accepts an offered
 // certificate that is revoked, or is for another key.
 func checkNotOlder(file string, offered []byte) error {
-	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

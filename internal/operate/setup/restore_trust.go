@@ -78,7 +78,7 @@ func (e Existing) keyFile(party Party, process, setting, credentialFile string) 
 func (p Place) Programs(name string, text []byte) []string {
 	var values map[string]any
 	var processes processesDocument
-	text = savedtext.Normalize(text)
+	text = savedtext.Decode(text)
 	err := toml.Unmarshal(text, &values)
 	if err == nil && name == ProcessesFile {
 		err = toml.Unmarshal(text, &processes)

@@ -52,7 +52,11 @@ func readSettings(path string) (*settingsFile, error) {
 
 // parse replaces the text of f with saved, and finds the settings in it.
 func (f *settingsFile) parse(saved []byte) {
-	text := savedtext.Normalize(saved)
+	text, err := savedtext.Normalize(saved)
+	if err != nil {
+		f.fail(err)
+		return
+	}
 	f.text = text
 	f.values = nil
 	// The parser below checks only the syntax.

@@ -164,7 +164,11 @@ func eachURL(list io.Reader, visit func(url string) error) error {
 	if len(data) > maxList {
 		return failure.Usagef("the list has more than %d bytes; expected one package URL on each line", maxList)
 	}
-	for i, line := range strings.Split(string(savedtext.Normalize(data)), "\n") {
+	text, err := savedtext.Normalize(data)
+	if err != nil {
+		return failure.Usagef("the list of package URLs: %w", err)
+	}
+	for i, line := range strings.Split(string(text), "\n") {
 		if len(line) > maxLine {
 			return failure.Usagef("line %d has more than %d bytes; expected one package URL on each line", i+1, maxLine)
 		}

@@ -23,8 +23,7 @@ func TestCommentsInAListAreSkipped(t *testing.T) {
 	for list, want := range map[string]string{
 		"# only a comment":               "",
 		"#a\n  # b\n\nc\t#d e\nf#part\n": "c f#part",
-		"\ufeff# a\r\nb\r\n\ufeffc":      "b c",
-		"# a\rb\rc\r":                    "b c",
+		"\ufeff# a\r\nb\r\nc":            "b c",
 	} {
 		if got, err := urlsOf(list); err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%q: got %q, %v; want %s", list, got, err, want)

@@ -1,105 +1,88 @@
-// Package savedtext undoes what editors and shells do to a text when a person saves it.
-// Pass a text file that a person writes or copies through [Normalize] before parsing it.
+// Package savedtext turns the bytes of a file that a person has saved into text.
 //
-// Never normalize a file whose bytes are hashed or signed, such as a source, a package or
-// an index.
+// Never convert a file whose bytes are hashed or signed, such as a source, a package or an
+// index.
 package savedtext
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"regexp"
-	"slices"
-	"unicode"
-	"unicode/utf16"
+	"io"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-const byteOrderMark = "\ufeff"
-
-// Normalize converts saved from UTF-16 to UTF-8 if necessary, and its line ends to line
-// feeds. It removes a byte-order mark at the start of a line, and a surrounding Markdown
-// code fence. Line numbers are preserved, so that errors can refer to them.
-//
-// A binary file, such as a certificate without armor, is returned unchanged. Bytes in other
-// encodings, which may occur in a comment, are kept. The result may share memory with
-// saved.
-func Normalize(saved []byte) []byte {
-	text := Decode(saved)
-	if isBinary(text) {
-		return saved
-	}
-	text = toLineFeed(text, "\r\r\n") // a file that was converted twice
-	text = toLineFeed(text, "\r\n")
-	text = toLineFeed(text, "\r")
-	text = toLineFeed(text, "\n"+byteOrderMark) // files that were joined with cat
-	return withoutFence(text)
-}
-
-// Decode converts saved from UTF-16, which Windows PowerShell writes, to UTF-8 if
-// necessary, and removes a leading byte-order mark. It changes nothing else.
+// Decode returns a copy of saved without a leading byte-order mark. If the mark is that of
+// UTF-16, which Windows PowerShell writes, the copy is converted to UTF-8. Nothing else is
+// changed, so Decode also suits files that may be binary, such as keys.
 func Decode(saved []byte) []byte {
-	if order := detectUTF16(saved); order != nil {
-		units := make([]uint16, len(saved)/2)
-		for i := range units {
-			units[i] = order.Uint16(saved[2*i:])
-		}
-		saved = []byte(string(utf16.Decode(units)))
-	}
-	return bytes.TrimPrefix(saved, []byte(byteOrderMark))
+	// The decoder never fails: it replaces invalid UTF-16 with U+FFFD.
+	text, _, _ := transform.Bytes(decoder(), saved)
+	return text
 }
 
-// detectUTF16 returns the byte order of text if it has an even length and begins with a
-// byte-order mark or two Latin-1 characters in UTF-16. Otherwise it returns nil.
-func detectUTF16(text []byte) binary.ByteOrder {
-	if len(text) == 0 || len(text)%2 != 0 {
+// NewReader is like [Decode], but for a stream.
+func NewReader(saved io.Reader) io.Reader { return transform.NewReader(saved, decoder()) }
+
+// decoder passes input without a mark through Nop, because the UTF-8 decoder would change
+// binary data.
+func decoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
+
+// Normalize is like [Decode], but also replaces each CRLF with a line feed. It returns an
+// error if a character remains that programs read in different ways: a NUL, a carriage
+// return, or a byte-order mark at the start of a later line. The error never quotes the text.
+//
+// Bytes that are not UTF-8, which may occur in a comment, are kept.
+func Normalize(saved []byte) ([]byte, error) {
+	text := bytes.ReplaceAll(Decode(saved), []byte("\r\n"), []byte("\n"))
+	if line := lineOf(text, "\x00"); line > 0 {
+		return nil, fmt.Errorf("it is not UTF-8 text: line %d has a NUL byte, as in a binary file or in UTF-16 without a byte-order mark; save it as UTF-8", line)
+	}
+	if line := lineOf(text, "\r"); line > 0 {
+		return nil, fmt.Errorf("line %d has a carriage return without a line feed; save the file with LF or CRLF line ends", line)
+	}
+	if line := lineOf(text, "\n\ufeff"); line > 0 {
+		return nil, fmt.Errorf("line %d begins with a byte-order mark, as in files that were joined; remove the mark", line+1)
+	}
+	return text, nil
+}
+
+// slips are the usual results of copying text from a web page or a chat. They are not
+// repaired, because each may also be part of a value.
+var slips = []struct{ text, hint string }{
+	{"\u00a0", "a no-break space, perhaps from a web page: replace it by a plain space"},
+	{"“", curlyQuotes},
+	{"”", curlyQuotes},
+	{"‘", curlyQuotes},
+	{"’", curlyQuotes},
+	{"```", "a Markdown code fence: remove it"},
+}
+
+const curlyQuotes = "curly quotes, perhaps from a word processor: replace them by straight quotes"
+
+// Explain adds a hint to err, a parser's error for the file content saved, if a line that is
+// not a comment has a no-break space, curly quotes or a code fence. It returns nil if err is nil.
+func Explain(err error, saved []byte) error {
+	if err == nil {
 		return nil
 	}
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		first := order.Uint16(text)
-		if first == '\ufeff' || len(text) > 2 && max(first, order.Uint16(text[2:])) <= unicode.MaxLatin1 {
-			return order
+	for i, line := range bytes.Split(Decode(saved), []byte("\n")) {
+		line, _, _ = bytes.Cut(line, []byte("#"))
+		for _, slip := range slips {
+			if bytes.Contains(line, []byte(slip.text)) {
+				return fmt.Errorf("%w; line %d has %s", err, i+1, slip.hint)
+			}
 		}
 	}
-	return nil
+	return err
 }
 
-// isBinary reports whether data contains a byte from 0 to 8. Text has no such bytes, but
-// the headers of OpenPGP, DER and gzip do.
-func isBinary(data []byte) bool {
-	return slices.ContainsFunc(data, func(b byte) bool { return b < '\t' })
-}
-
-// toLineFeed replaces each occurrence of end with a line feed. It does not copy text if
-// there is none, since some texts are large.
-func toLineFeed(text []byte, end string) []byte {
-	if !bytes.Contains(text, []byte(end)) {
-		return text
+// lineOf returns the number of the line in which s first begins, or 0 if text lacks s.
+func lineOf(text []byte, s string) int {
+	before, _, found := bytes.Cut(text, []byte(s))
+	if !found {
+		return 0
 	}
-	return bytes.ReplaceAll(text, []byte(end), []byte("\n"))
-}
-
-// fenced matches a text that was copied from a chat or a README together with its code fence.
-var fenced = regexp.MustCompile("\\A(\\s*)```\\w*[ \\t]*(\\n(?s:.*)\\n)[ \\t]*```\\s*\\z")
-
-// withoutFence removes a Markdown code fence around text. An empty line replaces the
-// opening fence, which preserves the line numbers.
-func withoutFence(text []byte) []byte {
-	parts := fenced.FindSubmatch(text)
-	if parts == nil {
-		return text
-	}
-	return slices.Concat(parts[1], parts[2])
-}
-
-// ExplainSpaces adds a hint to the parser error err if text contains a no-break space,
-// which looks like an ordinary space. [Normalize] keeps that character, because it may be
-// part of a value.
-func ExplainSpaces(err error, text []byte) error {
-	before, _, found := bytes.Cut(text, []byte("\u00a0"))
-	if err == nil || !found {
-		return err
-	}
-	line := 1 + bytes.Count(before, []byte("\n"))
-	return fmt.Errorf("%w; line %d has a no-break space, perhaps from a web page: replace it by a plain space", err, line)
+	return 1 + bytes.Count(before, []byte("\n"))
 }

@@ -1,6 +1,8 @@
 package savedtext_test
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -12,40 +14,61 @@ func TestEveryFormOfATextGivesTheSameLines(t *testing.T) {
 	t.Parallel()
 	const text = "# Zoë, 東京 🎨\n  name = 'a b' \n\nlast\n"
 	for form, saved := range savedtexttest.Forms(text) {
-		got := string(savedtext.Normalize(saved))
-		if strings.Trim(got, "\n") != strings.Trim(text, "\n") {
-			t.Errorf("%s: got %q", form, got)
+		got, err := savedtext.Normalize(saved)
+		if err != nil || strings.Trim(string(got), "\n") != strings.Trim(text, "\n") {
+			t.Errorf("%s: got %q, %v", form, got, err)
 		}
 	}
 }
 
-func TestLinesKeepTheirNumbers(t *testing.T) {
+func TestAmbiguousTextIsRefusedWithItsCause(t *testing.T) {
+	t.Parallel()
+	for _, c := range savedtexttest.Refused("secret\n") {
+		got, err := savedtext.Normalize([]byte(c.Saved))
+		if got != nil || !strings.Contains(fmt.Sprint(err), c.Cause) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q: got %q, %v; want %q", c.Saved, got, err, c.Cause)
+		}
+	}
+}
+
+func TestOnlyLineEndsChange(t *testing.T) {
 	t.Parallel()
 	for saved, want := range map[string]string{
-		"\n```toml\na\n```\n":        "\n\na\n",
-		"a\r\n\r\nb\r\rc":            "a\n\nb\n\nc",
-		"\ufeffa\r\n\ufeffb\r\n":     "a\nb\n",
-		"# Zo\xeb in Latin-1\r\na\r": "# Zo\xeb in Latin-1\na\n",
+		"":                         "",
+		"a\r\n\r\nb":               "a\n\nb",
+		"# Zo\xeb in Latin-1\r\na": "# Zo\xeb in Latin-1\na",
+		"command: |\n  ```\n  a\n": "command: |\n  ```\n  a\n",
 	} {
-		if got := string(savedtext.Normalize([]byte(saved))); got != want {
-			t.Errorf("%q: got %q, want %q", saved, got, want)
+		if got, err := savedtext.Normalize([]byte(saved)); err != nil || string(got) != want {
+			t.Errorf("%q: got %q, %v; want %q", saved, got, err, want)
 		}
 	}
 }
 
-func TestOtherFilesStayAsTheyAre(t *testing.T) {
+func TestDecodeKeepsBinaryFiles(t *testing.T) {
 	t.Parallel()
 	for name, saved := range map[string]string{
-		"empty":                     "",
-		"OpenPGP packet":            "\x98\x33\x04\r\n\r",
-		"packet that begins as 16":  "\x9a\x00\x00\x00\x33\x04\r\n",
-		"DER":                       "\x30\x82\x03\r\n",
-		"UTF-16 that is cut short":  "\xff\xfea\x00\r\x00\n",
-		"fence that is not closed":  "```\na\n",
-		"fence inside of a command": "command: |\n  ```\n  a\n  ```\n",
+		"OpenPGP packet":                "\x98\x33\x04\r\n\r",
+		"packet that looks like UTF-16": "\x9a\x00\x00\x00\x33\x04\r\n",
+		"DER":                           "\x30\x82\x03\r\n",
 	} {
-		if got := string(savedtext.Normalize([]byte(saved))); got != saved {
+		if got := string(savedtext.Decode([]byte(saved))); got != saved {
 			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
+
+func TestExplainNamesASlipOutsideOfComments(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"# Ann’s\na = “b”\n": "refused; line 2 has curly quotes",
+		"a = ‘b’\n":          "refused; line 1 has curly quotes",
+		"a =\u00a0b\n":       "refused; line 1 has a no-break space",
+		"\n```toml\n":        "refused; line 2 has a Markdown code fence",
+		"a = b # Ann’s\n":    "refused.",
+	} {
+		if got := savedtext.Explain(errors.New("refused"), []byte(text)).Error() + "."; !strings.HasPrefix(got, want) {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }

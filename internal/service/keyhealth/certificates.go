@@ -32,7 +32,7 @@ type Held struct {
 // ReadCertificate reads a certificate file from a signer's settings. revocations are all
 // revocations that the signer knows; they count in addition to any in the file.
 func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error) {
-	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadDecoded(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return Held{}, err
 	}

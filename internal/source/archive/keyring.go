@@ -65,7 +65,7 @@ func (c Config) ReadKeyring() ([]byte, error) {
 	if c.Keyring == "" {
 		return FindCertificates(c.Archives, c.TrustDir), nil
 	}
-	return userfile.ReadSaved(c.Keyring, openpgp.MaxKeyring)
+	return userfile.ReadDecoded(c.Keyring, openpgp.MaxKeyring)
 }
 
 // KeyringAdvice explains to the user how to get the certificates of an archive.

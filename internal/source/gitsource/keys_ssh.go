@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // minRSABits is the minimum size of an RSA key for SSH signatures.
@@ -31,6 +32,10 @@ var sshKeyStart = regexp.MustCompile(`(ssh|ecdsa)-[\w@.-]+[\t\p{Zs}]+AAAA`)
 func readSSHKeys(file []byte) ([]policy.TagKey, error) {
 	if bytes.Contains(file, []byte("BEGIN SSH2 PUBLIC KEY")) {
 		return nil, errors.New("the SSH key is in the format of RFC 4716, as PuTTY saves it; convert it with ssh-keygen -i -f FILE")
+	}
+	file, err := savedtext.Normalize(file)
+	if err != nil {
+		return nil, err
 	}
 	var keys []policy.TagKey
 	for i, line := range strings.Split(string(file), "\n") {

@@ -107,9 +107,12 @@ func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 	// A shell would treat a carriage return as part of the command.
 	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
 	if rules >= Rules4 {
-		normal := string(savedtext.Normalize(data))
-		f.converted = normal != text
-		text = normal
+		normal, err := savedtext.Normalize(data)
+		if err != nil {
+			return f, err
+		}
+		f.converted = string(normal) != text
+		text = string(normal)
 	}
 	body, err := parseYAML(text)
 	if err != nil || body == nil {

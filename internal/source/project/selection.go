@@ -39,7 +39,7 @@ func SelectorOf(buildFile []byte, rules Rules, subdirectory string) gitsource.Se
 	return func(fs.FS) (gitsource.Selection, error) {
 		f, err := parseBuildFile(buildFile, rules)
 		if err != nil {
-			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), savedtext.ExplainSpaces(err, savedtext.Normalize(buildFile)))
+			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), savedtext.Explain(err, buildFile))
 		}
 		s := gitsource.Selection{History: !isOff(f.history), Full: f.fullHistory}
 		for _, skipped := range f.skipSubmodules {

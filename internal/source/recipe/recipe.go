@@ -37,7 +37,7 @@ func read(path string) (attest.Recipe, error) {
 	}
 	r, err := Parse(data)
 	if err != nil {
-		return attest.Recipe{}, fmt.Errorf("recipe %s: %w", path, savedtext.ExplainSpaces(err, savedtext.Normalize(data)))
+		return attest.Recipe{}, fmt.Errorf("recipe %s: %w", path, savedtext.Explain(err, data))
 	}
 	return r, nil
 }
@@ -57,9 +57,9 @@ type document struct {
 
 // Parse parses and checks a recipe in JSON or YAML, and sorts its sources.
 func Parse(data []byte) (attest.Recipe, error) {
-	data = savedtext.Normalize(data)
-	if bytes.IndexByte(data, 0) >= 0 {
-		return attest.Recipe{}, errors.New("it is not UTF-8 text; a recipe is JSON or YAML, and a Debian source package is named by its .dsc")
+	data, err := savedtext.Normalize(data)
+	if err != nil {
+		return attest.Recipe{}, fmt.Errorf("%w; a recipe is JSON or YAML, and a Debian source package is named by its .dsc", err)
 	}
 	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
 		converted, err := jsonOfYAML(data)

@@ -13,6 +13,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // npmPackage is the part of a package.json from which the build file for an npm project is
@@ -46,7 +47,7 @@ type npmPackage struct {
 
 func parseNPM(text string) (*npmPackage, error) {
 	p := &npmPackage{}
-	err := json.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), p, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	err := json.Unmarshal(savedtext.Decode([]byte(text)), p, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		return nil, fmt.Errorf("line %d: %w", 1+strings.Count(text[:min(len(text), int(syntax.ByteOffset))], "\n"), syntax.Err)
 	}

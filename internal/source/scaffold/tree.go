@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -68,7 +69,7 @@ func (t *tree) text(name string) string {
 		t.recordError(fmt.Errorf("reading %q: %w", name, err))
 		return ""
 	}
-	return strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
+	return strings.ReplaceAll(string(savedtext.Decode(data)), "\r\n", "\n")
 }
 
 func (t *tree) readFile(name string) ([]byte, error) {

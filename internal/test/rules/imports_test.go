@@ -78,6 +78,7 @@ var owners = map[string][]string{
 	"github.com/ulikunitz/xz":              {"internal/pure/decompress"}, // it does not limit its memory
 	"golang.org/x/crypto/ssh/agent":        {"internal/base/sshagent"},
 	"golang.org/x/net":                     {"internal/operate/policyedit"},
+	"golang.org/x/text":                    {"internal/pure/savedtext"},
 	"oras.land/oras-go/v2":                 {"internal/source/image"},
 	"os/exec":                              {"cmd/reprosign-demo", "internal/base/process", "internal/operate/box", "rebuilder/sandbox"},
 	module + "/signer/nethsm/nethsmtest":   {"cmd/reprosign-softhsm"},

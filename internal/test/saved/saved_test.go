@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/pure/savedtext/savedtexttest"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -45,6 +47,10 @@ func readSettings(path string) (any, error) {
 
 func readRecipe(path string) (any, error) {
 	return recipe.Parse(testkit.Must(os.ReadFile(path)))
+}
+
+func readBuildFile(path string) (any, error) {
+	return project.SelectorOf(testkit.Must(os.ReadFile(path)), 0, "")(nil)
 }
 
 func files(t *testing.T) []file {
@@ -95,6 +101,29 @@ func TestEveryFormOfAFileIsReadLikeThePlainOne(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAnAmbiguousFileIsRefusedWithItsCause(t *testing.T) {
+	t.Parallel()
+	// These may be binary, so their own parsers deal with line ends.
+	mayBeBinary := []string{"OpenPGP tag key", "OpenPGP certificate", "X.509 certificate", "status of dpkg"}
+	path := filepath.Join(t.TempDir(), "file")
+	for _, f := range append(files(t),
+		kindOf("passphrase", "two words\n", config.ReadPassphraseFile),
+		kindOf("PIN", "123456\n", config.ReadOptionalSecret),
+		kindOf("secret", "a token\n", config.ReadSecretFile),
+		kindOf("build file", "name: sesame\n", readBuildFile),
+	) {
+		if slices.Contains(mayBeBinary, f.kind) {
+			continue
+		}
+		for _, c := range savedtexttest.Refused(f.text) {
+			testkit.Check(t, os.WriteFile(path, []byte(c.Saved), 0o600))
+			if _, err := f.read(path); !strings.Contains(fmt.Sprint(err), c.Cause) {
+				t.Errorf("%s: got %v, want %q", f.kind, err, c.Cause)
+			}
+		}
 	}
 }
 

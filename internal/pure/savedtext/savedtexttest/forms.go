@@ -13,18 +13,25 @@ import (
 func Forms(text string) map[string][]byte {
 	windows := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string][]byte{
-		"plain":                 []byte(text),
-		"byte-order mark":       []byte("\ufeff" + text),
-		"CRLF":                  []byte(windows),
-		"CR":                    []byte(strings.ReplaceAll(text, "\n", "\r")),
-		"converted twice":       []byte(strings.ReplaceAll(text, "\n", "\r\r\n")),
-		"mixed line ends":       []byte(strings.Replace(text, "\n", "\r\n", 1)),
-		"UTF-16 of PowerShell":  PowerShell(text),
-		"UTF-16 big-endian":     inUTF16(binary.BigEndian, "\ufeff"+text),
-		"UTF-16 without a mark": inUTF16(binary.LittleEndian, windows),
-		"no final line end":     []byte(strings.TrimSuffix(text, "\n")),
-		"blank lines after it":  []byte(text + "\n\n"),
-		"code fence":            []byte("```text\n" + text + "```\n"),
+		"plain":                []byte(text),
+		"byte-order mark":      []byte("\ufeff" + text),
+		"CRLF":                 []byte(windows),
+		"mixed line ends":      []byte(strings.Replace(text, "\n", "\r\n", 1)),
+		"UTF-16 of PowerShell": PowerShell(text),
+		"UTF-16 big-endian":    inUTF16(binary.BigEndian, "\ufeff"+text),
+		"no final line end":    []byte(strings.TrimSuffix(text, "\n")),
+		"blank lines after it": []byte(text + "\n\n"),
+	}
+}
+
+// Refused returns text in each form that a parser must refuse, and the cause that its error
+// must name. text must end with a line feed.
+func Refused(text string) []struct{ Saved, Cause string } {
+	return []struct{ Saved, Cause string }{
+		{strings.ReplaceAll(text, "\n", "\r"), "line 1 has a carriage return"},
+		{strings.ReplaceAll(text, "\n", "\r\r\n"), "line 1 has a carriage return"},
+		{string(inUTF16(binary.LittleEndian, text)), "UTF-16 without a byte-order mark"},
+		{"\n\ufeff" + text, "line 2 begins with a byte-order mark"},
 	}
 }
 
