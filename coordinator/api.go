@@ -113,7 +113,7 @@ func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan s
 
 // ListReleases returns a page of the releases that match r, newest first. For the states
 // queued and [bus.ListEnded], it lists requests that have no release instead, in the order
-// of [queueReader].Queued.
+// of [Reader.Queued].
 func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
 	if State(r.State) == queued || r.State == bus.ListEnded {
 		list, err := c.listQueued(ctx, r)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -42,55 +41,6 @@ type SignedApproved struct {
 	Signature   []byte
 	Entry       Entry // of the signer's statement about the signature
 	Evidence    []byte
-}
-
-// ApprovedStore stores files and tags that are signed by approval. It is part of a [Store].
-//
-// An approval is waiting, signed or refused. A waiting approval takes two leased steps: the
-// decision, and then the signature. The methods that accept an [ApprovedJob] return
-// [ErrFenced] and change nothing if the job's lease was lost.
-type ApprovedStore interface {
-	// RequestApproved stores the verified approval a, whose envelope is e, as waiting. If
-	// it is already waiting, e and state replace the stored envelope and hash state. A
-	// refused approval starts over, and a signed approval is unchanged.
-	//
-	// It returns an error of kind [bus.KindDenied] if an admin has withdrawn the file, or
-	// if an approval of other content holds the tag's name.
-	RequestApproved(ctx context.Context, e *attest.Envelope, a attest.SigningApproval, state attest.State) error
-	// ApprovedStatus returns the status of the approval with the given digest, or
-	// [ErrNotFound].
-	ApprovedStatus(ctx context.Context, approval attest.Digest) (*bus.ApprovedStatus, error)
-	// ApprovedEvidence returns the evidence bundle of a signed approval, or [ErrNotFound].
-	ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error)
-	// ApprovedDecision returns the decision with the given digest and its log index. It
-	// returns [ErrNotFound] if the decision is not in the log.
-	ApprovedDecision(ctx context.Context, decision attest.Digest) (e *attest.Envelope, logIndex int64, err error)
-
-	// ClaimApproved leases up to limit approvals that are ready for their next step,
-	// longest due first. Each lease lasts for lease, unless RetryApproved extends it.
-	ClaimApproved(ctx context.Context, limit int, lease time.Duration) ([]ApprovedJob, error)
-	// DecideApproved stores d with its log entry, and ends the lease. It returns
-	// [ErrSuperseded] if the decision's policy has ended, and denies the same cases as
-	// RequestApproved.
-	DecideApproved(ctx context.Context, j ApprovedJob, d ApprovedDecision) error
-	// RetryApproved moves the end of the lease to retryAt, when the approval can be claimed
-	// again. If redecide is true, the job's decision is discarded, so that the signer
-	// decides again. An empty reason keeps the stored reason.
-	RetryApproved(ctx context.Context, j ApprovedJob, reason string, retryAt time.Time, redecide bool) error
-	// RefuseApproved marks the approval as refused, and ends the lease. If the approval was
-	// resubmitted with different signatures during the lease, it starts over instead.
-	RefuseApproved(ctx context.Context, j ApprovedJob, reason string) error
-
-	// FinishApproved stores the signature in s with its log entry, unless it is already
-	// stored. It marks approval as signed, and also the approval that s.Decision is about,
-	// which can be an earlier one for the same bytes. It requires no lease, so that a lost
-	// lease does not make the HSM sign again. It returns an error of kind [bus.KindDenied]
-	// if the file was withdrawn before the signature was stored.
-	FinishApproved(ctx context.Context, approval attest.Digest, s SignedApproved) error
-	// ShareApproved marks approval as signed with the signature that is stored for
-	// decision, which must be about the same bytes. It returns [ErrNotFound] if no such
-	// signature is stored.
-	ShareApproved(ctx context.Context, approval, decision attest.Digest) error
 }
 
 // SubmitApproved verifies an approval of a file or a tag, and stores it to be signed.

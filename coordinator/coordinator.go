@@ -56,7 +56,7 @@ type Prover interface {
 // Config holds the dependencies and settings of a [Coordinator].
 type Config struct {
 	Store  Store
-	Reader StatusReader
+	Reader Reader
 	Bus    Bus
 	Prover Prover
 	// Trust is the chain of policies that ends with the pinned policy, the one that is
@@ -89,7 +89,7 @@ type Config struct {
 // run over one store.
 type Coordinator struct {
 	store   Store
-	reader  StatusReader
+	reader  Reader
 	bus     Bus
 	signer  bus.SignerClient // over bus
 	prover  Prover

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
 // ExaminerConfig holds the dependencies and settings of an [Examiner].
@@ -36,49 +35,8 @@ type ExaminerConfig struct {
 		CheckStreams(ctx context.Context) (behind []string, err error)
 		Servers(ctx context.Context) []health.Server
 	}
-	Reader interface {
-		StuckReader
-		LateDissentReader
-		exemptionReader
-		queueReader
-		Work(ctx context.Context) (map[string]WorkView, error)
-		Counts(ctx context.Context) (map[string]map[State]int, error)
-	}
-	Store interface {
-		signedIndexStore
-		stopStore
-		// IndexSigners returns the fingerprints of the certificates that have signed the index of a decision.
-		IndexSigners(ctx context.Context, decision attest.Digest) ([]string, error)
-		// PublishFindings replaces the findings that the dashboard shows.
-		PublishFindings(ctx context.Context, findings []health.Finding) error
-		// DiskFull reports whether a transaction has failed for lack of disk space within
-		// the last minute.
-		DiskFull() bool
-		// Signing counts the releases whose decisions are logged and that wait for signatures.
-		Signing(ctx context.Context) (int, error)
-		// Unsignable describes at most limit logged releases whose signatures keep failing
-		// or were recently refused.
-		Unsignable(ctx context.Context, limit int) (Stuck, error)
-		// Suspects returns up to limit releases of suites that ended unsigned with a
-		// diagnosis that points at a machine, newest diagnosis first. It ignores diagnoses
-		// older than maxAge, releases that are not the newest attempt of their request, and
-		// releases that an admin has withdrawn. count includes the releases beyond limit.
-		Suspects(ctx context.Context, suites []string, maxAge time.Duration, limit int) (newest []Suspect, count int, err error)
-		// Paused counts the requests that wait for an admin after a backup was restored.
-		Paused(ctx context.Context) (int, error)
-		// Backlog returns the state that determines which request leaves the queue next.
-		Backlog(ctx context.Context) (backlog.State, error)
-		// Waits describes the steps of releases, indexes and approvals that have been
-		// pending for at least minWait. It leaves out the queue, builds, and
-		// releases whose signing is being retried.
-		Waits(ctx context.Context, minWait time.Duration) ([]health.Wait, error)
-		// NoteReport stores the health report of a process.
-		NoteReport(ctx context.Context, r health.Report) error
-		// Reports returns the last report of each process.
-		Reports(ctx context.Context) ([]health.Report, error)
-		// Servers probes each database server.
-		Servers(ctx context.Context) []health.Server
-	}
+	Reader Reader
+	Store  Store
 	// Directories maps a description of stored data to its directory. The examiner reports
 	// when the disk of one of them fills up.
 	Directories map[string]string

@@ -26,13 +26,6 @@ type LateDissent struct {
 	Rebuilders   []string // sorted
 }
 
-// LateDissentReader reads the dissent on decided releases.
-type LateDissentReader interface {
-	// LateDissent returns up to limit releases whose dissent is no older than maxAge,
-	// newest dissent first. count includes the releases beyond limit.
-	LateDissent(ctx context.Context, maxAge time.Duration, limit int) (newest []LateDissent, count int, err error)
-}
-
 // examineDissent warns of recent dissent on releases that the signer has decided to sign.
 // The dissenting vote has not stopped the signature, so only a person can still act on it.
 func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error) {

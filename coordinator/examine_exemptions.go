@@ -21,15 +21,6 @@ const exemptionNotice = 14 * 24 * time.Hour
 // does not know whether an index still lists the packages.
 const endedNameNotice = 7 * 24 * time.Hour
 
-// exemptionReader lists exemptions, ordered by the time at which they end.
-type exemptionReader interface {
-	// Exemptions returns the exemptions of files that are in force.
-	Exemptions(ctx context.Context) ([]Exemption, error)
-	// RecentNameExemptions returns the exemptions by name that are in force, or that ended
-	// less than maxAge ago.
-	RecentNameExemptions(ctx context.Context, maxAge time.Duration) ([]NameExemption, error)
-}
-
 // examineExemptions warns of exemptions that end soon. Several admins must sign a new one, which takes days.
 func (e *Examiner) examineExemptions(ctx context.Context, p *policy.Policy, now attest.Time) ([]health.Finding, error) {
 	files, err := e.config.Reader.Exemptions(ctx)

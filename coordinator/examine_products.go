@@ -22,7 +22,7 @@ type listing struct {
 	err      error
 }
 
-func (l *listing) read(ctx context.Context, store pieceStore, x currentIndex) {
+func (l *listing) read(ctx context.Context, store Store, x currentIndex) {
 	defer close(l.done)
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()

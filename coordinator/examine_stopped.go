@@ -15,19 +15,6 @@ import (
 // searchTimeout bounds the search in one index.
 const searchTimeout = 10 * time.Minute
 
-// stopStore is the part of the store that reports withdrawals and revocations after an
-// index was decided.
-type stopStore interface {
-	// WithdrawnSince returns the sorted digests of the files that were withdrawn after the
-	// given index decision, and that the next version of the index may not list.
-	WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error)
-	// WithdrawalsCovering returns the logged withdrawals that cover any of files, and are not lifted.
-	WithdrawalsCovering(ctx context.Context, files []attest.Digest) ([]LoggedWithdrawal, error)
-	// RevokedSince returns the sorted fingerprints of the certificates that were revoked
-	// after the given index decision.
-	RevokedSince(ctx context.Context, decision attest.Digest) ([]string, error)
-}
-
 // LoggedWithdrawal is a withdrawal with the index of its log entry.
 type LoggedWithdrawal struct {
 	Statement *attest.Envelope
@@ -94,7 +81,7 @@ func (s *stoppedSearch) hasResultOf(next *stoppedSearch) bool {
 	return s.err == nil && slices.Equal(s.files, next.files) && slices.Equal(s.certificates, next.certificates)
 }
 
-func (s *stoppedSearch) run(ctx context.Context, store pieceStore, x currentIndex) {
+func (s *stoppedSearch) run(ctx context.Context, store Store, x currentIndex) {
 	defer close(s.done)
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()

@@ -41,20 +41,6 @@ type StuckRelease struct {
 	Absent bool // it waits for rebuilders that have no process online, and Why begins with their names
 }
 
-// StuckReader provides the queries of [FindStuck].
-type StuckReader interface {
-	// NextDeadlines returns up to limit open releases, nearest deadline first.
-	NextDeadlines(ctx context.Context, limit int) ([]Listed, error)
-	// Listing returns up to limit releases that match f, newest first.
-	Listing(ctx context.Context, f Filter, limit int) ([]Listed, error)
-	// VotesOf returns, for each of releases, the status of each invited rebuilder's vote.
-	// If rebuilders is not empty, it includes only their votes.
-	VotesOf(ctx context.Context, releases []attest.Digest, rebuilders ...string) (map[attest.Digest][]VoteView, error)
-	// ReleasesOf returns the releases with the given IDs, without their votes and
-	// artifacts.
-	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
-}
-
 // FindStuck counts the stuck releases, and describes up to stuckListed of them. It
 // examines the 50 open releases with the nearest deadlines, and the 50 newest that are
 // being built. work holds the rebuilders' heartbeats, by rebuilder name.
@@ -68,7 +54,7 @@ type StuckReader interface {
 //
 // FindStuck uses only public data, so the result reveals nothing about builds whose
 // digests are still secret.
-func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
+func FindStuck(ctx context.Context, r Reader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
 	open, more, err := oldestAndNewest(ctx, r)
 	if err != nil || len(open) == 0 {
 		return Stuck{}, err
@@ -119,7 +105,7 @@ func releaseIDs(releases []Listed) []attest.Digest {
 // oldestAndNewest returns the open releases with the nearest deadlines, followed by the
 // newest ones that are being built. more reports whether others in between may be being
 // built; it does not account for held releases.
-func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bool, err error) {
+func oldestAndNewest(ctx context.Context, r Reader) (open []Listed, more bool, err error) {
 	open, err = r.NextDeadlines(ctx, stuckExamined)
 	if err != nil || len(open) < stuckExamined {
 		return open, false, err
@@ -159,7 +145,7 @@ func expectedOperators(release Listed, votes []VoteView, work map[string]WorkVie
 
 // addReasons appends each release's stored reason, which names failures and dissent, to its
 // Why, and sets its Code.
-func addReasons(ctx context.Context, r StuckReader, stuck []StuckRelease) error {
+func addReasons(ctx context.Context, r Reader, stuck []StuckRelease) error {
 	if len(stuck) == 0 {
 		return nil
 	}

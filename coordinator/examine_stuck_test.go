@@ -13,6 +13,8 @@ import (
 
 // openReleases are releases that all have the same votes, oldest first.
 type openReleases struct {
+	coordinator.Reader
+
 	listed []coordinator.Listed
 	votes  []coordinator.VoteView
 }
@@ -79,7 +81,7 @@ func TestAReleaseIsStuckIfTooFewOperatorsCanBeExpectedToBuildIt(t *testing.T) {
 		if c.held {
 			release.State = coordinator.Held
 		}
-		stuck, err := coordinator.FindStuck(t.Context(), openReleases{[]coordinator.Listed{release}, []coordinator.VoteView{
+		stuck, err := coordinator.FindStuck(t.Context(), openReleases{listed: []coordinator.Listed{release}, votes: []coordinator.VoteView{
 			{Rebuilder: "a1", Operator: "a", View: coordinator.Reported},
 			{Rebuilder: "a2", Operator: "a", View: coordinator.Reported},
 			{Rebuilder: "b", Operator: "b", View: c.view, Cause: c.cause},

@@ -26,7 +26,7 @@ import (
 // fakeInstallation implements an examiner's dependencies in memory, so that tests can
 // simulate minutes with a fake clock.
 type fakeInstallation struct {
-	coordinator.StuckReader
+	coordinator.Reader
 
 	mu       sync.Mutex
 	down     string // host of the server that does not respond
@@ -110,9 +110,16 @@ func (s *fakeInstallation) Reports(context.Context) ([]health.Report, error) {
 // cluster simulates the bus servers or the database servers of a fakeInstallation.
 type cluster struct {
 	*fakeInstallation
+	unusedStore
 
 	hosts []string
 }
+
+// unusedStore supplies the methods of a store that an examiner does not call. They lie one
+// level deeper than those of a fakeInstallation, which therefore take precedence.
+type unusedStore struct{ coordinator.Store }
+
+func (cluster) VotesOf(context.Context, []int64) ([]bus.DecidedVotes, error) { return nil, nil }
 
 func (c cluster) Servers(ctx context.Context) []health.Server {
 	return health.Probe(ctx, c.hosts, func(ctx context.Context, host string) health.Server {
@@ -176,7 +183,7 @@ func newFakeInstallation(t *testing.T, changes ...func(*policy.Policy)) (*fakeIn
 	s := &fakeInstallation{reports: map[string]health.Report{}, seen: map[string]time.Time{}}
 	return s, coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s,
-		Bus: cluster{s, []string{"bus1.internal", "bus2.internal", "bus3.internal"}}, Store: cluster{s, []string{"db1.internal", "db2.internal"}},
+		Bus: cluster{fakeInstallation: s, hosts: []string{"bus1.internal", "bus2.internal", "bus3.internal"}}, Store: cluster{fakeInstallation: s, hosts: []string{"db1.internal", "db2.internal"}},
 	})
 }
 

@@ -62,54 +62,6 @@ type WantedFile struct {
 // with the same name but different content.
 type WantedPair struct{ First, Second WantedFile }
 
-// ExplainStore stores the logs, outputs and comparisons that explain why builds differ.
-// It is part of a [Store]. It neither requests nor accepts a file of a release before the
-// release's embargo is over.
-//
-// The methods are used in this order:
-//
-//   - A rebuilder polls for files to upload. The coordinator updates the lists of wanted
-//     files (Unexplained, WantFiles), and assigns files to it (WantedFrom).
-//   - The rebuilder uploads a file (StoreBuildPiece), or reports that it cannot
-//     (NoteMissingFile).
-//   - Once both files of a pair are stored, a rebuilder compares them (ClaimComparison,
-//     FinishComparison).
-type ExplainStore interface {
-	// Unexplained returns those of releases whose embargo is over, whose builds differ or
-	// failed, and whose list of wanted files is missing or out of date. Only Release and
-	// Statements are set in the results.
-	Unexplained(ctx context.Context, releases []attest.Digest) ([]Explanation, error)
-	// WantFiles records the files and comparisons in x as wanted. It skips files that would
-	// take the release above perRelease bytes. If the files of all releases then exceed
-	// total bytes, it deletes the oldest.
-	WantFiles(ctx context.Context, x Explanation, perRelease, total int64) error
-	// WantedFrom returns a batch of the logs and outputs of releases that rebuilder should
-	// upload, and assigns them to it. Unless rebuilder reports a problem, an assigned file
-	// is not requested from another rebuilder for an hour.
-	WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
-	// AllWantedFrom is like WantedFrom, but also returns published files and .buildinfo
-	// files.
-	AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
-	// NoteMissingFile records why rebuilder cannot upload a file, and ends the assignment.
-	// The file can be assigned to other rebuilders at once, and to this one after a growing
-	// pause. It returns [ErrNotFound] if the file is not assigned to rebuilder.
-	NoteMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) error
-	// StoreBuildPiece stores a piece of a file. It returns [ErrNotFound] if the file is not
-	// assigned to rebuilder. After the last piece it verifies the file's digest. On a
-	// mismatch, it deletes the pieces and sets wrong.
-	StoreBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error)
-	// ClaimComparison leases to rebuilder the comparison that has been due longest and
-	// whose two files are stored. It returns [ErrNotFound] if there is none. A comparison
-	// is leased at most three times.
-	ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error)
-	// FinishComparison records the outcome of a comparison, and assigns the upload of its
-	// text to rebuilder. It returns [ErrFenced] if rebuilder no longer holds the lease.
-	FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) error
-	// NoteWork stores the heartbeat of one process of rebuilder, replacing its previous
-	// one.
-	NoteWork(ctx context.Context, rebuilder string, w bus.Working) error
-}
-
 var errNotWanted = bus.Errorf(bus.KindDenied, "this file was not requested from this rebuilder, or is no longer needed")
 
 // WantedFiles returns the files that rebuilder should upload to explain why the builds of
@@ -247,7 +199,7 @@ func (c *Coordinator) packagesOf(ctx context.Context, id attest.Digest) ([]byte,
 // listFiles fills in x.Logs and x.Pairs. It adds the logs of failed builds and, if builds
 // differ, all logs and .buildinfo files. For each differing artifact, it pairs the first
 // version that can be uploaded with each other such version, up to maxPairs in total.
-func (x *Explanation) listFiles(ctx context.Context, r BuildReader) error {
+func (x *Explanation) listFiles(ctx context.Context, r Reader) error {
 	builds, err := r.Builds(ctx, x.Release)
 	if err != nil {
 		return err

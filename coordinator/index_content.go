@@ -34,7 +34,7 @@ func (c *Coordinator) readContentShared(ctx context.Context, rules *policy.Index
 	return content, err
 }
 
-func readContent(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile) (indexContent, error) {
+func readContent(ctx context.Context, store Store, rules *policy.Index, file attest.IndexFile) (indexContent, error) {
 	index, err := parseUploadedIndex(ctx, store, rules, file)
 	if err != nil {
 		return indexContent{}, err

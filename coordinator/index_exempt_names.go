@@ -22,16 +22,6 @@ type NameExemption struct {
 	LogIndex int64       `json:"logIndex"`
 }
 
-// nameExemptionStore is the part of a [Store] that keeps exemptions by name.
-type nameExemptionStore interface {
-	// ExemptNames is like [IndexStore.Exempt] for an exemption by name, and returns the
-	// same errors.
-	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policySerial uint64, entry Entry) error
-	// ExemptIn returns the newest exemption of the package name in each suite, even if it
-	// has ended.
-	ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error)
-}
-
 // exemptNames verifies that enough admins of the newest policy have signed the exemption by
 // name in e, and that the policy admits it. It then adds the exemption to the log.
 func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {

@@ -28,7 +28,7 @@ func (fullStore) UnpublishedPolicy(context.Context) (uint64, error) { return 0, 
 func (fullStore) UnpublishedWithdrawal(context.Context) (bool, error) { return false, nil }
 
 // noThefts knows of no stolen key.
-type noThefts struct{ StatusReader }
+type noThefts struct{ Reader }
 
 func (noThefts) StolenFiles(context.Context, uint64) ([]theft.File, error) { return nil, nil }
 

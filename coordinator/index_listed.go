@@ -8,24 +8,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// listedStore is the part of a [Store] that backs [bus.ListedAPI]. A publisher uses these
-// queries to collect the evidence for the files that its repository lists.
-type listedStore interface {
-	// FileDecisions returns the published decisions in suites to sign files, up to
-	// [bus.MaxDecisions] for each file. It leaves out a decision if the file was withdrawn
-	// from that release.
-	FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, error)
-	// ChangedFiles returns the files whose decisions or withdrawals have changed since the
-	// log had the size since. It sets All instead if there are too many, or if since is out
-	// of range.
-	ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, error)
-	// Notices returns a page of notices, starting after the position after. A notice is a
-	// withdrawal of files, the admins' lifting of a withdrawal, or their exemption of
-	// packages from the rules of indexes. Some notices apply to all suites, and the others
-	// are selected by suites.
-	Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error)
-}
-
 // FileDecisions implements [bus.ListedAPI].
 func (c api) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, *bus.Error) {
 	decisions, err := c.store.FileDecisions(ctx, suites, files)

@@ -11,21 +11,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// offeredStore is the part of a [Store] that records which package versions the signed
-// indexes list, and so offer to users. The dashboard counts these versions as published.
-type offeredStore interface {
-	signedIndexStore
-
-	// OfferedIndexes returns the indexes that NoteOffered has recorded.
-	OfferedIndexes(ctx context.Context) ([]standing.Index, error)
-	// NoteOffered replaces the recorded contents of x with files. suites are the suites
-	// whose decisions count for x. It records nothing if x is no longer the last signed
-	// version.
-	NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error
-	// ForgetOffered deletes the recorded contents of x.
-	ForgetOffered(ctx context.Context, x standing.Index) error
-}
-
 // topicOffered names the loop of [Coordinator.recordOffered]. [TopicIndex] wakes it.
 const topicOffered Topic = "offered"
 

@@ -7,19 +7,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// indexOrderStore provides a compare-and-swap for index requests, so that two publishers
-// cannot both build on the same version of an index.
-type indexOrderStore interface {
-	// LastSignedIndex returns the request digest of the last signed version of an index, or
-	// zero if none is signed.
-	LastSignedIndex(ctx context.Context, suite, index string) (attest.Digest, error)
-	// ContinueIndex is like [IndexStore.RequestIndex], but requires that expected is the
-	// last signed request for the index. If another request is waiting, or another
-	// request was signed last, it does not queue n and returns that request as ahead. It
-	// skips this check if n is already waiting or signed.
-	ContinueIndex(ctx context.Context, n NewIndex, expected attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error)
-}
-
 // LastIndex returns the status of the last signed version of an index, or nil if none is
 // signed.
 func (c api) LastIndex(ctx context.Context, name bus.IndexName) (*bus.IndexStatus, *bus.Error) {
@@ -34,7 +21,7 @@ func (c api) LastIndex(ctx context.Context, name bus.IndexName) (*bus.IndexStatu
 }
 
 // requestIndex stores n. If base is not nil, n must directly follow the request that base
-// names; see ContinueIndex in [indexOrderStore].
+// names; see [Store.ContinueIndex].
 func (c *Coordinator) requestIndex(ctx context.Context, n NewIndex, base *bus.IndexBase) (missing []attest.Digest, ahead attest.Digest, err error) {
 	if base == nil {
 		missing, err = c.store.RequestIndex(ctx, n)

@@ -7,31 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
-
-// recordStore is the part of a [Store] that keeps the record of each index: the history of
-// the files that its signed versions have listed. The admins choose a rollback from this
-// record.
-type recordStore interface {
-	// UnrecordedIndex returns the decision about the last signed version of an index. It
-	// returns nil if no version is signed, or if that version is already recorded.
-	UnrecordedIndex(ctx context.Context, name bus.IndexName) (*attest.Envelope, error)
-	// RecordIndex adds the signed index of decision to the record, unless it or a later
-	// version is already recorded. listed is its content. The record holds an
-	// [indexrecord.Span] for each period during which the index listed a file, and starts
-	// over if it has missed a signed version. keep is the number of versions of a package
-	// that the index is configured to list. It is stored with the spans of the files that
-	// this version no longer lists.
-	//
-	// It returns [ErrTooLate] if a later version has been signed but not recorded.
-	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
-	// ReleaseIndexFiles drops the signed request's references to all files except needed,
-	// so that DropFiles can delete them.
-	ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error
-	// IndexRecord returns a page of the record.
-	IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPage, error)
-}
 
 // IndexRecord implements [bus.RecordAPI].
 func (c api) IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPage, *bus.Error) {

@@ -19,17 +19,6 @@ type StoredRollback struct {
 	LogIndex int64         // of its log entry, or the next free index if the entry is not in the tree yet
 }
 
-// rollbackStore is the part of a [Store] that keeps the admins' permissions to roll an
-// index back.
-type rollbackStore interface {
-	// PermitRollback stores r with its log entry. under is the policy whose admins signed
-	// it. It returns [ErrTooLate] if a newer policy is stored, and [ErrExists] if digest is
-	// already stored.
-	PermitRollback(ctx context.Context, digest attest.Digest, r attest.Rollback, under *policy.Version, entry Entry) error
-	// Rollbacks returns the permissions of an index that have not ended, oldest first.
-	Rollbacks(ctx context.Context, name bus.IndexName) ([]StoredRollback, error)
-}
-
 const newRollbackAdvice = "delete its file, and run reprosign rollback again"
 
 func isRollback(e *attest.Envelope) bool {

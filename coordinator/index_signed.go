@@ -8,15 +8,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// signedIndexStore is the part of a [Store] that reads the last signed version of each
-// index.
-type signedIndexStore interface {
-	pieceStore
-
-	// LastSignedIndexes returns the decision about the last signed version of each index.
-	LastSignedIndexes(ctx context.Context) ([]*attest.Envelope, error)
-}
-
 // currentIndex is the last signed version of an index that is still in the newest policy.
 type currentIndex struct {
 	attest.IndexDecision
@@ -28,7 +19,7 @@ type currentIndex struct {
 
 // currentIndexes returns the last signed version of each index. It leaves out the indexes that the
 // newest policy no longer has, because nobody can sign another version of them.
-func currentIndexes(ctx context.Context, store signedIndexStore, trust *policy.Chain) ([]currentIndex, error) {
+func currentIndexes(ctx context.Context, store Store, trust *policy.Chain) ([]currentIndex, error) {
 	decisions, err := store.LastSignedIndexes(ctx)
 	if err != nil {
 		return nil, err

@@ -19,19 +19,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// theftReader is the part of a [StatusReader] that reports which files and releases depend
-// on stolen keys.
-type theftReader interface {
-	// StolenFiles returns the files whose quorum (the required number of agreeing
-	// rebuilders) needed a key that is declared stolen, and that no other release in their
-	// suite has confirmed. It returns an error of kind [bus.KindNotReady] if the policy
-	// with this serial is not stored.
-	StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error)
-	// ReleasesOf returns the releases with the given IDs, without their votes and
-	// artifacts.
-	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
-}
-
 // callIndexUnlessStolen sends an index request to the signer through call, unless the index
 // lists a package whose quorum needed a stolen key. In that case it requests only the
 // signer's verdict, and adds those packages to the verdict as refused.
@@ -111,14 +98,9 @@ func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envel
 	return stolen, err
 }
 
-// pieceStore is the part of a [Store] that reads uploaded files. See [IndexStore.Piece].
-type pieceStore interface {
-	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
-}
-
 // readPackages calls visit for each package in the lists of an uploaded index. It returns an
 // error of kind [bus.KindDenied] if the index is invalid.
-func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile, visit func(repoindex.Entry) error) error {
+func readPackages(ctx context.Context, store Store, rules *policy.Index, file attest.IndexFile, visit func(repoindex.Entry) error) error {
 	index, err := parseUploadedIndex(ctx, store, rules, file)
 	if err != nil {
 		return err
@@ -126,7 +108,7 @@ func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, fi
 	return readUploadedLists(ctx, store, rules, index, visit)
 }
 
-func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile) (*indexfile.Index, error) {
+func parseUploadedIndex(ctx context.Context, store Store, rules *policy.Index, file attest.IndexFile) (*indexfile.Index, error) {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
 		return nil, bus.Errorf(bus.KindDenied, "%v", err)
@@ -148,7 +130,7 @@ func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Ind
 // readUploadedLists calls visit for each package in the lists of index, skipping missing
 // lists that rules make optional. It returns database and context errors unchanged, and any
 // other error with the kind [bus.KindDenied].
-func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Index, index *indexfile.Index, visit func(repoindex.Entry) error) error {
+func readUploadedLists(ctx context.Context, store Store, rules *policy.Index, index *indexfile.Index, visit func(repoindex.Entry) error) error {
 	var failed atomic.Pointer[error] // a database error, which must lead to a retry and not to a refusal
 	err := index.ReadDistinct(func(f repoindex.File) (io.ReadCloser, error) {
 		list, err := readUploaded(ctx, store, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
@@ -171,7 +153,7 @@ func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Inde
 
 // readUploaded returns the content of an uploaded file, or [ErrNotFound] if a piece of it
 // is not stored.
-func readUploaded(ctx context.Context, store pieceStore, file bus.RepositoryFile) ([]byte, error) {
+func readUploaded(ctx context.Context, store Store, file bus.RepositoryFile) ([]byte, error) {
 	var data []byte
 	for number := range file.Pieces() {
 		piece, err := store.Piece(ctx, bus.PieceOf{File: file, Number: number})

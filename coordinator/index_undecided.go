@@ -12,24 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// undecidedStore is the part of a [Store] that records which index first listed each
-// undecided file: a file that the signer has not decided to sign, such as an exempt
-// package. After a key is stolen, the admins use these records to find the files that the
-// thief brought into a repository.
-type undecidedStore interface {
-	// UnreadIndexes returns the decision about the last signed version of each index, if
-	// NoteListedFiles has not yet recorded the files of that version.
-	UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error)
-	// NoteListedFiles records those files of a signed index that have no decision in any of
-	// suites. It does nothing if this version of the index, or a later one, is already
-	// recorded.
-	NoteListedFiles(ctx context.Context, decision attest.Digest, suites []string, files []search.ListedFile) error
-	// FilesBroughtIn returns up to limit undecided files that entered a repository
-	// through one of the signed indexes or exemptions in origins. They are items of kind
-	// [bus.ItemFile], ordered by digest. The page starts after the digest in after.
-	FilesBroughtIn(ctx context.Context, origins bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error)
-}
-
 // filesAtOnce bounds one page of [Coordinator.filesBroughtIn].
 const filesAtOnce = 2000
 

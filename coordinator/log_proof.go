@@ -26,18 +26,6 @@ type PolicyEntry struct {
 	LogIndex int64
 }
 
-// ProofReader reads the published log for [ProveInTime].
-type ProofReader interface {
-	// PoliciesAfter returns the policies that were logged after the entry at index, oldest
-	// first.
-	PoliciesAfter(ctx context.Context, index int64) ([]PolicyEntry, error)
-	// CheckpointsOver returns the first limit checkpoints that cover the entry at index,
-	// followed by the newest one unless it is among them.
-	CheckpointsOver(ctx context.Context, index int64, limit int) ([]CheckpointView, error)
-	// Tile returns the hashes of tile t, exactly t.W of them.
-	Tile(ctx context.Context, t tlog.Tile) ([]byte, error)
-}
-
 // ProveInTime returns the proof that the entry at index, a decision, was logged before the
 // next policy, and so while its own policy was still current.
 //
@@ -48,7 +36,7 @@ type ProofReader interface {
 //
 // The error wraps [ErrNotFound] if no published policy follows the entry, or none of these
 // has an acceptable checkpoint.
-func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Proof, error) {
+func ProveInTime(ctx context.Context, r Reader, index int64) (*evidence.Proof, error) {
 	later, err := r.PoliciesAfter(ctx, index)
 	if err != nil {
 		return nil, err
@@ -115,11 +103,11 @@ func proveInclusion(from tileReader, note []byte, decision, nextPolicy int64) (e
 	return evidence.NewInclusion(proofs[0], proofs[1]), nil
 }
 
-// tileReader adapts a ProofReader to tlog.TileReader for the duration of one call. It holds
+// tileReader adapts a Reader to tlog.TileReader for the duration of one call. It holds
 // the context because the methods of that interface take none.
 type tileReader struct {
 	ctx    context.Context
-	reader ProofReader
+	reader Reader
 }
 
 // Height implements tlog.TileReader.

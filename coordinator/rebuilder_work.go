@@ -108,11 +108,6 @@ func (c api) Heartbeat(ctx context.Context, rebuilder string, w bus.Working) *bu
 	return c.rebuilderBusError(ctx, rebuilder, "heartbeat", c.store.NoteWork(ctx, rebuilder, w))
 }
 
-// workReader is the part of a [StatusReader] that reads heartbeats.
-type workReader interface {
-	Work(ctx context.Context) (map[string]WorkView, error)
-}
-
 // addWork adds to s the current activity of each rebuilder whose vote is pending and that
 // has sent a heartbeat. This is no secret: the dashboard shows it to everybody, even while
 // the votes are secret.

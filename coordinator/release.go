@@ -72,12 +72,6 @@ type NewRelease struct {
 	Due    attest.Time // when to evaluate it if no statement comes
 	// FilesUntil is how long the files of the request stay after it has ended.
 	FilesUntil attest.Time
-
-	// MaxDissent and Settle are not looked at: the evaluation takes both from the policy.
-	//
-	// Deprecated: they are here for programs that set them.
-	MaxDissent int
-	Settle     time.Duration
 }
 
 // Invited is a rebuilder that may vote on a release, with its operator under

@@ -31,38 +31,6 @@ const (
 	dropPause = time.Minute
 )
 
-// DeliveryStore keeps copies of artifacts on their way from rebuilders to publishers. A
-// publisher requests the artifacts of a signed release. Rebuilders poll for such requests
-// and upload the files in pieces, and the publisher then downloads them.
-type DeliveryStore interface {
-	// RequestArtifacts records that a publisher is waiting for those artifacts in q that
-	// are not stored yet, and returns their state. The request lapses unless it is
-	// repeated. Nothing is recorded if the artifacts exceed limit bytes in total, if the
-	// release is not signed, or if it has a withdrawn file; the result shows which. It
-	// returns [ErrNotFound] if the release is unknown.
-	RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (DeliveryState, error)
-	// RequestedReleases returns up to [bus.MaxReleasesAsked] releases whose artifacts a
-	// publisher has recently requested.
-	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
-	// NextUpload returns the piece that o.Rebuilder should upload next, or nil if none is
-	// needed. Until the decision is in the log, the result must not depend on other
-	// rebuilders' votes or uploads, because it would reveal what they have built. It
-	// returns [ErrQuota] if the upload would exceed o.Quota.
-	NextUpload(ctx context.Context, o Offered) (*bus.ArtifactPiece, error)
-	// StoreArtifactPiece stores the next piece of an upload that NextUpload has started,
-	// and ignores a piece that it already has. It returns [ErrNotFound] for any other
-	// piece, or if another copy of the agreed file is complete. After the last piece it
-	// verifies the file's digest. On a mismatch, it deletes the pieces and sets wrong.
-	StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error)
-	// ArtifactPiece returns a piece of an artifact of a signed release. It returns
-	// [ErrNotFound] if the artifact is not stored or is withdrawn.
-	ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error)
-	// DropCopies deletes the copies that have expired or are no longer needed. Among the
-	// other agreed copies it keeps the most recently used: up to limit bytes for releases
-	// from Git, and another limit bytes for all other releases.
-	DropCopies(ctx context.Context, limit int64) error
-}
-
 // DeliveryState is the progress of a request for artifacts.
 type DeliveryState struct {
 	bus.Delivery
@@ -88,17 +56,17 @@ type Offered struct {
 
 // deliveries is the state of a coordinator for [bus.DeliveryAPI].
 type deliveries struct {
-	store     DeliveryStore
+	store     Store
 	slots     *semaphore.Weighted
 	requested *broadcast
 }
 
-func newDeliveries(store DeliveryStore) deliveries {
+func newDeliveries(store Store) deliveries {
 	return deliveries{store: store, slots: semaphore.NewWeighted(copiesAtOnce), requested: newBroadcast()}
 }
 
 // withSlot waits for one of the copiesAtOnce slots, and then calls call with the store.
-func (d deliveries) withSlot(ctx context.Context, call func(DeliveryStore) error) error {
+func (d deliveries) withSlot(ctx context.Context, call func(Store) error) error {
 	if err := d.slots.Acquire(ctx, 1); err != nil {
 		return bus.Errorf(bus.KindUnavailable, "coordinator is busy or stopping; try again")
 	}
@@ -107,7 +75,7 @@ func (d deliveries) withSlot(ctx context.Context, call func(DeliveryStore) error
 }
 
 func (d deliveries) storePiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
-	err = d.withSlot(ctx, func(s DeliveryStore) (err error) {
+	err = d.withSlot(ctx, func(s Store) (err error) {
 		wrong, err = s.StoreArtifactPiece(ctx, rebuilder, p)
 		return err
 	})
@@ -118,7 +86,7 @@ func (d deliveries) storePiece(ctx context.Context, rebuilder string, p bus.Buil
 // which of them are already stored.
 func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.Delivery, *bus.Error) {
 	var d DeliveryState
-	err := c.deliveries.withSlot(ctx, func(s DeliveryStore) (err error) {
+	err := c.deliveries.withSlot(ctx, func(s Store) (err error) {
 		d, err = s.RequestArtifacts(ctx, q, bus.MaxDelivery)
 		return err
 	})
@@ -141,7 +109,7 @@ func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.
 
 // DownloadArtifact gives a publisher a piece of an artifact of a signed release.
 func (c api) DownloadArtifact(ctx context.Context, p bus.ArtifactPiece) (data []byte, _ *bus.Error) {
-	err := c.deliveries.withSlot(ctx, func(s DeliveryStore) (err error) {
+	err := c.deliveries.withSlot(ctx, func(s Store) (err error) {
 		data, err = s.ArtifactPiece(ctx, p)
 		return err
 	})
@@ -159,7 +127,7 @@ func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases [
 	defer timer.Stop()
 	for {
 		requested := c.deliveries.requested.wait() // subscribe before reading, so that no request is missed
-		err := c.deliveries.withSlot(ctx, func(s DeliveryStore) (err error) {
+		err := c.deliveries.withSlot(ctx, func(s Store) (err error) {
 			releases, err = s.RequestedReleases(ctx)
 			return err
 		})
@@ -179,7 +147,7 @@ func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases [
 // OfferArtifacts returns the piece of its outputs that rebuilder should upload next, or nil
 // if none is needed.
 func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) (next *bus.ArtifactPiece, _ *bus.Error) {
-	err := c.deliveries.withSlot(ctx, func(s DeliveryStore) error {
+	err := c.deliveries.withSlot(ctx, func(s Store) error {
 		offered, err := c.withTerms(ctx, rebuilder, o)
 		if err == nil {
 			next, err = s.NextUpload(ctx, offered)

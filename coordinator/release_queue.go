@@ -15,51 +15,6 @@ import (
 // wake it, because votes and state changes can make room for another release.
 const topicQueue Topic = "queue"
 
-// queueStore is the part of a [Store] that keeps the queue of release requests.
-//
-// A mass rebuild submits more requests than the rebuilders can build within one deadline.
-// So a request waits in the queue, without a release or a deadline, until the rebuilders
-// and the publisher's quota have room. It then leaves the queue in two steps: Dequeue
-// removes it, and the caller opens its release. If the caller fails in between,
-// [Coordinator.openNext] opens it.
-type queueStore interface {
-	// Enqueue stores s, unless it is already stored. quota is the publisher's limit on open
-	// releases. An urgent request skips the queue, or leaves it if it is already queued.
-	// There are three outcomes:
-	//
-	//   - newest is not nil: the request already has a release, and this is its newest
-	//     attempt.
-	//   - queued is true: the request is durably stored in the queue.
-	//   - Otherwise the caller must open the request.
-	//
-	// It returns [MissingFiles] if some of s.Files are not uploaded, and an error of kind
-	// [bus.KindDenied] if the publisher has too many queued or urgent requests.
-	Enqueue(ctx context.Context, s Submission, quota int, urgent bool) (newest *Release, queued bool, err error)
-	// IsQueued reports whether request is in the queue. If it is, no crash or failover can
-	// lose it.
-	IsQueued(ctx context.Context, request attest.Digest) (bool, error)
-	// Dequeue calls choose with the state of the queue, and removes and returns the chosen
-	// request. It returns nil if choose returns false, or if the chosen request was
-	// withdrawn or paused meanwhile. Calls from all replicas are serialized, and each sees
-	// the earlier removals as load, so that no room is used twice.
-	//
-	// The caller must open the request. If it has not done so within gracePeriod,
-	// [Store.Unopened] returns the request.
-	Dequeue(ctx context.Context, gracePeriod time.Duration, choose func(backlog.State) (backlog.Head, bool)) (*Submission, error)
-	// UrgentFor returns up to [bus.MaxWorking] urgent releases that rebuilder is not
-	// building and that its operator has not answered, in the order in which they became
-	// urgent.
-	UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error)
-	// Request returns the stored request with the given digest, queued or not, or
-	// [ErrNotFound].
-	Request(ctx context.Context, request attest.Digest) (Submission, error)
-	// WithdrawRequest stops request and its undecided release, if it has one, without
-	// writing a log entry. If the request is opened afterwards, that release is withdrawn
-	// from its start. It returns [ErrTooLate] if a release of the request is decided, or if
-	// its last attempt has failed.
-	WithdrawRequest(ctx context.Context, request attest.Digest, reason string) error
-}
-
 // storeRequest stores s. If s joins the queue, storeRequest advances the queue at once
 // instead of waiting for the queue's loop.
 //

@@ -214,14 +214,6 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	return r, nil
 }
 
-// attemptCounter is the part of a [Store] that counts a request's attempts against its
-// retries.
-type attemptCounter interface {
-	// CountedAttempt returns which attempt the number-th opening of request is, if attempts
-	// that ended with their policy are not counted. The previous opening must exist.
-	CountedAttempt(ctx context.Context, request attest.Digest, number int) (int, error)
-}
-
 // countedAttempt returns the attempt number to write into the number-th opening of request.
 // If the previous attempt ended because its policy did, the number stays the same, so that
 // a policy change uses up no retry.
@@ -329,8 +321,6 @@ func toBusError(err error) *bus.Error {
 		return bus.Errorf(bus.KindInvalid, "%v", err)
 	case errors.Is(err, attest.ErrBadSignature), errors.Is(err, policy.ErrUnknown):
 		return denial(err)
-	case errors.Is(err, ErrQuota):
-		return bus.Errorf(bus.KindDenied, "%v; wait until some are signed or withdraw them", err)
 	case errors.Is(err, ErrNotFound):
 		return bus.Errorf(bus.KindNotFound, "no such release, or it is not public yet")
 	case errors.Is(err, ErrTooLate), errors.Is(err, ErrExists):

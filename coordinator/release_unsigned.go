@@ -38,20 +38,6 @@ type Unsigned struct {
 	LogIndex  int64 // where the decision is in the log
 }
 
-// UnsignedStore is the outbox of decisions whose evidence must be published without
-// signatures, so that anybody can evaluate every decision again. No other work waits for
-// it. Its methods may be called from several replicas at once.
-type UnsignedStore interface {
-	// ClaimUnsigned leases up to limit decisions without evidence that have been in the
-	// published log for at least minAge, longest due first. The leases need no
-	// fencing, because two replicas build the same bundle.
-	ClaimUnsigned(ctx context.Context, minAge time.Duration, limit int, lease time.Duration) ([]Unsigned, error)
-	// StoreUnsigned stores bundle as the evidence of release, and removes the release from
-	// the outbox. It keeps existing evidence, so that a published signature never
-	// disappears.
-	StoreUnsigned(ctx context.Context, release attest.Digest, bundle []byte) error
-}
-
 // publishUnsigned publishes the evidence of decisions that led to no signature.
 func (c *Coordinator) publishUnsigned(ctx context.Context) error {
 	for {

@@ -16,30 +16,6 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// restoreStore is the part of a [Store] that recovers from the restore of a backup. A
-// restore loses the entries that were logged after the backup, so it ends the log and
-// begins a new one, the next log. Two kinds of lost entries must stay binding: withdrawals,
-// and the names of signed artifacts, which may not be signed again with other content. They
-// are logged again as "lost items", in a statement of loss.
-type restoreStore interface {
-	// Pause keeps all unfinished requests from getting another attempt, and refuses the
-	// waiting index requests that are undecided. serial is that of the policy that begins
-	// the next log. Once that policy is stored, Pause does nothing.
-	Pause(ctx context.Context, serial uint64) error
-	// LoggedLost returns those of ids that belong to lost items which are already logged.
-	LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error)
-	// AddLost stores lost with the log entry of its statement. It returns [ErrSuperseded]
-	// if policySerial is not the serial of the newest policy, because a newer policy may
-	// no longer list the statement's author.
-	AddLost(ctx context.Context, lost attest.Lost, policySerial uint64, entry Entry) error
-	// LostAbout returns one page of the lost items that concern subject, except those
-	// that the admins have lifted (canceled). The items are ordered by ID, and start
-	// after the ID in after. subject may be an item's ID, a withdrawal's digest or
-	// request, a file's SHA-256, or a [lostnames.VersionKey]. An empty page marks the
-	// end.
-	LostAbout(ctx context.Context, subject, after attest.Digest) (attest.Lost, error)
-}
-
 // pauseIfRestored pauses the unfinished releases if v is the policy that a restore has
 // created. Call it before v is stored. The new policy would open these releases again, and
 // the backup does not show which of them were withdrawn later.

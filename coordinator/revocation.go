@@ -11,13 +11,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// RevocationStore is the part of a [Store] that logs the revocations of OpenPGP keys.
-type RevocationStore interface {
-	// LogRevocation stores a verified revocation with its certificate and its log entry. It
-	// returns [ErrExists] if the log already has that signature for that certificate.
-	LogRevocation(ctx context.Context, certificate *openpgp.Certificate, signature []byte, entry Entry) error
-}
-
 // LogRevocation implements [bus.RevocationAPI].
 func (c api) LogRevocation(ctx context.Context, r bus.Revocation) *bus.Error {
 	return toBusError(c.logRevocation(ctx, r))
@@ -51,15 +44,6 @@ func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error
 	}
 	c.log.WarnContext(ctx, "revocation logged", slog.String("certificate", certificate.Fingerprint()))
 	return nil
-}
-
-// revocationReader is the part of a [StatusReader] that reads certificates and their
-// revocations.
-type revocationReader interface {
-	// Certificate returns the certificate with the given fingerprint, in binary form.
-	Certificate(ctx context.Context, fingerprint string) ([]byte, error)
-	// Revocations returns all stored OpenPGP revocation signatures, in binary form.
-	Revocations(ctx context.Context) ([][]byte, error)
 }
 
 // revokedCertificates returns the revoked OpenPGP certificates that have signed release.

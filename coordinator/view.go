@@ -1,12 +1,9 @@
 package coordinator
 
 import (
-	"context"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/search"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -121,37 +118,4 @@ type Filter struct {
 type Position struct {
 	Opened  attest.Time
 	Release attest.Digest
-}
-
-// Reader reads the public information about releases. It uses database views that cannot
-// return anything else. Its methods return [ErrNotFound] if nothing matches.
-type Reader interface {
-	// View returns the release with the given ID.
-	View(ctx context.Context, release attest.Digest) (*View, error)
-	// NewestOf returns the ID of the newest release of request.
-	NewestOf(ctx context.Context, request attest.Digest) (attest.Digest, error)
-	// ByArtifact returns the ID of the logged release that determines the status of the
-	// artifact with this SHA-256. It returns [ErrNotFound] for an artifact that is not
-	// decided.
-	ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error)
-	// Evidence returns the evidence bundle of a release.
-	Evidence(ctx context.Context, release attest.Digest) ([]byte, error)
-}
-
-// StatusReader reads the public information that a coordinator serves over the bus.
-type StatusReader interface {
-	Reader
-	BuildReader
-	BuildFileReader
-	ProofReader
-	search.Index
-	queueReader
-	revocationReader
-	theftReader
-	workReader
-
-	// NewestOfSource returns the release of a source that was opened last.
-	NewestOfSource(ctx context.Context, source string) (attest.Digest, error)
-	// Releases lists at most limit releases, newest first, without their votes and artifacts.
-	Releases(ctx context.Context, f Filter, limit int) ([]*View, error)
 }

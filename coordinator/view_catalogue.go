@@ -66,17 +66,6 @@ type DifferingFile struct {
 	SHA256 attest.Digest
 }
 
-// CatalogueStore maintains the tables that package lists and searches read.
-type CatalogueStore interface {
-	// Catalogue calls describe for up to limit releases whose embargo has ended, or that
-	// have received another build since, and stores the results. It returns the number of
-	// releases that it processed.
-	Catalogue(ctx context.Context, limit int, describe func(Disclosed) ([]Package, []DifferingFile)) (n int, err error)
-	// TidyLists folds the pending changes into the counts of releases, and deletes each
-	// [Update] (an event of a release) that is older than maxAge, except the newest.
-	TidyLists(ctx context.Context, maxAge time.Duration) error
-}
-
 // updateRetention is how long each [Update] is kept for readers that have missed it.
 const updateRetention = 30 * 24 * time.Hour
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -40,22 +39,6 @@ type ComparisonView struct {
 	Cause         diffoscope.Cause // the cause that the text shows; zero without a text
 }
 
-// BuildReader reads the public information about the builds of a release. It returns
-// nothing before the release's embargo, the time during which its digests are secret, is
-// over.
-type BuildReader interface {
-	// Sets returns the artifact sets that were built, by set digest.
-	Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error)
-	// Published returns the files of the publisher's own build (its claim), if they were
-	// public before the release was built.
-	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
-	// Builds returns the statement that counts for each rebuilder that has reported on a
-	// release, sorted by rebuilder.
-	Builds(ctx context.Context, release attest.Digest) ([]BuildView, error)
-	// Comparisons returns the comparisons of a release, sorted by number.
-	Comparisons(ctx context.Context, release attest.Digest) ([]ComparisonView, error)
-}
-
 // BuildFileView is a file that explains the builds of a release, stored or requested.
 type BuildFileView struct {
 	Kind   string // as in [bus.BuildFile]
@@ -63,7 +46,7 @@ type BuildFileView struct {
 	SHA256 attest.Digest
 	Size   int64 // bytes
 	Stored bool
-	// Public is true if [BuildFileReader].OpenBuildFile returns it once it is stored.
+	// Public is true if [Reader.OpenBuildFile] returns it once it is stored.
 	Public bool
 	// Dropped is true if it was removed to make room.
 	Dropped bool
@@ -89,21 +72,9 @@ type Explained struct {
 	Files     []BuildFileView // without logs and the texts of comparisons
 }
 
-// BuildFileReader reads the files that explain the builds of a release. It returns nothing
-// before the release's embargo is over. A [BuildReader] may implement it, and
-// [DifferencesOf] then returns more details.
-type BuildFileReader interface {
-	// Explained returns what is stored and requested for a release.
-	Explained(ctx context.Context, release attest.Digest) (Explained, error)
-	// OpenBuildFile opens a file that is stored and public, and returns [ErrNotFound] for
-	// any other. The content is read from the database on demand, and can be read until ctx
-	// ends.
-	OpenBuildFile(ctx context.Context, release, sha256 attest.Digest) (BuildFileView, io.ReaderAt, error)
-}
-
 // DifferencesOf returns how the builds of release differ, and the likely cause if it is
 // known.
-func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*bus.Differences, error) {
+func DifferencesOf(ctx context.Context, r Reader, release attest.Digest) (*bus.Differences, error) {
 	builds, err := r.Builds(ctx, release)
 	if err != nil {
 		return nil, err
@@ -116,11 +87,9 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	if err != nil {
 		return nil, err
 	}
-	explained := Explained{Ended: requestWait} // without a BuildFileReader, report no upload as pending
-	if files, ok := r.(BuildFileReader); ok {
-		if explained, err = files.Explained(ctx, release); err != nil {
-			return nil, err
-		}
+	explained, err := r.Explained(ctx, release)
+	if err != nil {
+		return nil, err
 	}
 	// Read the comparisons after explained. Otherwise, if the coordinator listed them
 	// between the two reads, they would seem to be missing from a complete list.

@@ -11,7 +11,7 @@ import (
 
 // listedMeanwhile is a conflict whose comparison is listed right after the first question about it.
 type listedMeanwhile struct {
-	coordinator.BuildFileReader
+	coordinator.Reader
 
 	listed bool
 }

@@ -1,20 +1,9 @@
 package coordinator
 
 import (
-	"time"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
-
-// DayCount is the number N of a suite's releases that were opened on Day (UTC) and are now
-// in State.
-type DayCount struct {
-	Suite string
-	Day   time.Time
-	State State
-	N     int
-}
 
 // PackageView is a [Package] together with the release that is most relevant for it.
 type PackageView struct {

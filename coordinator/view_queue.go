@@ -19,18 +19,6 @@ import (
 // because the request has no release yet.
 const queued State = bus.StateQueued
 
-// queueReader reads the queue of release requests.
-type queueReader interface {
-	// Queued returns up to limit requests that match f and wait for their first release,
-	// ordered by architecture and then by position in its queue. If f.Digest is set, it
-	// returns that request even if it no longer waits. With f.Ended, it returns the
-	// requests that ended without a release, newest first.
-	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
-	// Queues returns a summary for each architecture that has queued requests. It leaves
-	// out paused requests.
-	Queues(ctx context.Context) ([]backlog.Summary, error)
-}
-
 // viewOfRequest returns the newest release of request or, if it has no release, a view of
 // the request itself.
 func (c *Coordinator) viewOfRequest(ctx context.Context, request attest.Digest) (*View, error) {

@@ -20,26 +20,6 @@ type Standing struct {
 	Insecure bool            // the policy of one of Releases is marked as insecure
 }
 
-// StandingCount is the number N of a suite's packages whose [Standing] has the given
-// Result. Day (UTC) is when the release that determines the result was opened. A zero Day
-// stands for all days before the requested period.
-type StandingCount struct {
-	Suite    string
-	Day      time.Time
-	Result   Result
-	Signed   bool // all releases that count are signed
-	Insecure bool
-	N        int
-}
-
-// rankingStore is the part of a [Store] that keeps the standings of packages.
-type rankingStore interface {
-	// Rank updates the standings and the published versions of the packages whose releases
-	// have changed. Each of the two updates handles up to limit releases. n is zero if
-	// there was nothing to do, or if another replica is doing the work.
-	Rank(ctx context.Context, limit int) (n int, err error)
-}
-
 const (
 	// topicRank names the loop of [Coordinator.rank]. [TopicEvents] wakes it.
 	topicRank Topic = "rank"

@@ -39,20 +39,6 @@ type ComplaintView struct {
 	At        attest.Time // when the coordinator accepted it
 }
 
-// ComplaintStore stores the complaints of rebuilders. It is part of a [Store].
-type ComplaintStore interface {
-	// Disputed returns the envelopes against which a complaint of rebuilder about release
-	// is checked. It returns [ErrNotFound] until the release's decision is in the published
-	// log and its embargo, the time during which its digests are secret, is over. The
-	// embargo can outlast the decision, because a decision that the witnesses saw too late
-	// leads to another attempt.
-	Disputed(ctx context.Context, release attest.Digest, rebuilder string) (*Disputed, error)
-	// Complain stores c with its log entry, and returns its digest. If a complaint about
-	// the same decision and statement is already stored, it stores nothing, and returns the
-	// digest of that complaint with created set to false.
-	Complain(ctx context.Context, c Complaint, entry Entry) (stored attest.Digest, created bool, err error)
-}
-
 // Complain verifies a rebuilder's complaint that a decision omits one of its statements,
 // and logs the complaint with its proof. It refuses an unjustified complaint with the
 // reason.

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"context"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -46,7 +45,7 @@ type ApprovedNotice struct {
 	SHA256   attest.Digest
 }
 
-// Delivery is the outcome of sending the notices of one [WebhookStore.ClaimNotices] call.
+// Delivery is the outcome of sending the notices of one call of ClaimNotices.
 type Delivery struct {
 	Taken []int64                 // sequence numbers of the notices that the receiver accepted
 	Aside map[int64]time.Duration // by sequence number, the delay before a failed notice is retried
@@ -54,27 +53,6 @@ type Delivery struct {
 	// is the delay before the receiver can be leased again.
 	Failures int
 	Pause    time.Duration
-}
-
-// WebhookStore is the outbox of notices for webhook receivers. Its methods may be called
-// from several replicas at once.
-type WebhookStore interface {
-	// KeepWebhook subscribes receiver to the notices about suites, or about all suites if
-	// suites is empty. The subscription lapses after three days unless the call is
-	// repeated. KeepWebhook also deletes the notices of all receivers that are older than
-	// [WebhookPatience], and returns their number.
-	KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error)
-	// ClaimNotices leases receiver, and returns up to limit notices that are due for it.
-	// failures is the [Delivery].Failures that was stored last. If it is not zero, at most
-	// one notice is returned. To keep the order, ClaimNotices holds back a notice while an
-	// earlier state change of the same release or approval is undelivered.
-	//
-	// If no notice is due, or another replica holds the lease, wait is the time until the
-	// next call is worthwhile. It is zero if no notice is pending.
-	ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []Notice, failures int, wait time.Duration, err error)
-	// Delivered deletes the accepted notices, reschedules those in d.Aside, and ends the
-	// lease of receiver after d.Pause.
-	Delivered(ctx context.Context, receiver string, d Delivery) error
 }
 
 // WebhookPatience is how long an undelivered notice is kept.

@@ -16,34 +16,8 @@ import (
 // shortened until that date.
 const maxApprovalAhead = 5 * time.Minute
 
-// WithdrawalStore stores withdrawals, which stop files from being signed, and lifts, the
-// approvals with which the admins cancel withdrawals.
-type WithdrawalStore interface {
-	// WithdrawFile stores an admin's withdrawal of a file with its log entry. It returns
-	// [ErrExists] if a withdrawal in force already names the file. Otherwise it returns
-	// [ErrTooLate] if this same withdrawal was stored before and has been lifted.
-	WithdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope, entry Entry) error
-	// Lift stores approval, which lifts withdrawals, with its log entry. policySerial
-	// identifies the policy whose admins signed it.
-	//
-	// It returns [ErrTooLate] if a newer policy is stored, and [ErrNotFound] if the
-	// approval names an unknown withdrawal. It returns [ErrExists] if all are already
-	// lifted, unless the approval is new and renews a lift from before the newest policy.
-	Lift(ctx context.Context, digest attest.Digest, approval attest.Approval, policySerial uint64, entry Entry) error
-	// Withdrawable returns what can be withdrawn or lifted for subject, which is the
-	// digest of a file, a release or a withdrawal. The result has the logged releases
-	// that contain the file (up to [bus.MaxHolders]), and the withdrawals in force (up to
-	// [attest.MaxApproved]). For the digest of a lift, it has the withdrawals that were
-	// lifted.
-	Withdrawable(ctx context.Context, subject attest.Digest) (*bus.Withdrawable, error)
-	// Exemption returns the period of the newest exemption of file, even if it has ended,
-	// or nil if there is none. An exemption is the admins' temporary permission for an
-	// index to list a file that its rules would refuse.
-	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error)
-}
-
 // Withdrawable returns the releases and withdrawals that concern a digest. See
-// [WithdrawalStore.Withdrawable].
+// [Store.Withdrawable].
 func (c api) Withdrawable(ctx context.Context, subject attest.Digest) (*bus.Withdrawable, *bus.Error) {
 	found, err := c.store.Withdrawable(ctx, subject)
 	return found, toBusError(err)

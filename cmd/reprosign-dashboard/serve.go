@@ -19,16 +19,6 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// The dashboard detects these optional interfaces at run time, and would silently omit
-// pages if the reader lacked them.
-var (
-	_ dashboard.EvidenceReader   = (*store.Reader)(nil)
-	_ dashboard.ExplainReader    = (*store.Reader)(nil)
-	_ dashboard.IndexReader      = (*store.Reader)(nil)
-	_ dashboard.ListReader       = (*store.Reader)(nil)
-	_ dashboard.WithdrawalReader = (*store.Reader)(nil)
-)
-
 // Timeouts of the public HTTP server.
 const (
 	readTimeout  = 10 * time.Second

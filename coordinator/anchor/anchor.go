@@ -41,9 +41,23 @@ const (
 	longestRefusalPause = 6 * time.Hour
 )
 
-// Store is the part of the database that an [Anchorer] needs.
+// Store is the outbox of decisions to add to an external log. No decision or signature
+// waits for it. Its methods may be called from several replicas at once.
 type Store interface {
-	coordinator.AnchorStore
+	// ClaimAnchors leases up to limit release decisions that are in the published log and
+	// have no anchor, starting with those that have been due the longest. It skips
+	// decisions whose release never became [coordinator.Logged]. The leases need no fencing: if two
+	// replicas anchor the same decision, they find the same entry, or the first stored
+	// anchor wins.
+	ClaimAnchors(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Unanchored, error)
+	// Anchored stores a, unless the decision already has an anchor.
+	Anchored(ctx context.Context, a coordinator.Anchor) error
+	// RetryAnchor records the reason for a failed attempt, and lets the release's decision
+	// be claimed again after pause.
+	RetryAnchor(ctx context.Context, release attest.Digest, reason string, pause time.Duration) error
+	// AnchorsWaiting returns the number of decisions without an anchor, among those that
+	// ClaimAnchors has found in the log so far.
+	AnchorsWaiting(ctx context.Context) (int, error)
 	// Listen returns a channel with a message whenever there can be new logged decisions,
 	// and after each connection to the database.
 	Listen(ctx context.Context) (<-chan coordinator.Topic, error)

@@ -130,7 +130,7 @@ func approvedFilterOf(q query) (f coordinator.ApprovedFilter, err error) {
 }
 
 func (b *Board) listApproved(ctx context.Context, f coordinator.ApprovedFilter, limit int) ([]Approved, error) {
-	views, err := b.approved.Approved(ctx, f, limit)
+	views, err := b.reader.Approved(ctx, f, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +217,7 @@ func (b *Board) approvalEvidence(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored, err := b.approved.ApprovedEvidence(r.Context(), a.ID)
+	stored, err := b.reader.ApprovedEvidence(r.Context(), a.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +239,7 @@ func (b *Board) approvalSignature(r *http.Request) (any, error) {
 	if a.State == approvalWithdrawn {
 		return nil, errApprovalWithdrawn
 	}
-	signature, err := b.approved.ApprovedSignature(r.Context(), a.ID)
+	signature, err := b.reader.ApprovedSignature(r.Context(), a.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,7 @@ type Config struct {
 
 // Board serves the pages, the JSON and the log over HTTP. It is safe for concurrent use.
 type Board struct {
-	readers
+	reader, approved, revocations Reader
 
 	findInstallPage func() string // returns the URL of the installation instructions; may be nil
 
@@ -62,10 +62,7 @@ type Board struct {
 	queueCache valueCache[[]rebuilderd.Job]
 	// results of the coordinators' health checks
 	findingsCache valueCache[[]health.Finding]
-	readFindings  func(context.Context) ([]health.Finding, error)
-	// recent releases that were accepted although a rebuilder built different files
-	readDissent func(context.Context) (lateDissent, error)
-	sending     *semaphore.Weighted // bytes of large responses in flight; see maxSending
+	sending       *semaphore.Weighted // bytes of large responses in flight; see maxSending
 	// the time to answer a request
 	seconds *prometheus.HistogramVec
 }
@@ -82,12 +79,13 @@ func New(c Config) (*Board, error) {
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
-	all := readersOf(c.Reader)
 	b := &Board{
-		readers:       all,
-		marks:         &insecureMarks{reader: all.reader},
+		reader:        c.Reader,
+		approved:      c.Reader,
+		revocations:   c.Reader,
+		marks:         &insecureMarks{reader: c.Reader},
 		poll:          newLongPoll(c.Changes),
-		updates:       newStream(all.reader),
+		updates:       newStream(c.Reader),
 		log:           c.Logger,
 		templates:     pageTemplates,
 		policies:      policyCache{read: c.Reader.Policies},
@@ -96,8 +94,6 @@ func New(c Config) (*Board, error) {
 		changesCache:  valueCache[packageChanges]{fresh: changesFresh, usable: 10 * changesFresh},
 		queueCache:    valueCache[[]rebuilderd.Job]{fresh: queueFresh, usable: 2 * queueFresh},
 		findingsCache: valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh},
-		readFindings:  findingsOf(c.Reader),
-		readDissent:   lateDissentOf(c.Reader),
 		sending:       semaphore.NewWeighted(maxSending),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_dashboard_request_seconds", Help: "Time to answer a request, by route and status.",

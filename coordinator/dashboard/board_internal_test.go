@@ -11,7 +11,7 @@ import (
 )
 
 // largeBodies is a reader of a log with large statements.
-type largeBodies struct{ ListReader }
+type largeBodies struct{ Reader }
 
 func (largeBodies) Body(context.Context, attest.Digest) ([]byte, error) {
 	return make([]byte, largeFile+1), nil

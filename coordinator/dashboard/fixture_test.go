@@ -163,7 +163,7 @@ func (h *fixture) claim(source, version string, claim *attest.Claim, changes ...
 	}
 	request, err := r.Seal(h.world.Publisher)
 	testkit.Check(h.t, err)
-	_, _, err = h.writer.Submit(h.t.Context(), coordinator.Submission{Digest: request.Digest(), Envelope: request, Request: r, Claim: claim}, 1<<20)
+	_, _, err = h.writer.Enqueue(h.t.Context(), coordinator.Submission{Digest: request.Digest(), Envelope: request, Request: r, Claim: claim}, 1<<20, false)
 	testkit.Check(h.t, err)
 	return h.attempt(request, claim, 1)
 }

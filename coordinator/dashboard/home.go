@@ -68,9 +68,9 @@ func (b *Board) home(r *http.Request) (any, error) {
 	group, ctx := errgroup.Group{}, r.Context()
 	group.Go(func() (err error) { o, err = b.overview(ctx); return err })
 	group.Go(func() (err error) { c, err = b.concerns(ctx); return err })
-	group.Go(func() (err error) { h.History, err = b.rates.RateHistory(ctx, historySteps); return err })
+	group.Go(func() (err error) { h.History, err = b.reader.RateHistory(ctx, historySteps); return err })
 	group.Go(func() (err error) {
-		h.PublishedHistory, err = b.published.PublishedHistory(ctx, historySteps)
+		h.PublishedHistory, err = b.reader.PublishedHistory(ctx, historySteps)
 		return err
 	})
 	counts, err := b.counts(ctx, now)
@@ -175,7 +175,7 @@ func (b *Board) overview(ctx context.Context) (*overview, error) {
 
 // votesOf returns the overview's votes together with those of releases. It reads only the
 // votes that the overview lacks.
-func (o *overview) votesOf(ctx context.Context, r ListReader, releases []coordinator.Listed) (map[attest.Digest][]coordinator.VoteView, error) {
+func (o *overview) votesOf(ctx context.Context, r Reader, releases []coordinator.Listed) (map[attest.Digest][]coordinator.VoteView, error) {
 	lacking := slices.DeleteFunc(idsOf(releases), func(id attest.Digest) bool { return o.votes[id] != nil })
 	others, err := r.VotesOf(ctx, lacking)
 	votes := make(map[attest.Digest][]coordinator.VoteView, len(o.votes)+len(others))

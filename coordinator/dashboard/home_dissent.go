@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -18,19 +17,6 @@ type lateDissent struct {
 	newest []coordinator.LateDissent
 	// all such releases within noticeWindow
 	count int
-}
-
-// lateDissentOf returns a function that reads the recent late dissent from r. The function
-// finds none if r is not a [coordinator.LateDissentReader].
-func lateDissentOf(r Reader) func(context.Context) (lateDissent, error) {
-	return func(ctx context.Context) (lateDissent, error) {
-		reader, ok := r.(coordinator.LateDissentReader)
-		if !ok {
-			return lateDissent{}, nil
-		}
-		newest, count, err := reader.LateDissent(ctx, noticeWindow, mostNotices)
-		return lateDissent{newest, count}, err
-	}
 }
 
 // mentions reports whether release is among l.newest.

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -17,20 +16,11 @@ import (
 // [Notice], a warning with a link and advice.
 const findingsFresh = 2 * time.Second
 
-// findingsOf returns a function that reads the coordinators' findings from r. The function
-// finds none if r is not an [optional.FindingsReader].
-func findingsOf(r Reader) func(context.Context) ([]health.Finding, error) {
-	if reader, ok := r.(optional.FindingsReader); ok {
-		return reader.Findings
-	}
-	return func(context.Context) ([]health.Finding, error) { return nil, nil }
-}
-
 // findings returns the health findings that the coordinators have stored. On an error it
 // returns nil, so that pages still work.
 func (b *Board) findings(ctx context.Context) []health.Finding {
 	found, err := b.findingsCache.get(ctx, func(ctx context.Context) (*[]health.Finding, error) {
-		findings, err := b.readFindings(ctx)
+		findings, err := b.reader.Findings(ctx)
 		return &findings, err
 	})
 	if err != nil {

@@ -63,7 +63,7 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 		if c.complaints, err = b.reader.NewestComplaints(ctx, mostNotices); err != nil {
 			return nil, err
 		}
-		if c.dissent, err = b.readDissent(ctx); err != nil {
+		if c.dissent.newest, c.dissent.count, err = b.reader.LateDissent(ctx, noticeWindow, mostNotices); err != nil {
 			return nil, err
 		}
 		c.witnesses, err = b.witnessRecords(ctx, newest.Witnesses)
@@ -82,7 +82,7 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 	var recent []coordinator.Standing
 	var sources []string
 	for _, result := range []coordinator.Result{coordinator.ResultDiffers, coordinator.ResultFailed} {
-		found, err := b.standings.Standings(ctx, coordinator.Filter{Result: result}, mostNotices)
+		found, err := b.reader.Standings(ctx, coordinator.Filter{Result: result}, mostNotices)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 	if len(recent) == 0 {
 		return nil, nil
 	}
-	published, err := b.published.PublishedVersions(ctx, standing.PublishedFilter{Sources: sources}, maxLimit)
+	published, err := b.reader.PublishedVersions(ctx, standing.PublishedFilter{Sources: sources}, maxLimit)
 	if err != nil {
 		return nil, err
 	}

@@ -51,7 +51,7 @@ func (b *Board) render(ctx context.Context, name string, value any, readAt time.
 			framed.EndSoon++
 		}
 	}
-	byName, err := b.names.NameExemptions(ctx)
+	byName, err := b.reader.NameExemptions(ctx)
 	if err != nil {
 		return response.File{}, err
 	}

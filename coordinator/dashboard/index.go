@@ -165,10 +165,10 @@ func (b *Board) readIndexes(r *http.Request) (Indexes, error) {
 			page.Attention = append(page.Attention, noticeOf(f, 0))
 		}
 	}
-	if page.Withdrawn, err = b.withdrawals.FileWithdrawals(r.Context(), attest.Digest{}, mostWithdrawn); err != nil {
+	if page.Withdrawn, err = b.reader.FileWithdrawals(r.Context(), attest.Digest{}, mostWithdrawn); err != nil {
 		return Indexes{}, err
 	}
-	page.NameExemptions, err = b.names.NameExemptions(r.Context())
+	page.NameExemptions, err = b.reader.NameExemptions(r.Context())
 	if err != nil {
 		return Indexes{}, err
 	}

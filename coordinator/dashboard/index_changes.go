@@ -21,12 +21,8 @@ const (
 // whose newest builds differ although another version was reproduced.
 type packageChanges struct{ reproduced, regressed coordinator.ChangedPackages }
 
-// changes returns both lists, which are empty if the board's reader cannot provide them.
-// They are cached, because reading them scans all packages.
+// changes returns both lists. They are cached, because reading them scans all packages.
 func (b *Board) changes(ctx context.Context) (*packageChanges, error) {
-	if b.changeReader == nil {
-		return &packageChanges{}, nil
-	}
 	return b.changesCache.get(ctx, func(ctx context.Context) (*packageChanges, error) {
 		rules, err := b.policies.newest(ctx)
 		if errors.Is(err, errNoPolicyYet) {
@@ -36,11 +32,11 @@ func (b *Board) changes(ctx context.Context) (*packageChanges, error) {
 			return nil, err
 		}
 		c := &packageChanges{}
-		c.reproduced, err = b.changeReader.ExemptButReproduced(ctx, rules, mostChanges)
+		c.reproduced, err = b.reader.ExemptButReproduced(ctx, rules, mostChanges)
 		if err != nil {
 			return nil, err
 		}
-		c.regressed, err = b.changeReader.NoLongerReproduced(ctx, mostChanges)
+		c.regressed, err = b.reader.NoLongerReproduced(ctx, mostChanges)
 		return c, err
 	})
 }

@@ -12,19 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// EvidenceReader is a [Reader] that also reads proofs and the evidence of indexes. If the
-// Reader of a board does not implement it, the board serves neither.
-//
-// A proof here shows that a decision was logged before its policy was replaced. A verifier
-// with a newer policy may need it to accept the decision's evidence.
-type EvidenceReader interface {
-	Reader
-	coordinator.ProofReader
-
-	// IndexEvidence returns the evidence of a signed index, by the digest of its request.
-	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error)
-}
-
 var evidenceParameters = parameters{
 	"proof": "whether the evidence has the proof that it was logged before its policy ended: true, or false for verifiers that cannot read it; " +
 		"by default it has the proof if the newest policy requires it",
@@ -73,7 +60,7 @@ func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, fallba
 // policy has ended, choice calls for it, and the proof is available. Otherwise it returns
 // stored unchanged.
 func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice) ([]byte, error) {
-	if choice == proofNever || b.proofs == nil {
+	if choice == proofNever {
 		return stored, nil
 	}
 	policies, err := b.reader.Policies(ctx)
@@ -84,7 +71,7 @@ func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice
 	if f == nil {
 		return stored, nil
 	}
-	proof, err := coordinator.ProveInTime(ctx, b.proofs, f.LogIndex)
+	proof, err := coordinator.ProveInTime(ctx, b.reader, f.LogIndex)
 	if errors.Is(err, coordinator.ErrNotFound) { // the next policy is not published yet
 		return stored, nil
 	}
@@ -125,10 +112,7 @@ func (b *Board) indexEvidence(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.proofs == nil {
-		return nil, errNotFound
-	}
-	stored, err := b.proofs.IndexEvidence(r.Context(), request)
+	stored, err := b.reader.IndexEvidence(r.Context(), request)
 	if err != nil {
 		return nil, err
 	}
@@ -143,10 +127,7 @@ func (b *Board) proof(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.proofs == nil {
-		return nil, errNotFound
-	}
-	proof, err := coordinator.ProveInTime(r.Context(), b.proofs, index)
+	proof, err := coordinator.ProveInTime(r.Context(), b.reader, index)
 	if errors.Is(err, coordinator.ErrNotFound) {
 		return nil, errNoProof
 	}

@@ -110,7 +110,7 @@ func (b *Board) badge(r *http.Request) (any, error) {
 // newest versions. If it finds neither, it retries with the names in q in lower case.
 func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, error) {
 	filter := standing.PublishedFilter{Suite: q["suite"], Sources: []string{q["source"]}, Architecture: q["architecture"]}
-	published, err := b.published.PublishedVersions(ctx, filter, maxLimit)
+	published, err := b.reader.PublishedVersions(ctx, filter, maxLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 
 	// No version is published, so use the standings: the results of the newest version in
 	// each suite and architecture.
-	standings, err := b.standings.Standings(ctx, coordinator.Filter{Suite: q["suite"], Source: q["source"], Architecture: q["architecture"]}, maxLimit)
+	standings, err := b.reader.Standings(ctx, coordinator.Filter{Suite: q["suite"], Source: q["source"], Architecture: q["architecture"]}, maxLimit)
 	if lowered, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
 		return b.badgesOfSource(ctx, lowered)
 	}
@@ -132,7 +132,7 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	for _, s := range standings {
 		ids = append(ids, s.Releases...)
 	}
-	compared, err := b.rates.Reproductions(ctx, ids)
+	compared, err := b.reader.Reproductions(ctx, ids)
 	for _, s := range standings {
 		var rating standing.Rating
 		// published can name a "refused" release even if no version is published. Such a
@@ -161,7 +161,7 @@ func (b *Board) badgesOfPublished(ctx context.Context, published []standing.Publ
 	for _, v := range published {
 		ids = append(ids, v.Releases...)
 	}
-	compared, err := b.rates.Reproductions(ctx, ids)
+	compared, err := b.reader.Reproductions(ctx, ids)
 	var found []badgeContent
 	for _, v := range published {
 		c := badgeContent{version: v.Version, result: resultsOfRatings[v.Rating], state: coordinator.State(v.State), insecure: v.Insecure, rating: v.Rating}

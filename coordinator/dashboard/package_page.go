@@ -93,7 +93,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	compared, err := b.rates.Reproductions(r.Context(), idsOf(sourceReleases))
+	compared, err := b.reader.Reproductions(r.Context(), idsOf(sourceReleases))
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if len(sources) == 0 {
 		sources = []string{p.Name}
 	}
-	p.PublishedVersions, err = b.published.PublishedVersions(r.Context(), standing.PublishedFilter{Sources: sources}, maxLimit)
+	p.PublishedVersions, err = b.reader.PublishedVersions(r.Context(), standing.PublishedFilter{Sources: sources}, maxLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ func (p PackagePage) newestBuilds() []PackageBuild {
 // countedBuilds includes it too, because visitors must learn of that. Where there is no
 // standing, as for a binary package, it uses newestBuilds.
 func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBuild, error) {
-	standings, err := b.standings.Standings(ctx, coordinator.Filter{Source: p.Name}, packageReleases)
+	standings, err := b.reader.Standings(ctx, coordinator.Filter{Source: p.Name}, packageReleases)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,7 @@ func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBui
 		})
 		ids = append(ids, s.Releases...)
 	}
-	compared, err := b.rates.Reproductions(ctx, ids)
+	compared, err := b.reader.Reproductions(ctx, ids)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
 	if looser, other := strings.Index(page, "<b>Looser:</b> suite stable: retries"), strings.Index(page, "<li>serial changes from 1 to 2"); looser < 0 || other < looser {
 		t.Errorf("the loosening change is at %d, another one at %d", looser, other)
 	}
-	wantText(t, h.get("/api/v1/policies/2").body, `"changes"`, `"gone"`, `"added"`, `"keys"`)
+	wantText(t, h.get("/api/v1/policies/2").body, `"changes"`)
 }
 
 func TestThePagesOfPoliciesLinkToEachOtherOverSkippedSerials(t *testing.T) {

@@ -24,11 +24,6 @@ type PolicyPage struct {
 	Sentences []string `json:"sentences"`
 	// Changes lists the differences from the previous policy, if that is stored.
 	Changes []policydiff.Change `json:"changes,omitzero"`
-	// Gone, Added and Keys are an older, incomplete form of Changes. They remain for
-	// compatibility.
-	Gone  []string `json:"gone,omitzero"`
-	Added []string `json:"added,omitzero"`
-	Keys  []string `json:"keys,omitzero"` // whose keys were replaced
 
 	// These are the serials of the neighboring policies, or 0. Serials may be skipped, as
 	// after a restore from a backup.
@@ -73,7 +68,6 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	page.Sentences = found.Sentences()
 	if previous != nil {
 		page.Changes = policydiff.Compare(previous, found)
-		page.Gone, page.Added, page.Keys = changedSentences(previous, found)
 	}
 	return page, nil
 }

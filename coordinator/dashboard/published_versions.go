@@ -135,7 +135,7 @@ func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, maxPack
 		// Keep only this suite's indexes that list a package without a decision.
 		part.Uncovered = slices.DeleteFunc(lastSigned(indexes), func(x coordinator.IndexView) bool { return x.Suite != s.Name || x.Covered == x.Packages })
 		if max(s.Packages(), s.Published.Packages()) <= maxPackages {
-			part.Versions, err = b.published.PublishedVersions(ctx, standing.PublishedFilter{Suite: s.Name}, maxLimit)
+			part.Versions, err = b.reader.PublishedVersions(ctx, standing.PublishedFilter{Suite: s.Name}, maxLimit)
 			if err != nil {
 				return nil, err
 			}

@@ -5,22 +5,9 @@ import (
 	"net/http"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
-
-// withoutQueue is the fallback for a [Reader] that does not implement
-// [optional.QueueReader]. Its queue is empty.
-type withoutQueue struct{}
-
-func (withoutQueue) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) {
-	return nil, nil
-}
-
-func (withoutQueue) NewestOf(context.Context, attest.Digest) (attest.Digest, error) {
-	return attest.Digest{}, coordinator.ErrNotFound
-}
 
 var queueParameters = parameters{
 	"suite":   "only requests of this suite",
@@ -83,7 +70,7 @@ func (b *Board) queue(r *http.Request) (any, error) {
 		}
 	}
 	// Read one extra request to learn whether there is a next page.
-	found, err := b.backlog.Queued(r.Context(), f, limit+1)
+	found, err := b.reader.Queued(r.Context(), f, limit+1)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +101,7 @@ func queuedRequestOf(r backlog.Request) queuedRequest {
 // as the ID of a queued request. It leads to the request's row in the queue, or else to its
 // newest release.
 func (b *Board) pageOfRequest(ctx context.Context, request attest.Digest) (any, error) {
-	found, err := b.backlog.Queued(ctx, backlog.Filter{Digest: request}, 1)
+	found, err := b.reader.Queued(ctx, backlog.Filter{Digest: request}, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +112,7 @@ func (b *Board) pageOfRequest(ctx context.Context, request attest.Digest) (any, 
 }
 
 func (b *Board) releaseOfRequest(ctx context.Context, request attest.Digest) (any, error) {
-	newest, err := b.backlog.NewestOf(ctx, request)
+	newest, err := b.reader.NewestOf(ctx, request)
 	if err != nil {
 		return nil, err
 	}

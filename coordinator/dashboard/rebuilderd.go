@@ -54,7 +54,7 @@ func (b *Board) withRebuilderd(next http.Handler) http.Handler {
 
 // rebuilderdSource implements [rebuilderd.Source] with the caches of a board.
 type rebuilderdSource struct {
-	ListReader
+	Reader
 
 	board *Board
 }
@@ -68,7 +68,7 @@ func (s rebuilderdSource) Insecure(ctx context.Context, policy attest.Digest) (b
 }
 
 func (s rebuilderdSource) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
-	return s.board.rates.Reproductions(ctx, releases)
+	return s.board.reader.Reproductions(ctx, releases)
 }
 
 // Rebuilders returns when each rebuilder of the newest policy last answered or sent a
@@ -106,13 +106,6 @@ func (s rebuilderdSource) Queue(ctx context.Context) ([]rebuilderd.Job, error) {
 		return nil, err
 	}
 	return *queue, nil
-}
-
-func (s rebuilderdSource) Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error) {
-	if s.board.explanations == nil {
-		return nil, coordinator.ErrNotFound
-	}
-	return s.board.explanations.Comparison(ctx, release, number)
 }
 
 // Log returns a plain-text summary of the release. It stands in for the single build log

@@ -271,7 +271,7 @@ func TestTheQueueOfRebuilderdIsReadOnly(t *testing.T) {
 
 // distribution is a reader of as many packages as Debian has, which counts the questions.
 type distribution struct {
-	dashboard.ListReader
+	dashboard.Reader
 
 	changed atomic.Int64
 	read    atomic.Int64

@@ -33,7 +33,7 @@ var errFileWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or its 
 // that people can examine why builds differ. The file's bytes come from one rebuilder, and
 // nobody has signed them.
 func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
-	v, err := b.releaseWithBuildFiles(r)
+	v, err := b.disclosedRelease(r)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 	// next write fails.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), downloadTime)
 	defer cancel()
-	f, content, err := b.buildFiles.OpenBuildFile(ctx, v.Release, sum)
+	f, content, err := b.reader.OpenBuildFile(ctx, v.Release, sum)
 	if err != nil {
 		return err
 	}
@@ -89,16 +89,6 @@ func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
 	return r.content.ReadAt(data, offset)
 }
 
-// releaseWithBuildFiles returns the release in the path of r. It returns a not-found error
-// if the release's digests are still secret, or if the board's reader cannot read build
-// files.
-func (b *Board) releaseWithBuildFiles(r *http.Request) (*coordinator.View, error) {
-	if b.buildFiles == nil {
-		return nil, errNoPage
-	}
-	return b.disclosedRelease(r)
-}
-
 // checkNotWithdrawn returns errFileWithdrawn if the release v or the file with the digest
 // sum is withdrawn.
 func (b *Board) checkNotWithdrawn(ctx context.Context, v *coordinator.View, sum attest.Digest) error {
@@ -125,7 +115,7 @@ type installedPackage struct{ Name, Version, Architecture, Archive string }
 
 // environment loads the page that lists the packages of a release's build environment.
 func (b *Board) environment(r *http.Request) (any, error) {
-	v, err := b.releaseWithBuildFiles(r)
+	v, err := b.disclosedRelease(r)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +126,7 @@ func (b *Board) environment(r *http.Request) (any, error) {
 	if found == nil || found.Packages == nil {
 		return nil, errNotFound
 	}
-	f, content, err := b.buildFiles.OpenBuildFile(r.Context(), v.Release, found.Packages.SHA256)
+	f, content, err := b.reader.OpenBuildFile(r.Context(), v.Release, found.Packages.SHA256)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func (b *Board) compareFiles(ctx context.Context, files []coordinator.PackageVie
 	for i, f := range files {
 		ids[i] = f.Release
 	}
-	compared, err := b.rates.Reproductions(ctx, ids)
+	compared, err := b.reader.Reproductions(ctx, ids)
 	all := make([]standing.Comparison, len(files))
 	for i, f := range files {
 		all[i] = compared[f.Release].OfFile(f.File)

@@ -16,22 +16,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// ExplainReader is a [Reader] that also reads why builds differ. If the Reader of a board does
-// not implement it, the board has no pages about that.
-type ExplainReader interface {
-	Reader
-	coordinator.BuildReader
-
-	// BuildLog returns the end of a rebuilder's build log. It returns
-	// [coordinator.ErrNotFound] during the release's embargo, the time in which its digests
-	// are secret.
-	BuildLog(ctx context.Context, release attest.Digest, rebuilder string) ([]byte, error)
-	// Comparison returns the text of the release's comparison with the given number, a
-	// report on how two builds of a file differ. It returns [coordinator.ErrNotFound]
-	// during the release's embargo.
-	Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error)
-}
-
 // Differences holds the contents of the page that says why the builds of a release differ.
 type Differences struct {
 	Schema       string            `json:"schema"`
@@ -95,15 +79,6 @@ func filesByOperator(files []bus.DifferingFile, builds []bus.BuildOf) []differin
 	return shown
 }
 
-// explainableRelease returns the release ID in the path of r. It returns errNoPage if the
-// board's reader is not an [ExplainReader].
-func (b *Board) explainableRelease(r *http.Request) (attest.Digest, error) {
-	if b.explanations == nil {
-		return attest.Digest{}, errNoPage
-	}
-	return digestIn(r, "id")
-}
-
 // disclosedRelease returns the release in the path of r, or errNotFound if its embargo is
 // not over.
 func (b *Board) disclosedRelease(r *http.Request) (*coordinator.View, error) {
@@ -119,12 +94,9 @@ func (b *Board) disclosedRelease(r *http.Request) (*coordinator.View, error) {
 }
 
 // differencesOf returns how the builds of v differ, with links to the files that can be
-// downloaded. It returns nil if the board's reader is not an [ExplainReader].
+// downloaded.
 func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Differences, error) {
-	if b.explanations == nil {
-		return nil, nil //nolint:nilnil // there are no pages about that
-	}
-	found, err := coordinator.DifferencesOf(ctx, b.explanations, v.Release)
+	found, err := coordinator.DifferencesOf(ctx, b.reader, v.Release)
 	if err != nil {
 		return nil, err
 	}
@@ -181,17 +153,17 @@ func (b *Board) differences(r *http.Request) (any, error) {
 // buildLog serves the stored end of a build log unchanged, so that it matches the digest in
 // the rebuilder's signed statement.
 func (b *Board) buildLog(r *http.Request) (any, error) {
-	id, err := b.explainableRelease(r)
+	id, err := digestIn(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	text, err := b.explanations.BuildLog(r.Context(), id, r.PathValue("rebuilder"))
+	text, err := b.reader.BuildLog(r.Context(), id, r.PathValue("rebuilder"))
 	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
 }
 
 // comparison serves the text of a comparison.
 func (b *Board) comparison(r *http.Request) (any, error) {
-	id, err := b.explainableRelease(r)
+	id, err := digestIn(r, "id")
 	if err != nil {
 		return nil, err
 	}
@@ -199,6 +171,6 @@ func (b *Board) comparison(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, errNoPage
 	}
-	text, err := b.explanations.Comparison(r.Context(), id, int(number))
+	text, err := b.reader.Comparison(r.Context(), id, int(number))
 	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
 }

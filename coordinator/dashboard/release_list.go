@@ -110,7 +110,7 @@ func (b *Board) list(r *http.Request) (any, error) {
 	}
 	count := b.reader.Counts
 	if f.LastTries {
-		count = b.standings.LastTryCounts
+		count = b.reader.LastTryCounts
 	}
 	counts, err := count(r.Context())
 	if err != nil {

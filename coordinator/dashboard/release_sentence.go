@@ -73,7 +73,7 @@ const (
 // r.FailedBy and r.LogEnd.
 func (b *Board) addFailure(ctx context.Context, r *Release) error {
 	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
-	if !r.Failed || b.explanations == nil {
+	if !r.Failed {
 		return nil
 	}
 	i := slices.IndexFunc(r.Differences.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed && b.Log != nil })
@@ -81,7 +81,7 @@ func (b *Board) addFailure(ctx context.Context, r *Release) error {
 		return nil
 	}
 	r.FailedBy = r.Differences.Builds[i].Rebuilder
-	log, err := b.explanations.BuildLog(ctx, r.Release, r.FailedBy)
+	log, err := b.reader.BuildLog(ctx, r.Release, r.FailedBy)
 	if errors.Is(err, coordinator.ErrNotFound) { // it was removed just now
 		return nil
 	}

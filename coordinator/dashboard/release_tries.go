@@ -27,11 +27,11 @@ func (b *Board) summaries(ctx context.Context, views []*coordinator.View) ([]Sum
 	if err != nil {
 		return nil, err
 	}
-	tries, err := b.standings.Tries(ctx, ids)
+	tries, err := b.reader.Tries(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
-	compared, err := b.rates.Reproductions(ctx, ids)
+	compared, err := b.reader.Reproductions(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (b *Board) listed(ctx context.Context, f coordinator.Filter, limit int) ([]
 // triesOf returns the last mostTries tries of the same build as v, oldest first. v itself
 // counts as a try. The result is empty if v is the only one.
 func (b *Board) triesOf(ctx context.Context, v *coordinator.View) ([]Summary, error) {
-	tries, err := b.standings.Tries(ctx, []attest.Digest{v.Release})
+	tries, err := b.reader.Tries(ctx, []attest.Digest{v.Release})
 	ids := tries[v.Release]
 	if err != nil || len(ids) <= 1 {
 		return nil, err

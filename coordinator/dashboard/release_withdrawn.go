@@ -20,7 +20,7 @@ func (b *Board) withdrawalOf(ctx context.Context, sum attest.Digest) (*coordinat
 	if sum.IsZero() {
 		return nil, nil
 	}
-	found, err := b.withdrawals.FileWithdrawals(ctx, sum, 1)
+	found, err := b.reader.FileWithdrawals(ctx, sum, 1)
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}

@@ -229,7 +229,7 @@ func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (
 	if f, err := b.reader.DifferingFile(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + f.Release.String() + "?file=" + digest.String()), err
 	}
-	if queued, err := b.backlog.Queued(r.Context(), backlog.Filter{Digest: digest}, 1); len(queued) > 0 || err != nil {
+	if queued, err := b.reader.Queued(r.Context(), backlog.Filter{Digest: digest}, 1); len(queued) > 0 || err != nil {
 		return link("/queue?request=" + digest.String()), err
 	}
 	if _, err := b.reader.Body(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {

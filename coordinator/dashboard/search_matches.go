@@ -42,12 +42,9 @@ func (b *Board) matches(r *http.Request) (any, error) {
 	return Matches{Schema: schema, Query: q.String(), Found: found}, err
 }
 
-// match runs the search q. It finds nothing if the board's reader is not a [search.Index].
+// match runs the search q.
 func (b *Board) match(ctx context.Context, q search.Query) (bus.Found, error) {
-	if b.searchIndex == nil {
-		return bus.Found{}, nil
-	}
-	return q.Run(ctx, b.searchIndex, b.policies.byDigest)
+	return q.Run(ctx, b.reader, b.policies.byDigest)
 }
 
 // shortRelease matches the path of a release with an incomplete ID. Its groups are the text

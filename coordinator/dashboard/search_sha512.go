@@ -33,10 +33,6 @@ var sha512Parameters = parameters{"suite": "only releases of this suite"}
 // given SHA-512. A file whose digest is still secret gets the same empty list as an unknown
 // file.
 func (b *Board) releasesWith(r *http.Request) (any, error) {
-	// The board's reader cannot look up files by SHA-512.
-	if b.bySHA512 == nil {
-		return nil, errNoPage
-	}
 	q, err := sha512Parameters.read(r)
 	if err != nil {
 		return nil, err
@@ -45,7 +41,7 @@ func (b *Board) releasesWith(r *http.Request) (any, error) {
 	if file.UnmarshalText([]byte(strings.ToLower(r.PathValue("sha512")))) != nil {
 		return nil, badRequest("A SHA-512 has 128 hexadecimal digits.")
 	}
-	views, err := b.bySHA512.ReleasesWith(r.Context(), file, q["suite"], maxLimit)
+	views, err := b.reader.ReleasesWith(r.Context(), file, q["suite"], maxLimit)
 	if err != nil {
 		return nil, err
 	}

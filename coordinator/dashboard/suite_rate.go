@@ -101,11 +101,11 @@ type packageCounts struct{ newest, published []standing.Count }
 
 func (b *Board) counts(ctx context.Context, now time.Time) (packageCounts, error) {
 	since := now.UTC().AddDate(0, 0, -chartDays)
-	newest, err := b.rates.RatedCounts(ctx, since)
+	newest, err := b.reader.RatedCounts(ctx, since)
 	if err != nil {
 		return packageCounts{}, err
 	}
-	published, err := b.published.PublishedCounts(ctx, since)
+	published, err := b.reader.PublishedCounts(ctx, since)
 	return packageCounts{newest, published}, err
 }
 

@@ -195,7 +195,7 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 	for i, event := range all {
 		ids[i] = event.release.Release
 	}
-	compared, err := b.rates.Reproductions(r.Context(), ids)
+	compared, err := b.reader.Reproductions(r.Context(), ids)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func isStream(path string) bool { return path == "/events" || path == "/api/v1/e
 type stream struct {
 	signal
 
-	reader      ListReader
+	reader      Reader
 	marks       insecureMarks
 	clientSlots chan struct{} // a semaphore for the connected clients
 	replaySlots chan struct{} // a semaphore for the clients that read old updates from the database
@@ -71,7 +71,7 @@ type event struct {
 	text string
 }
 
-func newStream(reader ListReader) *stream {
+func newStream(reader Reader) *stream {
 	return &stream{signal: newSignal(), reader: reader, marks: insecureMarks{reader: reader}, clientSlots: make(chan struct{}, maxStreams), replaySlots: make(chan struct{}, maxReloads)}
 }
 

@@ -9,7 +9,7 @@ import (
 
 func TestAClientThatWasAwayGetsAllUpdatesInSmallParts(t *testing.T) {
 	t.Parallel()
-	s := newStream(withoutLists{})
+	s := newStream(nil)
 	var all []event
 	for i := range int64(3*sendBatch + 1) {
 		all = append(all, event{Update: coordinator.Update{Sequence: i + 1}})

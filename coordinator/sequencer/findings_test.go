@@ -80,28 +80,6 @@ func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing
 	wantUnpublished(t, store, 3)
 }
 
-func TestAStoreThatCannotRememberAForkHaltsTheLogAndSaysSo(t *testing.T) {
-	t.Parallel()
-	w := newWitnessedLog(t, 0)
-	q := w.open(t, w.writer)
-	for range 2 {
-		addLeaves(t, connect(t, w.dsn), "first history", 3)
-		drain(t, q)
-	}
-	_, note, err := w.writer.Checkpoint(t.Context())
-	testkit.Check(t, err)
-	rollBack(t, w.dsn, 4)
-
-	next := w.open(t, struct{ sequencer.Store }{w.writer})
-	if err := next.Compare(t.Context(), "the signer", note); !errors.Is(err, coordinator.ErrForked) {
-		t.Errorf("compare: %v, want ErrForked", err)
-	}
-	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
-		t.Errorf("drain: %v, want ErrForked", err)
-	}
-	wantUnpublished(t, w.writer, 3)
-}
-
 func TestWitnessesWithoutAnAddressStopTheLogIfTheOthersAreTooFew(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 3)

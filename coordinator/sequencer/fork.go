@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
@@ -177,22 +176,17 @@ func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error 
 		return err
 	}
 	s.disproof.CompareAndSwap(nil, &disproof{who, f})
-	store, ok := s.store.(optional.DisproofStore)
-	if !ok {
-		return fmt.Errorf("%w; this store cannot remember that, so restart the sequencer only with the newest copy of the database", err)
-	}
-	return store.KeepDisproof(ctx, who, note)
+	return s.store.KeepDisproof(ctx, who, note)
 }
 
 // loadDisproof loads the disproof that was stored before this process started, if any, and
 // compares it with the database. After one success it does nothing.
 func (s *Sequencer) loadDisproof(ctx context.Context) error {
-	store, ok := s.store.(optional.DisproofStore)
-	if !ok || s.disproofLoaded {
+	if s.disproofLoaded {
 		return nil
 	}
 	// If none is stored, note is nil, and Compare ignores it.
-	who, note, err := store.Disproof(ctx)
+	who, note, err := s.store.Disproof(ctx)
 	if err == nil {
 		err = s.Compare(ctx, who, note)
 	}

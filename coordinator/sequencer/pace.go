@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
@@ -58,11 +57,10 @@ func checkRateLimit(resp *http.Response) error {
 // shareLimit stores w's pause for the other replicas if result is a [rateLimitError].
 func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 	limit, limited := errors.AsType[*rateLimitError](result)
-	store, canShare := s.store.(optional.PaceStore)
-	if !limited || !canShare {
+	if !limited {
 		return
 	}
-	if err := store.PauseWitness(ctx, w.key.String(), time.Until(limit.until)); err != nil {
+	if err := s.store.PauseWitness(ctx, w.key.String(), time.Until(limit.until)); err != nil {
 		s.log.WarnContext(ctx, "other coordinators may ask the witness too early", slog.String("witness", w.key.Name()), slog.Any("reason", err))
 	}
 }
@@ -70,11 +68,7 @@ func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 // applySharedPauses loads the rate limits that the replicas have stored, and applies them
 // to the given witnesses. It returns how many of these witnesses have no stored limit.
 func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int, error) {
-	store, canShare := s.store.(optional.PaceStore)
-	if !canShare {
-		return len(all), nil
-	}
-	pauses, err := store.WitnessPauses(ctx)
+	pauses, err := s.store.WitnessPauses(ctx)
 	unpaused := 0
 	for _, w := range all {
 		if left, paused := pauses[w.key.String()]; paused {
@@ -104,11 +98,7 @@ func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 	if err := s.recentFailure(r); err != nil || r.interval == 0 {
 		return err
 	}
-	store, canShare := s.store.(optional.PaceStore)
-	if !canShare {
-		return errors.New("the policy has a checkpoint_interval, which this store cannot keep")
-	}
-	wait, err := store.BeginWitnessRound(ctx, r.interval)
+	wait, err := s.store.BeginWitnessRound(ctx, r.interval)
 	if err != nil {
 		return err
 	}

@@ -45,17 +45,6 @@ func wantDelay(t *testing.T, q *sequencer.Sequencer, why string) {
 	}
 }
 
-func TestAStoreThatCannotKeepTheIntervalGetsNoCheckpoint(t *testing.T) {
-	t.Parallel()
-	w := newPaced(t)
-	addLeaves(t, connect(t, w.dsn), "first", 1)
-	err := w.open(t, struct{ sequencer.Store }{w.writer}).Drain(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "checkpoint_interval") {
-		t.Errorf("drain: %v, want a refusal that names the interval", err)
-	}
-	wantUnpublished(t, w.writer, 0)
-}
-
 func TestReplicasTogetherAskEachWitnessOnceInAnInterval(t *testing.T) {
 	t.Parallel()
 	w := newPaced(t)

@@ -49,13 +49,80 @@ const (
 	idleTimeout = 5 * time.Minute
 )
 
-// Store is the part of the database that the sequencer uses.
+// Store is the part of the database that the sequencer uses. Its methods may be called from
+// several replicas at once.
+//
+// An entry passes through three stages. The transaction that creates it adds it to an
+// outbox. Integrate appends it to the tree. Publish or PublishSeen then stores a signed
+// checkpoint that covers it, which makes it public.
 type Store interface {
-	coordinator.LogStore
 	// Listen notifies the sequencer when entries are waiting, and once after each connection or reconnection.
 	Listen(ctx context.Context) (<-chan coordinator.Topic, error)
 	// Policies returns the policies with a serial above after, oldest first.
 	Policies(ctx context.Context, after uint64) ([]*attest.Envelope, error)
+
+	// The tree and its checkpoints.
+
+	// Integrate moves up to limit leaves from the outbox into the tree, and returns their
+	// number. It calls grow inside one transaction that locks the log's state row. It
+	// returns 0 if the outbox is empty, or if another replica is integrating.
+	Integrate(ctx context.Context, limit int, grow coordinator.Grow) (int, error)
+	// Committed returns the current tree, which no failover can lose, and whether a
+	// checkpoint of its size is stored. Callers must sign only a tree that Committed has
+	// returned.
+	Committed(ctx context.Context) (tree coordinator.Tree, published bool, err error)
+	// Publish stores note, the signed checkpoint of a committed tree. In the same
+	// transaction, it moves the releases in the state [coordinator.Agreed] whose decisions the
+	// checkpoint newly covers to [coordinator.Logged], and creates their signing jobs.
+	//
+	// Publishing the same tree again changes nothing, even with different cosignatures. A
+	// different tree of the same size returns [coordinator.ErrForked].
+	Publish(ctx context.Context, tree coordinator.Tree, note []byte) error
+	// PublishSeen is like Publish for a checkpoint that the required witnesses have
+	// cosigned. It calls seen.Confirm for each release that it would mark as logged. A
+	// release that was decided too late by the witnesses' time expires instead, and its
+	// request gets another attempt if any is left.
+	PublishSeen(ctx context.Context, tree coordinator.Tree, note []byte, seen coordinator.Seen) error
+	// Await sets reason as the status text of the releases that are decided but not yet
+	// logged. It may skip releases that another transaction has locked.
+	Await(ctx context.Context, reason string) error
+	// Covering returns the smallest stored checkpoint that covers the entry at index,
+	// with its original cosignatures. If witnessedOnly is true, it considers only
+	// checkpoints that PublishSeen stored. It returns [coordinator.ErrNotFound] if there is none.
+	Covering(ctx context.Context, index int64, witnessedOnly bool) (coordinator.Tree, []byte, error)
+	// Renew stores note, the newest checkpoint with fresh cosignatures from the time at. A
+	// checkpoint of this size must already be stored. A renewal that is older than the
+	// stored one is ignored.
+	Renew(ctx context.Context, size int64, note []byte, at attest.Time) error
+	// Checkpoint returns the newest stored checkpoint, with its latest cosignatures. It
+	// returns [coordinator.ErrNotFound] if there is none.
+	Checkpoint(ctx context.Context) (coordinator.Tree, []byte, error)
+	// Tiles returns the data of tiles, in the same order. A result may have more hashes
+	// than requested. It returns [coordinator.ErrNotFound] if a tile is missing or has fewer.
+	Tiles(ctx context.Context, tiles []tlog.Tile) ([][]byte, error)
+
+	// Forks.
+	//
+	// A disproof is a checkpoint that contradicts the database. It is stored so that the
+	// evidence of a fork survives a restart.
+
+	// KeepDisproof stores note, a signed checkpoint, and the name of the party that
+	// presented it, who. It replaces a different checkpoint that was stored earlier.
+	KeepDisproof(ctx context.Context, who string, note []byte) error
+	// Disproof returns the values that KeepDisproof stored last. note is nil if there are
+	// none.
+	Disproof(ctx context.Context) (who string, note []byte, err error)
+
+	// The witnesses' rate limits, which all replicas share.
+
+	// BeginWitnessRound lets one caller in each interval contact the witnesses. It returns
+	// 0 to that caller, and the remaining time to all others.
+	BeginWitnessRound(ctx context.Context, interval time.Duration) (wait time.Duration, err error)
+	// PauseWitness records that a witness must get no requests for the duration pause. key
+	// is the witness's verifier key.
+	PauseWitness(ctx context.Context, key string, pause time.Duration) error
+	// WitnessPauses returns the remaining time of each current pause, by verifier key.
+	WitnessPauses(ctx context.Context) (map[string]time.Duration, error)
 }
 
 // Config holds the dependencies and settings of a sequencer.

@@ -13,8 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-var _ coordinator.ApprovedStore = (*Writer)(nil)
-
 // Status texts of a waiting approval.
 const (
 	awaitsDecision = "waiting for the signer's decision"

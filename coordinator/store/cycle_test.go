@@ -130,13 +130,13 @@ func TestSubmittingAgainAnswersWithTheSameRelease(t *testing.T) {
 	w := newFixture(t)
 	set := attest.SHA256([]byte("set"))
 	s := w.submission("hello", "1.0", &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: set})
-	newest, created, err := w.writer.Submit(t.Context(), s, 1)
-	if err != nil || newest != nil || !created {
-		t.Fatalf("first submission: %v, %v, %v", newest, created, err)
+	newest, queued, err := w.writer.Enqueue(t.Context(), s, 1, false)
+	if err != nil || newest != nil || queued {
+		t.Fatalf("first submission: %v, %v, %v", newest, queued, err)
 	}
 	other := w.submission("other", "1.0", nil)
-	if _, _, err := w.writer.Submit(t.Context(), other, 1); !errors.Is(err, coordinator.ErrQuota) {
-		t.Fatalf("beyond the quota: %v, want ErrQuota", err)
+	if _, queued, err := w.writer.Enqueue(t.Context(), other, 1, false); err != nil || !queued {
+		t.Fatalf("beyond the quota: queued %v, %v", queued, err)
 	}
 	if waiting, _, err := w.writer.Unopened(t.Context(), 10, time.Hour); err != nil || len(waiting) != 0 {
 		t.Fatalf("%d fresh requests are taken from whoever submitted them, %v", len(waiting), err)
@@ -152,9 +152,9 @@ func TestSubmittingAgainAnswersWithTheSameRelease(t *testing.T) {
 	if err := w.writer.Open(t.Context(), w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 2})); !errors.Is(err, coordinator.ErrExists) {
 		t.Fatalf("the same attempt by another replica: %v, want ErrExists", err)
 	}
-	newest, created, err = w.writer.Submit(t.Context(), s, 1)
-	if err != nil || created || newest == nil || newest.ID != r.ID {
-		t.Fatalf("again: %v, %v, %v", newest, created, err)
+	newest, queued, err = w.writer.Enqueue(t.Context(), s, 1, false)
+	if err != nil || queued || newest == nil || newest.ID != r.ID {
+		t.Fatalf("again: %v, %v, %v", newest, queued, err)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestExpiredReleaseIsRetriedAsOftenAsItsSuiteAllows(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	testkit.Check(t, err)
 	for attempt := 1; attempt <= 2; attempt++ {
 		waiting, attempts, err := w.writer.Unopened(t.Context(), 10, 0)
@@ -205,7 +205,7 @@ func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
-	_, _, err := w.writer.Submit(t.Context(), s, 1)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 1, false)
 	testkit.Check(t, err)
 	r := w.newRelease(s, rules{invited: operators("alpha"), threshold: 1})
 	w.addPolicy(2)
@@ -218,13 +218,13 @@ func TestAbandonedRequestEndsAndMayBeAskedForAgain(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
-	_, _, err := w.writer.Submit(t.Context(), s, 1)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 1, false)
 	testkit.Check(t, err)
 	testkit.Check(t, w.writer.Abandon(t.Context(), s.Digest, "the policy does not admit it"))
 	if waiting, _, err := w.writer.Unopened(t.Context(), 10, 0); err != nil || len(waiting) != 0 {
 		t.Fatalf("%d wait after it was given up, %v", len(waiting), err)
 	}
-	_, _, err = w.writer.Submit(t.Context(), s, 1)
+	_, _, err = w.writer.Enqueue(t.Context(), s, 1, false)
 	testkit.Check(t, err)
 	if waiting, _, err := w.writer.Unopened(t.Context(), 10, 0); err != nil || len(waiting) != 1 {
 		t.Fatalf("%d wait after it was asked for again, %v", len(waiting), err)
@@ -235,11 +235,11 @@ func TestARequestThatIsOpenedDuringItsRepetitionGetsNoSecondAttempt(t *testing.T
 	t.Parallel()
 	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
-	_, _, err := w.writer.Submit(t.Context(), s, 2)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 2, false)
 	testkit.Check(t, err)
-	// This is what Submit sees if another replica's Open commits between its two queries.
+	// This is what Enqueue sees if another replica's Open commits between its two queries.
 	w.count(`UPDATE request_progress SET attempts = 1, wanted = false RETURNING 1`)
-	_, _, err = w.writer.Submit(t.Context(), s, 2)
+	_, _, err = w.writer.Enqueue(t.Context(), s, 2, false)
 	testkit.Check(t, err)
 	if _, attempts, err := w.writer.Unopened(t.Context(), 10, 0); err != nil || len(attempts) != 0 {
 		t.Fatalf("the attempts %v are wanted, %v", attempts, err)

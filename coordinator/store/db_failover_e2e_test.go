@@ -102,10 +102,10 @@ func TestE2EAServerThatBecameReadOnlyIsLeft(t *testing.T) {
 	testkit.Check(t, w.writer.CheckSchema(t.Context()))
 	testkit.Check(t, w.writer.MakeReadOnly(t.Context()))
 	s := w.submission("hello", "1.0", nil)
-	if _, _, err := w.writer.Submit(t.Context(), s, 10); !unavailable(t, err) {
+	if _, _, err := w.writer.Enqueue(t.Context(), s, 10, false); !unavailable(t, err) {
 		t.Error("a server that is read-only took a request")
 	}
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	testkit.Check(t, err)
 }
 

@@ -61,7 +61,7 @@ func TestResultOfALostLeaseIsRefused(t *testing.T) {
 	if slow.Fence == fast.Fence {
 		t.Fatal("two leases have the same fence")
 	}
-	if err := w.writer.Undecide(t.Context(), r.ID, slow.Fence, "late", time.Now(), true, false); !errors.Is(err, coordinator.ErrFenced) {
+	if err := w.writer.Expire(t.Context(), r.ID, slow.Fence, "late", "", false); !errors.Is(err, coordinator.ErrFenced) {
 		t.Errorf("undecide with an old fence: %v, want ErrFenced", err)
 	}
 	if refused, err := w.writer.Decide(t.Context(), []coordinator.Decision{w.decision(slow)}); err != nil || len(refused) != 1 {

@@ -63,10 +63,7 @@ type Writer struct {
 	insecureByPolicy *sync.Map    // caches whether a policy is insecure, by its digest
 }
 
-var (
-	_ coordinator.Store    = (*Writer)(nil)
-	_ coordinator.LogStore = (*Writer)(nil)
-)
+var _ coordinator.Store = (*Writer)(nil)
 
 // OpenWriter returns a Writer for a migrated database. It connects in the background and
 // reconnects as needed, so an error means that dsn is invalid. If logger is nil, logs are

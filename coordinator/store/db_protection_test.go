@@ -82,7 +82,7 @@ func TestOnlyTheSignatureOfAnUnopenedRequestCanChange(t *testing.T) {
 		}
 	}
 	s := w.submission("hello", "1.0", nil)
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	testkit.Check(t, err)
 	const replace = "UPDATE requests SET envelope = $1"
 	refusedWith(t, owner, restrictViolation, "UPDATE requests SET suite = 'other'")
@@ -130,7 +130,7 @@ func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
 	b, other := build(t, "content", "hello.deb"), build(t, "other", "hello.deb")
 	claim := &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: b.set}
 	s := w.submission("hello", "1.0", claim)
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	testkit.Check(t, err)
 	r := w.newRelease(s, rules{invited: operators("alpha", "beta", "gamma"), threshold: 2, retries: 1})
 	testkit.Check(t, w.writer.Open(t.Context(), r))
@@ -146,7 +146,7 @@ func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
 	assertHidden(t, w, "building", secrets)
 	w.evaluate()
 	u := w.claim(time.Minute)
-	testkit.Check(t, w.writer.Undecide(t.Context(), r.ID, u[0].Fence, "the signer mentioned "+b.set.String(), time.Now(), false, false))
+	testkit.Check(t, w.writer.Postpone(t.Context(), r.ID, u[0].Fence, "the signer mentioned "+b.set.String(), time.Now()))
 	assertHidden(t, w, "closed", secrets)
 	w.decide(r.ID, fingerprint)
 	assertHidden(t, w, "agreed, not logged", secrets)
@@ -295,7 +295,7 @@ func TestReservedNameWaitsAndIsFreedWhenItsReleaseEnds(t *testing.T) {
 		t.Errorf("reason %q; want it without the name", r.Reason)
 	}
 	u := w.claim(time.Minute)
-	testkit.Check(t, w.writer.Undecide(t.Context(), first.ID, u[0].Fence, "expired", time.Now(), true, false))
+	testkit.Check(t, w.writer.Expire(t.Context(), first.ID, u[0].Fence, "expired", "", false))
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, next.ID[:])
 	testkit.Check(t, err)
 	w.decide(next.ID)

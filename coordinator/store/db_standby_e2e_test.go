@@ -36,7 +36,7 @@ func TestE2ENothingIsAcknowledgedThatTheStandbyLacks(t *testing.T) {
 	w.request(randomFile(11))
 	w.closed("publisher-1", "3.0", build(t, "content", "closed.deb"))
 	request := w.submission("hello", "2.0", nil)
-	testkit.Check(t, errorOfTwo(s.Submit(ctx, request, 100)))
+	testkit.Check(t, errorOfTwo(s.Enqueue(ctx, request, 100, false)))
 	release := w.newRelease(request, rules{invited: operators("alpha", "beta"), threshold: 2})
 	vote := w.vote(release.ID, "alpha", build(t, "content", "hello.deb"))
 	policy := testkit.Must(attest.Seal(attest.PolicyType, []byte(`{"serial":2}`), ed(t, "admin")))
@@ -50,7 +50,7 @@ func TestE2ENothingIsAcknowledgedThatTheStandbyLacks(t *testing.T) {
 		call func() error
 	}{
 		{"opening", func() error { return s.Open(ctx, release) }},
-		{"request", func() error { return errorOfTwo(s.Submit(ctx, request, 100)) }},
+		{"request", func() error { return errorOfTwo(s.Enqueue(ctx, request, 100, false)) }},
 		{"release", func() error { return errorOf(s.Release(ctx, release.ID)) }},
 		{"tasks", func() error { return errorOf(s.UnpublishedTasks(ctx, 10)) }},
 		{"events", func() error { return errorOf(s.UnpublishedEvents(ctx, 10)) }},

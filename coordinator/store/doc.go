@@ -3,8 +3,9 @@
 //
 // # Writer and Reader
 //
-// A [Writer] serves the coordinator, and implements [coordinator.Store] and
-// [coordinator.LogStore]. A [Reader] serves the dashboard. Each switches to its own
+// A [Writer] serves the coordinator, and implements [coordinator.Store] and the Store
+// interfaces of the packages sequencer, anchor and webhook. A [Reader] implements
+// [coordinator.Reader] and the dashboard's Reader. Each switches to its own
 // database role when it connects, so its queries do not run with the privileges of its
 // login. The exception is the statement with which a Writer ends abandoned sessions. The
 // writer's role may insert votes and decisions, but not change or delete them. The reader's

@@ -215,7 +215,7 @@ func (w *fixture) now() time.Time {
 func (w *fixture) open(source, version string, r rules) coordinator.NewRelease {
 	w.t.Helper()
 	s := w.submission(source, version, nil)
-	_, _, err := w.writer.Submit(w.t.Context(), s, 1<<20)
+	_, _, err := w.writer.Enqueue(w.t.Context(), s, 1<<20, false)
 	testkit.Check(w.t, err)
 	n := w.newRelease(s, r)
 	testkit.Check(w.t, w.writer.Open(w.t.Context(), n))

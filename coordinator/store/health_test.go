@@ -70,7 +70,7 @@ func TestEveryLongWaitIsFound(t *testing.T) {
 	w.ingest(w.vote(voted.ID, "alpha", build(t, "content", "voted.deb")))
 	w.request(randomFile(10))
 	testkit.Check(t, w.deliverApproval(w.fileApproval("image", "monthly")))
-	_, _, err := w.writer.Submit(t.Context(), w.submission("hello", "6.0", nil), 100)
+	_, _, err := w.writer.Enqueue(t.Context(), w.submission("hello", "6.0", nil), 100, false)
 	testkit.Check(t, err)
 
 	if early := testkit.Must(w.writer.Waits(t.Context(), time.Hour)); len(early) > 0 {

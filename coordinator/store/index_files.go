@@ -14,8 +14,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-var _ coordinator.IndexStore = (*Writer)(nil)
-
 // StorePiece stores one piece of a file that a publisher uploads for a request, such as a
 // package list of an index. The call that completes the file verifies its digest; on a
 // mismatch it deletes the file and returns wrong as true. StorePiece returns

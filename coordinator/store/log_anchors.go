@@ -11,8 +11,6 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-var _ coordinator.AnchorStore = (*Writer)(nil)
-
 // anchorScanBatch limits the log entries that one transaction scans for decisions.
 const anchorScanBatch = 10_000
 

@@ -45,7 +45,7 @@ func TestNoDecisionIsStoredUnderAnEndedPolicy(t *testing.T) {
 		}
 		w.addPolicy(uint64(2 + i))
 	}
-	testkit.Check(t, w.writer.Undecide(t.Context(), d[2].Release, d[2].Fence, "superseded", time.Time{}, true, true))
+	testkit.Check(t, w.writer.Expire(t.Context(), d[2].Release, d[2].Fence, "superseded", "", true))
 	w.wantReopened(3)
 }
 

@@ -24,7 +24,7 @@ type Reader struct {
 	thefts atomic.Pointer[thefts]
 }
 
-var _ coordinator.StatusReader = (*Reader)(nil)
+var _ coordinator.Reader = (*Reader)(nil)
 
 // OpenReader returns a Reader for a migrated database, which may be a replica. It connects
 // in the background, so an error means that dsn is invalid.

@@ -9,8 +9,6 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-var _ coordinator.LateDissentReader = (*Reader)(nil)
-
 // LateDissent returns up to limit logged or signed releases with dissent that is at most
 // maxAge old, most recent first, and the total number of such releases. Dissent is a vote
 // for other files than the decided ones. It is included whether it arrived after the

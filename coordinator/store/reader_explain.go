@@ -14,8 +14,6 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-var _ coordinator.BuildFileReader = (*Reader)(nil)
-
 // Builds returns one statement of each rebuilder that has reported on a release, preferably
 // its vote, ordered by rebuilder. It returns none while the release is under embargo, the
 // time during which its digests are secret.

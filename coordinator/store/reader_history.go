@@ -2,27 +2,12 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
-
-// Days counts releases, grouped and ordered by the day on which they were opened, their
-// suite and their state. since is the first day that is included.
-func (r *Reader) Days(ctx context.Context, since time.Time) ([]coordinator.DayCount, error) {
-	rows, err := r.pool.Query(ctx, `
-		SELECT suite, day, state, sum(n)::bigint FROM release_counts WHERE day >= $1::date
-		 GROUP BY suite, day, state HAVING sum(n) <> 0 ORDER BY day, suite, state`, since)
-	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.DayCount, error) {
-		var c coordinator.DayCount
-		err := row.Scan(&c.Suite, &c.Day, &c.State, &c.N)
-		return c, err
-	})
-	return found, wrap("counting releases by day", err)
-}
 
 // VotesOf returns, for each of releases, the public status of the vote of each rebuilder
 // that was invited to build it. If any rebuilders are given, it includes only their votes.

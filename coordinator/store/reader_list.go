@@ -185,12 +185,14 @@ func (r *Reader) sumCounts(ctx context.Context, from string) (map[string]map[coo
 		return nil, wrap("counting releases", err)
 	}
 	counts := map[string]map[coordinator.State]int{}
-	var c coordinator.DayCount
-	_, err = pgx.ForEachRow(rows, []any{&c.Suite, &c.State, &c.N}, func() error {
-		if counts[c.Suite] == nil {
-			counts[c.Suite] = map[coordinator.State]int{}
+	var suite string
+	var state coordinator.State
+	var n int
+	_, err = pgx.ForEachRow(rows, []any{&suite, &state, &n}, func() error {
+		if counts[suite] == nil {
+			counts[suite] = map[coordinator.State]int{}
 		}
-		counts[c.Suite][c.State] = c.N
+		counts[suite][state] = n
 		return nil
 	})
 	if err == nil {

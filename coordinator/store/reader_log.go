@@ -88,8 +88,6 @@ func (r *Reader) checkpoints(ctx context.Context, sql string, args ...any) ([]co
 	return found, wrap("reading checkpoints", err)
 }
 
-var _ coordinator.ProofReader = (*Reader)(nil)
-
 // PoliciesAfter returns the published policies that were logged after the entry at index,
 // oldest first.
 func (r *Reader) PoliciesAfter(ctx context.Context, index int64) ([]coordinator.PolicyEntry, error) {

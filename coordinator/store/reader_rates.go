@@ -30,8 +30,9 @@ func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (m
 	return all, wrap(doing, err)
 }
 
-// RatedCounts is like [Reader.StandingCounts], but also splits the counts by how the
-// packages are rated for the reproducibility rate.
+// RatedCounts counts all packages by suite, by their current result, and by how they are
+// rated for the reproducibility rate. Counts for days on or after since are also split by
+// day; earlier ones have a zero Day.
 func (r *Reader) RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, CASE WHEN day >= $1::date THEN day END, result, rated, signed, insecure, sum(n)::bigint

@@ -12,8 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-var _ search.Index = (*Reader)(nil)
-
 // MatchDigests returns the releases whose id is in the range from first to last. If there
 // are none, it returns one row for each public digest in that range of a request that has a
 // release, or of a file that belongs to a release or is withdrawn. limit applies to each

@@ -3,31 +3,12 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
-
-// StandingCounts counts all packages by suite and by their current result. Counts for days
-// on or after since are also split by day; earlier ones have a zero Day.
-func (r *Reader) StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error) {
-	rows, err := r.pool.Query(ctx, `
-		SELECT suite, CASE WHEN day >= $1::date THEN day END, result, signed, insecure, sum(n)::bigint
-		  FROM standing_counts GROUP BY 1, 2, 3, 4, 5`, since)
-	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.StandingCount, error) {
-		var c coordinator.StandingCount
-		var day *time.Time
-		err := row.Scan(&c.Suite, &day, &c.Result, &c.Signed, &c.Insecure, &c.N)
-		if day != nil {
-			c.Day = *day
-		}
-		return c, err
-	})
-	return found, wrap("counting packages", err)
-}
 
 // Standings returns the standing (the current result) of up to limit packages, most
 // recently opened release first. It uses only the fields Suite, Source, Architecture and

@@ -66,7 +66,7 @@ func TestEmbargoOfAnAttemptEndsWithTheLastAttempt(t *testing.T) {
 	w := newFixture(t)
 	b, other := build(t, "content", "hello.deb"), build(t, "other", "hello.deb")
 	s := w.submission("hello", "1.0", nil)
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	testkit.Check(t, err)
 	conflict := func(retry bool) func(coordinator.Case, attest.Time) coordinator.Transition {
 		return func(coordinator.Case, attest.Time) coordinator.Transition {

@@ -18,7 +18,7 @@ const maxAgents = 64
 const caughtUpAfter = time.Minute
 
 // NoteWork stores the heartbeat of one of rebuilder's agents, for
-// [coordinator.ExplainStore]. It also deletes that rebuilder's oldest agents beyond
+// [coordinator.Store]. It also deletes that rebuilder's oldest agents beyond
 // maxAgents, and those that were last seen more than a day ago. An agent that runs on a
 // schedule is kept until a day after its next expected run (next_at).
 func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Catalogue implements [coordinator.CatalogueStore]. It adds the files of up to limit
+// Catalogue implements [coordinator.Store]. It adds the files of up to limit
 // releases whose digests have become public to the catalog, in which the dashboard looks up
 // packages by name, and returns the number of releases. describe supplies the rows for a
 // release.
@@ -223,7 +223,7 @@ func recordListChanges(b *pgx.Batch, releases []attest.Digest) {
 	exec(b, `INSERT INTO release_changes (release, state, at, progress) SELECT id, state, now(), true FROM listing WHERE id = ANY($1)`, column(releases))
 }
 
-// TidyLists implements [coordinator.CatalogueStore]. It compacts the counts of releases,
+// TidyLists implements [coordinator.Store]. It compacts the counts of releases,
 // and deletes the recorded changes that are older than retention. It always keeps the
 // newest change, so that the highest sequence number never decreases.
 func (w *Writer) TidyLists(ctx context.Context, retention time.Duration) error {

@@ -313,7 +313,7 @@ func TestWhatAPublisherClaimsInSecretIsNotListed(t *testing.T) {
 			claimed := build(t, "claimed", "hello-doc_1.0_all.deb", "hello_1.0_amd64.deb")
 			s := w.submission("hello", "1.0", &attest.Claim{Files: &claimed.artifacts, Salt: claimed.set, Set: claimed.set})
 			s.Request.ClaimPublic = public
-			_, _, err := w.writer.Submit(t.Context(), s, 1)
+			_, _, err := w.writer.Enqueue(t.Context(), s, 1, false)
 			testkit.Check(t, err)
 			r := w.newRelease(s, pair)
 			testkit.Check(t, w.writer.Open(t.Context(), r))

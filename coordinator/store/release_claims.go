@@ -47,7 +47,7 @@ func insertClaim(b *pgx.Batch, request attest.Digest, c attest.Claim) error {
 	return nil
 }
 
-// EarlierClaim implements [coordinator.ClaimStore]. It returns the stored claim whose
+// EarlierClaim implements [coordinator.Store]. It returns the stored claim whose
 // salted digest is r.Claim, from a request with the same suite, source, version,
 // architecture and publisher as r. The query computes the salted digest of each candidate,
 // which is cheap because there are few.

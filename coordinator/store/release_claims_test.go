@@ -18,7 +18,7 @@ func TestAClaimIsFoundForItsPublisherAndReleaseAlone(t *testing.T) {
 	w := newFixture(t)
 	claim := attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: attest.SHA256([]byte("set"))}
 	s := w.submission("hello", "1.0", &claim)
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	testkit.Check(t, err)
 	again := s.Request
 	again.Inputs = attest.SHA256([]byte("another request"))
@@ -47,7 +47,7 @@ func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T
 	b, late := build(t, "content", "a.deb", "b.deb"), build(t, "other", "a.deb", "b.deb")
 	claim := evidencetest.PartialClaim(t, b.artifacts[:1])
 	s := w.submission("hello", "1.0", claim)
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	testkit.Check(t, err)
 	same := func(where string, got *attest.Claim) {
 		t.Helper()

@@ -32,7 +32,7 @@ func commitOf(digit int) string { return strings.Repeat(fmt.Sprint(digit), 40) }
 
 func (w *fixture) openTagged(s coordinator.Submission) attest.Digest {
 	w.t.Helper()
-	_, _, err := w.writer.Submit(w.t.Context(), s, 100)
+	_, _, err := w.writer.Enqueue(w.t.Context(), s, 100, false)
 	testkit.Check(w.t, err)
 	n := w.newRelease(s, pair)
 	testkit.Check(w.t, w.writer.Open(w.t.Context(), n))
@@ -47,7 +47,7 @@ func (w *fixture) withdrawAsAdmin(release attest.Digest) {
 
 func (w *fixture) wantMoved(s coordinator.Submission, texts ...string) {
 	w.t.Helper()
-	_, _, err := w.writer.Submit(w.t.Context(), s, 100)
+	_, _, err := w.writer.Enqueue(w.t.Context(), s, 100, false)
 	for _, text := range append(texts, "the tag was moved") {
 		if bus.KindOf(err) != bus.KindConflict || !strings.Contains(err.Error(), text) {
 			w.t.Errorf("got %v, want a conflict with %q", err, text)
@@ -82,7 +82,7 @@ func TestATagMayBeMovedAfterItsReleaseEndedUndecided(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	abandoned := w.tagged(1, nil)
-	_, _, err := w.writer.Submit(t.Context(), abandoned, 100)
+	_, _, err := w.writer.Enqueue(t.Context(), abandoned, 100, false)
 	testkit.Check(t, err)
 	w.wantMoved(w.tagged(2, nil), "is being opened")
 	testkit.Check(t, w.writer.Abandon(t.Context(), abandoned.Digest, "not admitted"))
@@ -107,7 +107,7 @@ func TestOfCommitsThatComeAtOnceOneIsTaken(t *testing.T) {
 		for digit := range 4 {
 			s := w.tagged(digit, func(r *attest.Request) { r.Publisher, r.Version = fmt.Sprint("publisher-", digit), fmt.Sprint(version) })
 			all.Go(func() {
-				if _, _, err := w.writer.Submit(t.Context(), s, 100); err != nil && bus.KindOf(err) != bus.KindConflict {
+				if _, _, err := w.writer.Enqueue(t.Context(), s, 100, false); err != nil && bus.KindOf(err) != bus.KindConflict {
 					t.Error(err)
 				}
 			})

@@ -12,8 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-var _ coordinator.DeliveryStore = (*Writer)(nil)
-
 const (
 	// requestLifetime is how long rebuilders are asked for artifacts after a publisher's
 	// last request. requestRenewal is the minimum time between two updates of that
@@ -22,7 +20,7 @@ const (
 	requestRenewal  = `interval '5 seconds'`
 )
 
-// RequestArtifacts implements [coordinator.DeliveryStore]. A publisher can download the
+// RequestArtifacts implements [coordinator.Store]. A publisher can download the
 // built files of a signed release, which rebuilders upload to the coordinator on demand.
 // RequestArtifacts returns the state of that delivery, and records a request for the files
 // that are not stored yet. It records none if the release is not signed, has a withdrawn
@@ -103,7 +101,7 @@ func describeDelivery(ctx context.Context, tx pgx.Tx, q bus.DeliveryRequest, d *
 	return missing, err
 }
 
-// RequestedReleases implements [coordinator.DeliveryStore].
+// RequestedReleases implements [coordinator.Store].
 func (w *Writer) RequestedReleases(ctx context.Context) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT DISTINCT release FROM delivery_requests WHERE requested_at > now() - `+requestLifetime+` LIMIT $1`, bus.MaxReleasesAsked)
@@ -114,7 +112,7 @@ func (w *Writer) RequestedReleases(ctx context.Context) ([]attest.Digest, error)
 	return releases, wrap("looking for requested artifacts", err)
 }
 
-// ArtifactPiece implements [coordinator.DeliveryStore].
+// ArtifactPiece implements [coordinator.Store].
 func (w *Writer) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) (data []byte, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT p.data FROM agreed_copies c
@@ -126,7 +124,7 @@ func (w *Writer) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) (data [
 	return data, wrap(fmt.Sprintf("reading piece %d of %s of release %s", p.Number, p.Name, p.Release.Short()), err)
 }
 
-// DropCopies implements [coordinator.DeliveryStore]. It deletes the uploaded copies of
+// DropCopies implements [coordinator.Store]. It deletes the uploaded copies of
 // artifacts that are no longer needed. While a release's digests are secret (under
 // embargo), a complete copy is kept until it expires, regardless of limit and of other
 // rebuilders' copies.

@@ -72,7 +72,7 @@ func (w *Writer) Suspects(ctx context.Context, suites []string, maxAge time.Dura
 	return newest, count, wrap("looking for builds that differ from all others", err)
 }
 
-// Contradicting implements [coordinator.ClaimStore]. It returns the newest release whose
+// Contradicting implements [coordinator.Store]. It returns the newest release whose
 // claim lists file, although no rebuilder built that file. It searches only releases with a
 // diagnosis, which are few, and whose digests are no longer secret. File lists are stored
 // as JSON with hexadecimal digests, so a substring search finds the file.

@@ -117,7 +117,7 @@ func TestAClaimedFileIsFoundIfNoRebuilderBuiltItAndTheEmbargoIsOver(t *testing.T
 	rebuilt := build(t, "content", "a.deb", "b.deb")
 	claimed := attest.Artifacts{rebuilt.artifacts[0], build(t, "planted", "b.deb").artifacts[0]}
 	s := w.submission("hello", "1.0", evidencetest.PartialClaim(t, claimed))
-	_, _, err := w.writer.Submit(t.Context(), s, 100)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 100, false)
 	testkit.Check(t, err)
 	r := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 1})
 	testkit.Check(t, w.writer.Open(t.Context(), r))

@@ -20,7 +20,7 @@ func TestACaseHasTheVotesOfOtherReleasesOfTheSameBuildOnly(t *testing.T) {
 		change(&r)
 		sealed := testkit.Must(r.Seal(ed(t, r.Publisher)))
 		s := coordinator.Submission{Digest: sealed.Digest(), Envelope: sealed, Request: r}
-		_, _, err := w.writer.Submit(t.Context(), s, 100)
+		_, _, err := w.writer.Enqueue(t.Context(), s, 100, false)
 		testkit.Check(t, err)
 		release := w.newRelease(s, rules{invited: operators(rebuilder), threshold: 1})
 		release.Suite = r.Suite

@@ -17,8 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
-var _ coordinator.ExplainStore = (*Writer)(nil)
-
 // The methods in this file collect the material that explains why builds failed or differ.
 // For one release, they are used in this order:
 //

@@ -33,7 +33,7 @@ func (w *fixture) submissionWith(version string, files ...file) coordinator.Subm
 // openWith submits a request and opens its first release, which ends at once.
 func (w *fixture) openWith(s coordinator.Submission, filesUntil time.Time) {
 	w.t.Helper()
-	_, _, err := w.writer.Submit(w.t.Context(), s, 1<<20)
+	_, _, err := w.writer.Enqueue(w.t.Context(), s, 1<<20, false)
 	testkit.Check(w.t, err)
 	n := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 2, deadline: -time.Hour})
 	n.FilesUntil = attest.At(filesUntil)
@@ -54,7 +54,7 @@ func TestARequestIsStoredOnlyWithAllItsFiles(t *testing.T) {
 	there, missing := randomFile(10), randomFile(20)
 	w.bring(there)
 	s := w.submissionWith("1.0", there, missing)
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), s, 10, false)
 	lacks, ok := errors.AsType[coordinator.MissingFiles](err)
 	if !ok || !slices.Equal(lacks, coordinator.MissingFiles{missing.named().SHA256}) {
 		t.Errorf("without one of its files: %v, want that one missing", err)
@@ -63,8 +63,8 @@ func TestARequestIsStoredOnlyWithAllItsFiles(t *testing.T) {
 		t.Errorf("%d requests are stored without their files", n)
 	}
 	w.bring(missing)
-	if _, created, err := w.writer.Submit(t.Context(), s, 10); err != nil || !created {
-		t.Errorf("with all files: created %v, %v", created, err)
+	if _, _, err := w.writer.Enqueue(t.Context(), s, 10, false); err != nil || w.count(`SELECT count(*) FROM requests`) != 1 {
+		t.Errorf("with all files, the request is not stored: %v", err)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 		}
 	}
 	first := w.submissionWith("1.0", shared, own)
-	_, _, err := w.writer.Submit(t.Context(), first, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), first, 10, false)
 	testkit.Check(t, err)
 	there("before the first opening")
 	w.openWith(first, past)
@@ -94,10 +94,10 @@ func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 	testkit.Check(t, err)
 	there("when their time is over", shared.named().SHA256, own.named().SHA256, kept.named().SHA256)
 
-	if r, _, err := w.writer.Submit(t.Context(), first, 10); err != nil || r == nil {
+	if r, _, err := w.writer.Enqueue(t.Context(), first, 10, false); err != nil || r == nil {
 		t.Errorf("the known request without its files: %v, %v; want its release", r, err)
 	}
-	if _, _, err := w.writer.Submit(t.Context(), w.submissionWith("3.0", shared), 10); err == nil {
+	if _, _, err := w.writer.Enqueue(t.Context(), w.submissionWith("3.0", shared), 10, false); err == nil {
 		t.Error("a new request is taken without a file that was removed")
 	}
 }
@@ -109,10 +109,10 @@ func TestARequestAnewHasTheFilesOfTheEarlierOne(t *testing.T) {
 	w.bring(list, index, other)
 	earlier := w.submissionWith("1.0", list)
 	earlier.Files = namedFiles([]file{list, index})
-	_, _, err := w.writer.Submit(t.Context(), earlier, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), earlier, 10, false)
 	testkit.Check(t, err)
 	newest := w.submissionWith("1.0", other)
-	_, _, err = w.writer.Submit(t.Context(), newest, 10)
+	_, _, err = w.writer.Enqueue(t.Context(), newest, 10, false)
 	testkit.Check(t, err)
 
 	files := func(r attest.Request) []bus.RepositoryFile {

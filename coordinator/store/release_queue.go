@@ -22,11 +22,11 @@ const (
 	notQueued = `(p.next_at IS NULL OR p.next_at < ` + queuedNextAt + `)`
 )
 
-// Enqueue stores a request like [Writer.Submit], but queues it if it may have to wait for
-// the publisher's quota or for the rebuilders' capacity. It returns the request's newest
-// release if there is one, and reports whether the request is queued. If there is no
-// release and the request is not queued, the caller must open it, that is, start its first
-// release.
+// Enqueue stores the request s, and queues it if it may have to wait for the rebuilders'
+// capacity or for quota, the publisher's limit of unfinished requests. Each attempt at a
+// request is a release. Enqueue returns the request's newest release if there is one, and
+// reports whether the request is queued. If there is no release and the request is not
+// queued, the caller must open it, that is, start its first release.
 //
 // The queue has one first-in, first-out lane for each suite, architecture and publisher. A
 // request waits in its lane, without a release or deadline, for [Writer.Dequeue] to take
@@ -34,7 +34,9 @@ const (
 // urgent leaves it.
 //
 // Enqueue returns a [bus.KindDenied] error if the request would exceed the publisher's
-// limit of queued or urgent requests.
+// limit of queued or urgent requests, [coordinator.MissingFiles] if files of the request
+// are not uploaded, and a [bus.KindConflict] error if the version is already open or
+// decided with another Git commit.
 func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota int, urgent bool) (newest *coordinator.Release, queued bool, err error) {
 	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)

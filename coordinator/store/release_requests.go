@@ -12,41 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Submit stores the request s, and reports whether it is new. Each attempt at a request is
-// a release, which starts with an opening, a statement of the coordinator. If the request
-// already has releases, Submit returns the newest.
-//
-// quota limits the publisher's unfinished requests. For a request that is new, or was
-// abandoned before its first opening, Submit returns [coordinator.ErrQuota] if the quota is
-// reached, [coordinator.MissingFiles] if files of the request are not uploaded, and a
-// [bus.KindConflict] error if the version is already open or decided with another Git
-// commit.
-//
-// The transaction commits asynchronously, so that the publisher's lock is held only
-// briefly. The opening that follows makes the request durable, and the publisher gets no
-// reply before that.
-func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int) (newest *coordinator.Release, created bool, err error) {
-	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
-		stored, err := storeRequest(ctx, tx, s, quota)
-		newest, created = stored.newest, stored.created
-		// The quota applies only if the request starts now, or would start if its files
-		// were uploaded. Report the quota before missing files, so that the publisher does
-		// not upload in vain. The error rolls back what storeRequest has written.
-		if _, missing := errors.AsType[coordinator.MissingFiles](err); (stored.started || missing) && !stored.withinQuota {
-			return coordinator.ErrQuota
-		}
-		return err
-	})
-	if err != nil {
-		return nil, false, err
-	}
-	return newest, created, nil
-}
-
 // storedRequest is the result of [storeRequest].
 type storedRequest struct {
 	newest      *coordinator.Release // nil if the request has none
-	created     bool                 // the request is new
 	started     bool                 // the request is new, or was abandoned and is now revived
 	withinQuota bool                 // its publisher had fewer unfinished requests than the quota
 }
@@ -117,7 +85,6 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 	if err == nil && len(s.Files) > 0 {
 		err = referenceFiles(ctx, tx, s)
 	}
-	stored.created = err == nil && !known
 	stored.started = err == nil
 	return stored, err
 }

@@ -20,7 +20,7 @@ func (w *fixture) anotherTry(way string, r rules) coordinator.NewRelease {
 	s.Envelope, err = s.Request.Seal(ed(w.t, s.Request.Publisher))
 	testkit.Check(w.t, err)
 	s.Digest = s.Envelope.Digest()
-	_, _, err = w.writer.Submit(w.t.Context(), s, 1<<20)
+	_, _, err = w.writer.Enqueue(w.t.Context(), s, 1<<20, false)
 	testkit.Check(w.t, err)
 	return w.newRelease(s, r)
 }

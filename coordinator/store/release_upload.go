@@ -29,7 +29,7 @@ const (
 	partialRetention = `interval '1 hour'`
 )
 
-// NextUpload implements [coordinator.DeliveryStore]. Rebuilders upload built files in
+// NextUpload implements [coordinator.Store]. Rebuilders upload built files in
 // pieces, so that publishers can download them. One rebuilder's upload of one file is
 // called a copy. NextUpload returns the piece that o.Rebuilder should upload next, or nil
 // if none is needed.
@@ -154,7 +154,7 @@ func beginCopy(ctx context.Context, tx pgx.Tx, o coordinator.Offered, a attest.A
 	return next, err
 }
 
-// StoreArtifactPiece implements [coordinator.DeliveryStore]. wrong reports that the
+// StoreArtifactPiece implements [coordinator.Store]. wrong reports that the
 // complete file has the wrong digest. Only the last piece is committed synchronously,
 // because the rebuilder may exit after it. Earlier pieces that a crash loses are requested
 // again.

@@ -90,7 +90,7 @@ func TestALostWithdrawalEndsAnUndecidedReleaseAtOnce(t *testing.T) {
 	w.logLost(lostWithdrawal(open.Opening.Request), lostWithdrawal(later.Digest))
 	w.wantWithdrawnBeforeRestore(open.ID)
 
-	_, _, err := w.writer.Submit(t.Context(), later, 10)
+	_, _, err := w.writer.Enqueue(t.Context(), later, 10, false)
 	testkit.Check(t, err)
 	r := w.newRelease(later, pair)
 	testkit.Check(t, w.writer.Open(t.Context(), r))

@@ -10,8 +10,6 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-var _ coordinator.RevocationStore = (*Writer)(nil)
-
 // AddRevocations stores binary OpenPGP revocations, and ignores those that are already
 // stored. It does not verify them.
 func (w *Writer) AddRevocations(ctx context.Context, revocations [][]byte) error {

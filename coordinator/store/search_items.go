@@ -10,8 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-var _ search.ItemIndex = (*Writer)(nil)
-
 // itemQuery holds the SQL fragments that select the items of one kind. An item is something
 // that admins can look up in order to withdraw or review it, such as a release, an approval
 // or an index.

@@ -9,8 +9,6 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-var _ coordinator.ComplaintStore = (*Writer)(nil)
-
 // Disputed returns the data needed to check a complaint, in which a rebuilder shows that
 // the decision about a release left out its statement. The data is the release's opening,
 // request and decision, and that rebuilder's statements. Disputed returns

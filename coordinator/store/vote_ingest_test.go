@@ -22,7 +22,7 @@ func (w *fixture) many(n int, r rules) []attest.Digest {
 	ids := make([]attest.Digest, n)
 	parallel(w.t, 8, n, func(i int) error {
 		s := w.submission(fmt.Sprintf("package-%d", i), "1.0", nil)
-		if _, _, err := w.writer.Submit(w.t.Context(), s, 1<<20); err != nil {
+		if _, _, err := w.writer.Enqueue(w.t.Context(), s, 1<<20, false); err != nil {
 			return err
 		}
 		release := w.newRelease(s, r)

@@ -11,8 +11,6 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-var _ coordinator.WebhookStore = (*Writer)(nil)
-
 // KeepWebhook registers or renews a webhook receiver for suites, or for all suites if that
 // list is empty. Database triggers then queue notices for it, which are messages about
 // events such as a signed release. KeepWebhook also deletes every receiver's notices that

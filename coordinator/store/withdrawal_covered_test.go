@@ -21,7 +21,7 @@ func (w *fixture) closed(publisher, version string, b built) attest.Digest {
 	e, err := s.Request.Seal(ed(w.t, publisher))
 	testkit.Check(w.t, err)
 	s.Envelope, s.Digest = e, e.Digest()
-	_, _, err = w.writer.Submit(w.t.Context(), s, 1<<20)
+	_, _, err = w.writer.Enqueue(w.t.Context(), s, 1<<20, false)
 	testkit.Check(w.t, err)
 	r := w.newRelease(s, pair)
 	testkit.Check(w.t, w.writer.Open(w.t.Context(), r))

@@ -10,8 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-var _ coordinator.WithdrawalStore = (*Writer)(nil)
-
 // Lift stores the admins' approval a, whose digest is d, and its log entry. The approval
 // lifts, that is, cancels, withdrawals or lost items. A lost item records a withdrawal or a
 // decided file name that was missing from a restored backup. Lift reopens the signing jobs

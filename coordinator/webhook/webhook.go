@@ -38,9 +38,25 @@ const (
 	storeErrorPause  = 5 * time.Second // pause after a database error
 )
 
-// Store is the part of the database that webhooks use.
+// Store is the outbox of notices for webhook receivers. Its methods may be called from
+// several replicas at once.
 type Store interface {
-	coordinator.WebhookStore
+	// KeepWebhook subscribes receiver to the notices about suites, or about all suites if
+	// suites is empty. The subscription lapses after three days unless the call is
+	// repeated. KeepWebhook also deletes the notices of all receivers that are older than
+	// [coordinator.WebhookPatience], and returns their number.
+	KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error)
+	// ClaimNotices leases receiver, and returns up to limit notices that are due for it.
+	// failures is the [coordinator.Delivery].Failures that was stored last. If it is not zero, at most
+	// one notice is returned. To keep the order, ClaimNotices holds back a notice while an
+	// earlier state change of the same release or approval is undelivered.
+	//
+	// If no notice is due, or another replica holds the lease, wait is the time until the
+	// next call is worthwhile. It is zero if no notice is pending.
+	ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []coordinator.Notice, failures int, wait time.Duration, err error)
+	// Delivered deletes the accepted notices, reschedules those in d.Aside, and ends the
+	// lease of receiver after d.Pause.
+	Delivered(ctx context.Context, receiver string, d coordinator.Delivery) error
 	// Listen returns a channel that receives a topic when states change, and after each
 	// connection or reconnection.
 	Listen(ctx context.Context) (<-chan coordinator.Topic, error)
