@@ -72,10 +72,10 @@ func (l *Log) Evidence(ctx context.Context, release attest.Digest) (*evidence.Bu
 	return f.Release, nil
 }
 
-// wholeEvidence returns the evidence at path with all its signatures, unverified. By
-// default, the dashboard that serves a log omits the shorter signatures that are made for
-// old versions of rpm, because older verifiers refuse them. wholeEvidence adds a query for
-// them only if some are missing, because a [Source] need not support queries.
+// wholeEvidence returns the evidence at path with all its signatures, unverified. An
+// installation that is not upgraded yet serves reduced evidence by default, whose missing
+// signatures would raise a false alarm. wholeEvidence adds a query for them only if some
+// are missing, because a [Source] need not support queries.
 func (l *Log) wholeEvidence(ctx context.Context, path string) (*evidencefile.File, error) {
 	f, err := l.evidenceAt(ctx, path)
 	if err != nil || f.Release == nil || !evidencefile.IsReduced(f.Release) {

@@ -21,9 +21,8 @@ func (a *app) fetchCommand() *cobra.Command {
 the trust file in --trust. If a release is not signed yet, the command waits for it. You can also identify a release
 by one of its files, or by the SHA-256 of that file.
 
-The directory then contains each file, its signature as NAME.asc, and the evidence as RELEASE.evidence.json. The
-evidence for rpm packages with short signatures is in a further file, RELEASE.rpm-evidence.json. A pacman package
-also gets NAME.sig. With --binary-signatures, every file gets NAME.sig.
+The directory then contains each file, its signature as NAME.asc, and the evidence as RELEASE.evidence.json. A pacman
+package also gets NAME.sig. With --binary-signatures, every file gets NAME.sig.
 
 Files that are already in the directory are checked, and not downloaded again. A different file with the same name
 is an error. After an interruption, run the command again. A file that reprosign attach has signed is kept, and gets

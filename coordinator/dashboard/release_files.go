@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,12 +10,10 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
-	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
@@ -146,19 +143,15 @@ func (b *Board) evidence(r *http.Request) (any, error) {
 	if r.Header.Get("Accept") == "" {
 		fallback = proofNever
 	}
-	f, err := b.bundle(r, id, attest.Digest{}, fallback)
+	f, err := b.bundle(r, id, fallback)
 	f.ByAccept = true
 	return f, err
 }
 
-// bundle returns the evidence of release id as a download. file is the SHA-256 of the file
-// that the client wants to verify, or zero. fallback applies if r has no parameter "proof".
-func (b *Board) bundle(r *http.Request, id, file attest.Digest, fallback proofChoice) (response.File, error) {
+// bundle returns the evidence of release id as a download. fallback applies if r has no
+// parameter "proof".
+func (b *Board) bundle(r *http.Request, id attest.Digest, fallback proofChoice) (response.File, error) {
 	stored, err := b.reader.Evidence(r.Context(), id)
-	if err != nil {
-		return response.File{}, err
-	}
-	data, err := selectSignatures(r, stored, file)
 	if err != nil {
 		return response.File{}, err
 	}
@@ -166,35 +159,7 @@ func (b *Board) bundle(r *http.Request, id, file attest.Digest, fallback proofCh
 	if err != nil {
 		return response.File{}, err
 	}
-	return b.evidenceFile(r, data, evidenceName(v), fallback)
-}
-
-var bundleParameters = parameters{
-	"proof": evidenceParameters["proof"],
-	"signatures": "all, to include the short signatures of rpm headers, which older verifiers cannot read; " +
-		"by default only the evidence of an rpm package has them",
-}
-
-// selectSignatures returns the stored evidence without its short signatures, a compact form
-// for rpm headers that older verifiers refuse. It keeps them if r asks for all signatures,
-// if file is the digest of a package that has one, or if it cannot parse the evidence.
-func selectSignatures(r *http.Request, stored []byte, file attest.Digest) ([]byte, error) {
-	choice := r.URL.Query().Get("signatures")
-	if choice != "" && choice != "all" {
-		return nil, badRequest("The parameter signatures is all, or is left out.")
-	}
-	// Most releases have no rpm header, and a search costs less than parsing.
-	if choice == "all" || !bytes.Contains(stored, []byte(attest.DeriveRPMHeader)) {
-		return stored, nil
-	}
-	bundle, err := evidence.Parse(stored)
-	if err != nil {
-		return stored, nil //nolint:nilerr // a later program wrote it
-	}
-	if slices.ContainsFunc(evidencefile.ShortSigned(bundle), func(rpm attest.Artifact) bool { return rpm.SHA256 == file }) {
-		return stored, nil
-	}
-	return evidencefile.Reduce(bundle).Encode()
+	return b.evidenceFile(r, stored, evidenceName(v), fallback)
 }
 
 // evidenceName returns the file name under which a bundle is saved. The bundle of an unsigned release vouches
@@ -336,7 +301,7 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 	if v.WithdrawnFile != "" {
 		return nil, &problem{http.StatusGone, "Withdrawn", "Do not use this file: " + v.WithdrawnFile}
 	}
-	return b.bundle(r, id, sum, proofIfNeeded)
+	return b.bundle(r, id, proofIfNeeded)
 }
 
 // artifactPage redirects from a file's SHA-256, given in the path or the query, to the page

@@ -20,9 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/export"
-	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/derive"
-	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
@@ -54,11 +52,11 @@ func openOutDir(options WaitOptions, report *evidence.Report, data []byte, prefe
 	if o.sidecars, err = signatureFiles(bundle, preferred, options.BinarySignatures); err != nil {
 		return nil, err
 	}
-	evidenceFiles, err := evidenceFilesOf(bundle)
+	evidenceFile, err := evidenceFileOf(bundle)
 	if err != nil {
 		return nil, err
 	}
-	o.sidecars = append(o.sidecars, evidenceFiles...)
+	o.sidecars = append(o.sidecars, evidenceFile)
 	const dirMode = 0o755
 	if err := os.MkdirAll(o.path, dirMode); err != nil {
 		return nil, fmt.Errorf("creating the directory: %w", err)
@@ -66,24 +64,10 @@ func openOutDir(options WaitOptions, report *evidence.Report, data []byte, prefe
 	return o, durable.RemovePartial(o.path)
 }
 
-// evidenceFilesOf returns the evidence files for b. Older verifiers reject a bundle that
-// has rpm signatures in the short form, so RELEASE.evidence.json omits them. If b has such
-// signatures, the whole bundle comes first in the result, as RELEASE.rpm-evidence.json.
-func evidenceFilesOf(b *evidence.Bundle) ([]export.File, error) {
-	release := b.Opening.Digest().String()
-	reduced, err := evidencefile.Reduce(b).Encode()
-	if err != nil {
-		return nil, err
-	}
-	reducedFile := export.File{Name: release + indexformat.EvidenceEnding, Data: reduced}
-	if len(evidencefile.ShortSigned(b)) == 0 {
-		return []export.File{reducedFile}, nil
-	}
-	whole, err := b.Encode()
-	if err != nil {
-		return nil, err
-	}
-	return []export.File{{Name: release + verify.RPMEvidenceEnding, Data: whole}, reducedFile}, nil
+// evidenceFileOf returns b as the file RELEASE.evidence.json.
+func evidenceFileOf(b *evidence.Bundle) (export.File, error) {
+	data, err := b.Encode()
+	return export.File{Name: b.Opening.Digest().String() + indexformat.EvidenceEnding, Data: data}, err
 }
 
 // signatureFiles returns NAME.asc for each artifact that has a signature, and also NAME.sig

@@ -103,7 +103,7 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 	}
 	if len(a.signedLong) > 0 {
 		run.Progress.Warnf("rpm before 4.17.1, such as on RHEL 8 and 9, cannot install %s, because an earlier version of reprosign "+
-			"has decided on a long signature; upgrade the signers, and release a new version", abbreviateList(a.signedLong))
+			"has decided on a long signature; release a new version", abbreviateList(a.signedLong))
 	}
 	return nil
 }

@@ -32,9 +32,8 @@ const followedAtOnce = 128
 // WaitOptions say what [Client.Wait] waits for.
 type WaitOptions struct {
 	Until string // the state to wait for: agreed, logged or signed
-	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. Older
-	// verifiers reject rpm signatures in the short form, so such signatures go only into a
-	// second file, RELEASE.rpm-evidence.json. The directory is created if needed.
+	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. The directory
+	// is created if needed.
 	EvidenceDir string
 	// Directories holds the directories that the user has named as targets
 	// ([Targets].Directories). If EvidenceDir or OutDir is one of them, the verified files
@@ -251,9 +250,10 @@ func sameFile(a, b string) bool {
 	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
-// saveEvidence writes the evidence files of r's release to dir, which it creates if needed.
-// Several targets may share a release, so a file that is already up to date is not written
-// again.
+// saveEvidence writes the evidence of r's release to dir, which it creates if needed. It
+// keeps an existing file that equals the evidence, or that only adds a proof to it (see
+// [Client.prepareForUsers]). It replaces a file that differs only in its proof, or in
+// being reduced, and does not overwrite any other file.
 func (r WaitResult) saveEvidence(dir string) error {
 	const dirMode = 0o755
 	if err := os.MkdirAll(dir, dirMode); err != nil {
@@ -268,29 +268,17 @@ func (r WaitResult) saveEvidence(dir string) error {
 	if err != nil {
 		return err
 	}
-	files, err := evidenceFilesOf(bundle)
+	f, err := evidenceFileOf(bundle)
 	if err != nil {
 		return err
 	}
-	for _, f := range files {
-		if err := saveEvidenceFile(root, f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// saveEvidenceFile writes f to root. It keeps an existing file that equals f, or that only
-// adds a proof to f (see [Client.prepareForUsers]). It replaces a file that differs from f
-// only in its proof, and does not overwrite any other file.
-func saveEvidenceFile(root *os.Root, f export.File) error {
-	old, err := root.ReadFile(f.Name)
-	if err == nil && (bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data)) {
+	old, _ := root.ReadFile(f.Name) // WriteIn reports a file that exists and is unreadable.
+	if bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data) {
 		return nil
 	}
-	// The last argument allows replacing the file. Without it, an existing file is an
-	// error.
-	return userfile.WriteIn(root, f.Name, f.Data, err == nil && bytes.Equal(withoutProof(old), withoutProof(f.Data)))
+	stored, err := evidence.Parse(old)
+	replace := err == nil && (bytes.Equal(withoutProof(old), withoutProof(f.Data)) || evidencefile.ReducesTo(bundle, stored))
+	return userfile.WriteIn(root, f.Name, f.Data, replace)
 }
 
 // withoutProof returns the evidence in data without its proof, which is how the coordinator

@@ -45,9 +45,8 @@ var ErrNotBundle = errors.New("not an evidence bundle")
 // ReadBundle reads the evidence of a release without verifying it. Content that does not
 // parse as such evidence yields a [failure.Unverified] error.
 //
-// A bundle can be reduced: it then omits the signatures over rpm headers, for the sake of
-// older verifiers. ReadBundle restores them if the matching RELEASE.rpm-evidence.json is in
-// the same directory.
+// If the bundle is reduced, which means that it omits the signatures over rpm headers,
+// ReadBundle restores them from a matching RELEASE.rpm-evidence.json in the same directory.
 func ReadBundle(path string) (*evidence.Bundle, error) {
 	data, err := ReadEvidence(path)
 	if err != nil {

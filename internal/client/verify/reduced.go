@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -14,28 +13,24 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// RPMEvidenceEnding is the file name suffix of a release's whole evidence bundle.
-//
-// Old versions of rpm need a short form of signature over a package's header, but older
-// verifiers reject any bundle with such a signature. A release with short signatures
-// therefore has two files: RELEASE.evidence.json is reduced, which means that it omits
-// them, and RELEASE.rpm-evidence.json is whole. Scripts expect the pattern *.evidence.json
-// to match one file, so this suffix does not match that pattern.
-const RPMEvidenceEnding = ".rpm-evidence.json"
+// rpmEvidenceEnding is the file name suffix of the whole evidence bundle in a directory to
+// which an earlier version of reprosign has written two files for a release. There,
+// RELEASE.evidence.json is reduced (see [evidencefile.Reduce]).
+const rpmEvidenceEnding = ".rpm-evidence.json"
 
 // ReleaseOfEvidence returns the release in a file name of the form RELEASE.evidence.json or
 // RELEASE.rpm-evidence.json. ok is false for other names.
 func ReleaseOfEvidence(name string) (release attest.Digest, ok bool) {
 	id := strings.TrimSuffix(name, indexformat.EvidenceEnding)
 	if id == name {
-		id = strings.TrimSuffix(name, RPMEvidenceEnding)
+		id = strings.TrimSuffix(name, rpmEvidenceEnding)
 	}
 	release, err := attest.ParseDigest(id)
 	return release, err == nil && id != name
 }
 
 func isEvidenceName(name string) bool {
-	return strings.HasSuffix(name, indexformat.EvidenceEnding) || strings.HasSuffix(name, RPMEvidenceEnding)
+	return strings.HasSuffix(name, indexformat.EvidenceEnding) || strings.HasSuffix(name, rpmEvidenceEnding)
 }
 
 // completeBundle returns b, which was read from path, merged with the other evidence file
@@ -50,12 +45,12 @@ func isEvidenceName(name string) bool {
 func completeBundle(b *evidence.Bundle, path string) *evidence.Bundle {
 	stem := filepath.Join(filepath.Dir(path), b.Opening.Digest().String())
 	if evidencefile.IsReduced(b) {
-		if whole := readBeside(stem + RPMEvidenceEnding); whole != nil && reducesTo(whole, b) {
+		if whole := readBeside(stem + rpmEvidenceEnding); whole != nil && evidencefile.ReducesTo(whole, b) {
 			whole.Proof = b.Proof
 			return whole
 		}
 	}
-	if strings.HasSuffix(path, RPMEvidenceEnding) && b.Proof == nil {
+	if strings.HasSuffix(path, rpmEvidenceEnding) && b.Proof == nil {
 		if reduced := readBeside(stem + indexformat.EvidenceEnding); reduced != nil {
 			b.Proof = reduced.Proof
 		}
@@ -79,18 +74,6 @@ func readBeside(path string) *evidence.Bundle {
 	return b
 }
 
-// reducesTo reports whether reducing whole gives reduced, apart from the proof.
-func reducesTo(whole, reduced *evidence.Bundle) bool {
-	candidate := *evidencefile.Reduce(whole)
-	candidate.Proof = reduced.Proof
-	got, err := candidate.Encode()
-	if err != nil {
-		return false
-	}
-	want, err := reduced.Encode()
-	return err == nil && bytes.Equal(got, want)
-}
-
 // AdviseWholeEvidence adds advice on getting the whole bundle if err, an error of
 // [evidence.Report.CheckDerived] for d, shows that the evidence has signatures, but none
 // over an rpm header. It returns other errors unchanged.
@@ -98,6 +81,6 @@ func AdviseWholeEvidence(err error, d attest.Derivation, report *evidence.Report
 	if d != attest.DeriveRPMHeader || !errors.Is(err, evidence.ErrUnsigned) || report.Unsigned() {
 		return err
 	}
-	return failure.Advise(err, "rpm packages need the evidence %v%s; download it into the same directory, "+
-		"or pass the \"evidence for rpm packages\" from the release's page on the dashboard", report.Release, RPMEvidenceEnding)
+	return failure.Advise(err, "download the evidence again from the release's page on the dashboard; "+
+		"or, if the project ships %v%s, put that file into the same directory", report.Release, rpmEvidenceEnding)
 }

@@ -1,6 +1,7 @@
 package evidencefile
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -12,9 +13,8 @@ import (
 // certificates that only those signatures use. It does not change b.
 //
 // A short signature is a signature over an rpm header that has fewer notations, so that old
-// versions of rpm accept it; see [evidence.ShortNotations]. Older verifiers refuse any
-// bundle that contains one. With the reduced bundle, they can verify all files of the
-// release except the rpm packages that embed such a signature.
+// versions of rpm accept it; see [evidence.ShortNotations]. Reduced bundles are no longer
+// written, but existing download directories and repositories contain them.
 func Reduce(b *evidence.Bundle) *evidence.Bundle {
 	if !slices.ContainsFunc(b.Signatures, isShort) {
 		return b
@@ -45,16 +45,16 @@ func isShort(s evidence.Signature) bool {
 	return d == attest.DeriveRPMHeader && evidence.IsShort(s.Signature)
 }
 
-// ShortSigned returns the rpm packages whose headers have a short signature in b.
-func ShortSigned(b *evidence.Bundle) []attest.Artifact {
-	isShortSigned := map[string]bool{}
-	for _, s := range b.Signatures {
-		if isShort(s) {
-			file, _ := attest.SplitDerived(s.Artifact)
-			isShortSigned[file] = true
-		}
+// ReducesTo reports whether reducing whole gives reduced, apart from the proof.
+func ReducesTo(whole, reduced *evidence.Bundle) bool {
+	candidate := *Reduce(whole)
+	candidate.Proof = reduced.Proof
+	got, err := candidate.Encode()
+	if err != nil {
+		return false
 	}
-	return slices.DeleteFunc(slices.Clone(b.Artifacts), func(a attest.Artifact) bool { return !isShortSigned[a.Name] })
+	want, err := reduced.Encode()
+	return err == nil && bytes.Equal(got, want)
 }
 
 // IsReduced reports whether b has fewer signatures over an rpm header than over its

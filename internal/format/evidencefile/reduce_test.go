@@ -45,9 +45,11 @@ func TestReducedEvidenceVerifiesEveryFileAndHasNoShortSignature(t *testing.T) {
 	if !bytes.Equal(before, testkit.Must(whole.Encode())) {
 		t.Error("the whole bundle was changed")
 	}
-	rpm := []attest.Artifact{r.Artifacts[headerAt-1]}
-	if got := evidencefile.ShortSigned(whole); !slices.Equal(got, rpm) {
-		t.Errorf("the whole bundle has short signatures for %v", got)
+	if !evidencefile.ReducesTo(whole, reduced) {
+		t.Error("the reduced bundle does not match the whole one")
+	}
+	if evidencefile.ReducesTo(testkit.Must(evidence.Build(first.Parts())), reduced) {
+		t.Error("the reduced bundle matches another release")
 	}
 	if evidencefile.IsReduced(whole) {
 		t.Error("the whole bundle counts as reduced")

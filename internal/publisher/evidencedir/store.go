@@ -29,12 +29,12 @@ type verifiedEvidence struct {
 // evidence, because clients would gain nothing.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
 	var found verifiedEvidence
-	var f *evidencefile.File
 	var encoded []byte
-	// Prove runs this check, which leaves its results in f, encoded and found. If the check
+	// Prove runs this check, which leaves its results in encoded and found. If the check
 	// needs it, Prove adds to data the proof that the decision was logged before its policy
 	// ended.
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
+		var f *evidencefile.File
 		f, encoded, err = withShortProof(data)
 		if err == nil {
 			found, err = u.verify(f, files)
@@ -50,7 +50,7 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	if found.belowThreshold {
 		toWrite = slices.DeleteFunc(slices.Clone(files), u.hasValidEvidence)
 	}
-	if err := u.writeForClients(f, encoded, toWrite, found.files); err != nil {
+	if err := u.dir.write(encoded, toWrite, found.files); err != nil {
 		return err
 	}
 	u.inventory.recordOperators(toWrite, found.belowThreshold)
@@ -59,42 +59,6 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 		delete(u.inventory.Invalid, file)
 	}
 	return nil
-}
-
-// writeForClients writes f, whose encoding is data, as the evidence of files. siblings are
-// all files that f is about.
-//
-// f may have short rpm signatures, which have fewer notations so that old versions of rpm
-// accept them. Older install-time checks reject evidence that contains one. So only the rpm
-// packages with such a signature get f in full, and the other files get it without these
-// signatures.
-func (u *update) writeForClients(f *evidencefile.File, data []byte, files, siblings []attest.Digest) error {
-	if f.Release == nil {
-		return u.dir.write(data, files, siblings)
-	}
-	shortSigned := set{}
-	for _, rpm := range evidencefile.ShortSigned(f.Release) {
-		shortSigned[rpm.SHA256] = true
-	}
-	if len(shortSigned) == 0 {
-		return u.dir.write(data, files, siblings)
-	}
-	var rpms, others []attest.Digest
-	for _, file := range files {
-		if shortSigned[file] {
-			rpms = append(rpms, file)
-		} else {
-			others = append(others, file)
-		}
-	}
-	if err := u.dir.write(data, rpms, siblings); err != nil {
-		return err
-	}
-	reduced, err := evidencefile.Reduce(f.Release).Encode()
-	if err != nil {
-		return err
-	}
-	return u.dir.write(reduced, others, siblings)
 }
 
 // withShortProof parses the evidence in data, and returns the result and its encoding. If a

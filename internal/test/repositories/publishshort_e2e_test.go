@@ -39,12 +39,31 @@ func (v *mixedVendor) releaseForDownload() {
 
 func (v *mixedVendor) read(name string) []byte { return testkit.Must(os.ReadFile(v.in(name))) }
 
-// wantShortSigned checks for how many rpm packages some evidence has a short signature.
-func wantShortSigned(t *testing.T, what string, data []byte, want int) {
+// wantShortSigned checks that some evidence has the short signatures of both rpm packages.
+func wantShortSigned(t *testing.T, what string, data []byte) {
 	t.Helper()
-	if got := evidencefile.ShortSigned(testkit.Must(evidence.Parse(data))); len(got) != want {
-		t.Errorf("%s has short signatures for %d packages, want %d", what, len(got), want)
+	isLong := func(s evidence.Signature) bool { return !evidence.IsShort(s.Signature) }
+	if short := slices.DeleteFunc(testkit.Must(evidence.Parse(data)).Signatures, isLong); len(short) != 2 {
+		t.Errorf("%s has %d short signatures, want 2", what, len(short))
 	}
+}
+
+// splitEvidence gives the release in a directory two evidence files, as earlier versions of reprosign
+// did, and returns their names.
+func (v *mixedVendor) splitEvidence(dir string) (reduced, whole string) {
+	v.t.Helper()
+	reduced, whole = v.releaseIn(dir)+".evidence.json", v.releaseIn(dir)+".rpm-evidence.json"
+	v.Write(v.t, dir+"/"+whole, string(v.read(dir+"/"+reduced)))
+	v.reduceEvidence(dir + "/" + reduced)
+	return reduced, whole
+}
+
+// reduceEvidence replaces an evidence file by its reduced form. It does not change other hard links to the file.
+func (v *mixedVendor) reduceEvidence(name string) {
+	v.t.Helper()
+	reduced := evidencefile.Reduce(testkit.Must(evidence.Parse(v.read(name))))
+	testkit.Check(v.t, os.Remove(v.in(name)))
+	v.Write(v.t, name, string(testkit.Must(reduced.Encode())))
 }
 
 // releaseIn returns the release of the one file *.evidence.json in a directory.
@@ -57,7 +76,7 @@ func (v *mixedVendor) releaseIn(dir string) string {
 	return strings.TrimSuffix(filepath.Base(found[0]), ".evidence.json")
 }
 
-func TestE2EOnlyTheEvidenceOfRPMsHasShortSignaturesAndMonitorsGetThemAll(t *testing.T) {
+func TestE2EAReleaseHasOneEvidenceWithAllItsSignatures(t *testing.T) {
 	t.Parallel()
 	v := newMixedVendor(t, attest.IndexAll)
 	v.releaseForDownload()
@@ -67,19 +86,21 @@ func TestE2EOnlyTheEvidenceOfRPMsHasShortSignaturesAndMonitorsGetThemAll(t *test
 	v.shell(failure.OK, "reprosign wait 1.0/* --out dist --evidence kept")
 	release := v.releaseIn("dist")
 
-	for file, want := range map[string]int{shortDeb: 0, shortRPM: 2} {
+	for _, file := range []string{shortDeb, shortRPM} {
 		digest := attest.SHA256(v.read("1.0/" + file))
-		wantShortSigned(t, "the repository's evidence of "+file, v.read("www/"+repoevidence.EvidencePath("stable", digest)), want)
-		wantShortSigned(t, "the dashboard's evidence of "+file, []byte(v.Page(t, "/api/v1/artifacts/"+digest.String()+"/evidence")), want)
+		wantShortSigned(t, "the repository's evidence of "+file, v.read("www/"+repoevidence.EvidencePath("stable", digest)))
+		wantShortSigned(t, "the dashboard's evidence of "+file, []byte(v.Page(t, "/api/v1/artifacts/"+digest.String()+"/evidence")))
 	}
 	for _, dir := range []string{"dist/", "kept/"} {
-		wantShortSigned(t, dir+"RELEASE", v.read(dir+release+".evidence.json"), 0)
-		wantShortSigned(t, dir+"RELEASE for rpm", v.read(dir+release+".rpm-evidence.json"), 2)
+		wantShortSigned(t, dir+"RELEASE", v.read(dir+release+".evidence.json"))
+		if found := testkit.Must(filepath.Glob(v.in(dir + "*.json"))); len(found) != 1 {
+			t.Errorf("%s has the evidence %q", dir, found)
+		}
 	}
-	route := "/api/v1/releases/" + release + "/evidence"
-	wantShortSigned(t, route, []byte(v.Page(t, route)), 0)
-	harness.Expect(t, v.Page(t, "/releases/"+release), route+`?signatures=all">evidence for rpm packages`)
-	wantShortSigned(t, route+" for rpm packages", []byte(v.Page(t, route+"?signatures=all")), 2)
+	for _, query := range []string{"", "?signatures=all"} {
+		route := "/api/v1/releases/" + release + "/evidence" + query
+		wantShortSigned(t, route, []byte(v.Page(t, route)))
+	}
 
 	harness.Settle(t, v.DSN)
 	log, _, trust := v.StartMonitor(t)
@@ -89,13 +110,15 @@ func TestE2EOnlyTheEvidenceOfRPMsHasShortSignaturesAndMonitorsGetThemAll(t *test
 	}
 }
 
-func TestE2EShortSignaturesAreAttachedAndVerifiedWithEitherEvidenceOfADirectory(t *testing.T) {
+func TestE2EDirectoriesAndRepositoriesWithReducedEvidenceAreVerifiedAndContinued(t *testing.T) {
 	t.Parallel()
 	v := newMixedVendor(t, attest.IndexAll)
 	v.releaseForDownload()
-	v.shell(failure.OK, "reprosign wait 1.0/* --out dist && reprosign verify --dir dist")
-	reduced := v.releaseIn("dist") + ".evidence.json"
-	whole := v.releaseIn("dist") + ".rpm-evidence.json"
+	v.shell(failure.OK, "reprosign wait 1.0/* --out dist --evidence kept && reprosign publish www dist/*.deb --keep=all")
+	reduced, whole := v.splitEvidence("dist")
+	v.splitEvidence("kept")
+	v.reduceEvidence("www/" + repoevidence.EvidencePath("stable", attest.SHA256(v.read("1.0/"+shortDeb))))
+	v.shell(failure.OK, "reprosign verify --dir dist")
 	v.shell(failure.OK, "reprosign attach dist/"+shortRPM+" --out found.rpm")
 	v.shell(failure.OK, "reprosign attach dist/"+shortRPM+" dist/"+reduced+" --out named.rpm && cmp found.rpm named.rpm")
 
@@ -104,10 +127,10 @@ func TestE2EShortSignaturesAreAttachedAndVerifiedWithEitherEvidenceOfADirectory(
 	v.shell(failure.OK, "reprosign verify --dir dist --suite stable --version 1.0-1")
 	v.shell(failure.OK, "reprosign publish www dist/*.deb dist/*.rpm --suite stable --keep=all")
 	v.wantFromDnf("1.0")
+	wantShortSigned(t, "the repository's evidence", v.read("www/"+repoevidence.EvidencePath("stable", attest.SHA256(v.read("1.0/"+shortRPM)))))
 
 	v.shell(failure.OK, "reprosign verify dist/"+shortRPM)
 	v.shell(failure.OK, "reprosign verify dist/*.deb dist/*.rpm dist/*.evidence.json")
-	v.shell(failure.OK, "reprosign wait dist --all --out dist && reprosign verify --dir dist")
 
 	v.shell(failure.OK, "mkdir some && cp dist/"+shortRPM+" dist/"+reduced+" some")
 	v.shell(failure.Unverified, "reprosign verify some/"+shortRPM, whole)
@@ -120,6 +143,12 @@ func TestE2EShortSignaturesAreAttachedAndVerifiedWithEitherEvidenceOfADirectory(
 	damaged.Votes = damaged.Votes[1:]
 	v.Write(t, "some/"+reduced, string(testkit.Must(damaged.Encode())))
 	v.shell(failure.Unverified, "reprosign verify some/"+shortRPM+" some/"+reduced)
+	v.shell(failure.Failed, "reprosign wait 1.0/* --evidence some", "exists")
+
+	v.shell(failure.OK, "reprosign wait dist --all --out dist --evidence kept && reprosign verify --dir dist")
+	wantShortSigned(t, "dist", v.read("dist/"+reduced))
+	wantShortSigned(t, "kept", v.read("kept/"+reduced))
+	v.shell(failure.OK, "rm dist/"+whole+" && reprosign verify --dir dist")
 }
 
 func TestE2ETwoReleasesOfTheSameRPMsShareADirectory(t *testing.T) {
@@ -137,6 +166,7 @@ func TestE2EUpdatingTheReducedEvidenceServesTheWholeDirectory(t *testing.T) {
 	v := newMixedVendor(t, attest.IndexAll)
 	v.releaseForDownload()
 	v.shell(failure.OK, "reprosign wait 1.0/* --out dist && reprosign attach --dir dist")
+	v.splitEvidence("dist")
 	// This policy would not allow the release, so the release counts only with a proof of its time.
 	next := v.Successor(t, func(p *policy.Policy) {
 		p.Suites = slices.Clone(p.Suites)

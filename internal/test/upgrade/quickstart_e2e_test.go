@@ -4,8 +4,10 @@ package upgrade_test
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -24,7 +26,10 @@ func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
 
 		q.release(t, "1.3.0")
-		q.Run(t, "test -e dist/1.3.0/*.rpm-evidence.json") // The rpm has a short signature.
+		bundle := testkit.Must(evidence.Parse([]byte(q.Run(t, "cat dist/1.3.0/*.evidence.json"))))
+		if !slices.ContainsFunc(bundle.Signatures, func(s evidence.Signature) bool { return evidence.IsShort(s.Signature) }) {
+			t.Error("the rpm has no short signature")
+		}
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0 1.3.0")
 
 		// This rollback must pass over the withdrawn version 1.2.0.

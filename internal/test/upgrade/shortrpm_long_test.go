@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -20,7 +19,6 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
@@ -29,37 +27,25 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-func TestLongReleasedVerifiersAcceptTheOtherFilesOfAReleaseWithShortSignatures(t *testing.T) {
+func TestLongTheReleasedVerifierAcceptsAReleaseWithShortSignatures(t *testing.T) {
 	t.Parallel()
 	v := newRPMVendor(t)
 	short := v.release(t, "2.0")
 	v.Run(t, 0, "sh", "-ec", "reprosign publish www dist-2.0/*.deb --keep all --key publisher.pem")
 
-	runOn(t, allReleased(t), func(t *testing.T, then released) {
+	runOn(t, releasedWith(t, "source.tar.gz"), func(t *testing.T, then released) {
 		source := t.TempDir()
 		then.unpack(t, "source.tar.gz", source)
 		verifier := buildVerifier(t, then, source)
-		if !osfile.Exists(filepath.Join(source, "attest/derived.go")) {
-			v.wantRefusal(t, verifier, short.deb, short.evidence) // It has never read a release with rpm headers.
-			return
-		}
-		if bytes.Contains(testkit.Must(os.ReadFile(filepath.Join(source, "signer/signer.go"))), []byte("ShortRPMSignaturesFrom")) {
-			v.Run(t, 0, slices.Concat(verifier, []string{short.deb, short.whole})...) // It reads short signatures.
-		} else {
-			v.wantRefusal(t, verifier, short.deb, short.whole)
-		}
-
-		for _, file := range []string{short.deb, short.tarball} {
+		for _, file := range []string{short.deb, short.rpm, short.tarball} {
 			for _, evidence := range []string{short.evidence, short.fromDashboard, file + ".from-dashboard"} {
 				v.Run(t, 0, slices.Concat(verifier, []string{file, evidence})...)
 			}
 		}
 		v.Run(t, 0, slices.Concat(verifier, []string{short.deb, short.inRepository})...)
 		v.Run(t, 0, slices.Concat([]string{"sh", "-c", `"$@" dist-2.0/*.deb dist-2.0/*.evidence.json`, "sh"}, verifier)...)
-		if filepath.Base(verifier[0]) == "reprosign-verify" {
-			v.Run(t, 0, slices.Concat(verifier, []string{short.tarball})...) // It finds the evidence itself.
-			v.wantCheckedInstall(t, verifier[0])
-		}
+		v.Run(t, 0, slices.Concat(verifier, []string{short.rpm})...) // It finds the evidence itself.
+		v.wantCheckedInstall(t, verifier[0])
 	})
 }
 
@@ -86,8 +72,7 @@ func TestLongAJobPrintsTheLineThatSeveralSignersWaitFor(t *testing.T) {
 	})
 }
 
-// rpmVendor has a suite that signs rpm headers, and an apt repository. It has no index for rpm, whose
-// policy format would shut out the older verifiers anyway.
+// rpmVendor has a suite that signs rpm headers, and an apt repository.
 type rpmVendor struct {
 	*harness.Repository
 	*harness.Workspace
@@ -109,9 +94,8 @@ func newRPMVendor(t *testing.T, furtherSigners ...policy.Party) rpmVendor {
 
 // mixedRelease has the paths of a release's files, and of its evidence from each place where customers get it.
 type mixedRelease struct {
-	deb, tarball                          string
+	deb, rpm, tarball                     string
 	evidence, fromDashboard, inRepository string
-	whole                                 string // the evidence with short signatures
 }
 
 // rebuild opens a release of a deb, an rpm and a tarball, and has all rebuilders vote for them. It
@@ -154,9 +138,9 @@ func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
 	v.Run(t, 0, "reprosign", "attach", "--dir", dist)
 
 	r := mixedRelease{
-		deb: dist + filepath.Base(deb), tarball: dist + filepath.Base(tarball),
+		deb: dist + filepath.Base(deb), rpm: dist + filepath.Base(rpm), tarball: dist + filepath.Base(tarball),
 		evidence: dist + id.String() + ".evidence.json", fromDashboard: version + ".from-dashboard",
-		inRepository: "www/" + repoevidence.EvidencePath("stable", digests[deb]), whole: dist + id.String() + ".rpm-evidence.json",
+		inRepository: "www/" + repoevidence.EvidencePath("stable", digests[deb]),
 	}
 	v.Write(t, r.fromDashboard, v.Page(t, "/api/v1/releases/"+id.String()+"/evidence"))
 	for path, digest := range digests {
@@ -166,26 +150,11 @@ func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
 }
 
 // buildVerifier builds the verifier of a released version, and returns the command that verifies a file.
-// The first versions have no reprosign-verify.
 func buildVerifier(t *testing.T, then released, source string) []string {
 	t.Helper()
-	command := []string{"reprosign-verify"}
-	if !osfile.Exists(filepath.Join(source, "cmd/reprosign-verify")) {
-		command = []string{"reprosign", "verify"}
-	}
-	dir := t.TempDir()
-	harness.Succeed(t, source, nil, "flock", testkit.Must(filepath.Abs(then.dir)), "go", "build", "-trimpath", harness.NoDebugger, "-o", dir+"/", "./cmd/"+command[0])
-	command[0] = filepath.Join(dir, command[0])
-	return append(command, "--trust", "trust.json")
-}
-
-func (v rpmVendor) wantRefusal(t *testing.T, verifier []string, file, evidence string) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), verifier[0], slices.Concat(verifier[1:], []string{file, evidence})...)
-	cmd.Dir = v.Workspace.Dir
-	if printed, err := cmd.CombinedOutput(); err == nil {
-		t.Errorf("%s is accepted with %s:\n%s", file, evidence, printed)
-	}
+	program := filepath.Join(t.TempDir(), "reprosign-verify")
+	harness.Succeed(t, source, nil, "flock", testkit.Must(filepath.Abs(then.dir)), "go", "build", "-trimpath", harness.NoDebugger, "-o", program, "./cmd/reprosign-verify")
+	return []string{program, "--trust", "trust.json"}
 }
 
 const checkedAptConfig = `Dir "%[1]s/";
