@@ -228,15 +228,10 @@ func chooseForDatabase(x *Index, candidates indexTargets, isNamedByUser bool) (I
 // wasSignedAs returns a predicate that reports whether evidence stored beside x is about
 // the given index.
 func (x *Index) wasSignedAs() func(IndexTarget) bool {
-	dir, name, ending := splitName(x.path, packagesKind)
+	dir, name, _ := splitName(x.path, packagesKind)
 	places := []string{x.format.EvidencePath(x.path)}
 	if x.format.FilesDatabase {
 		places = append(places, dir+name+packagesKind+indexformat.EvidenceEnding)
-	}
-	// Old versions of the repo-sign hook pass a temporary copy, and keep the evidence in
-	// ../current.
-	if inCopyOfOldHook(x.path) {
-		places = append(places, filepath.Join(dir, "..", "current", name+packagesKind+ending+indexformat.EvidenceEnding))
 	}
 	if target, err := os.Readlink(x.path); err == nil {
 		places = append(places, filepath.Join(dir, target)+indexformat.EvidenceEnding)

@@ -124,7 +124,6 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 		{both, "core.db", "any", "core.db.evidence.json", IndexName{}, "is stable/main"},
 		{"stable/main", "ours.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", IndexName{}, "is stable/main"},
 		{"stable/main", "extra.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", IndexName{}, "choose it"},
-		{"stable/main", ".ours/AbCd1234/ours.db.tar.gz", "x86_64", ".ours/current/ours.db.tar.gz.evidence.json", IndexName{}, "is stable/main"},
 	} {
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, c.file), databaseFor(t, c.architecture))
@@ -137,17 +136,15 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 	}
 }
 
-func TestTheScriptOfEarlierVersionsCanMakeItsOwnLink(t *testing.T) {
+func TestADatabaseIsSignedUnderItsShortNameToo(t *testing.T) {
 	t.Parallel()
-	for dir, want := range map[string]int{"repository": 2, ".core/AbCd1234": 1} {
-		path := filepath.Join(t.TempDir(), dir, "core.db.tar")
-		write(t, path, databaseFor(t, "any"))
-		testkit.Check(t, os.Symlink("core.db.tar", strings.TrimSuffix(path, ".tar")))
-		x, err := ReadIndex(path)
-		testkit.Check(t, err)
-		if got := x.aliasPaths(packagesKind); len(got) != want {
-			t.Errorf("in %s, signatures are written for %q", dir, got)
-		}
+	path := filepath.Join(t.TempDir(), "core.db.tar")
+	write(t, path, databaseFor(t, "any"))
+	testkit.Check(t, os.Symlink("core.db.tar", strings.TrimSuffix(path, ".tar")))
+	x, err := ReadIndex(path)
+	testkit.Check(t, err)
+	if got := x.aliasPaths(packagesKind); len(got) != 2 {
+		t.Errorf("signatures are written for %q", got)
 	}
 }
 

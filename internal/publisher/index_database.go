@@ -96,10 +96,7 @@ func (x *Index) aliasPaths(kind string) []string {
 		return []string{x.path}
 	}
 	dir, name, _ := splitName(x.path, kind)
-	var candidates []string
-	if kind != packagesKind || !inCopyOfOldHook(x.path) {
-		candidates = append(candidates, dir+name+kind)
-	}
+	candidates := []string{dir + name + kind}
 	if target, err := os.Readlink(x.path); err == nil && target == filepath.Base(target) {
 		candidates = append(candidates, dir+target)
 	}
@@ -110,15 +107,4 @@ func (x *Index) aliasPaths(kind string) []string {
 		}
 	}
 	return paths
-}
-
-// inCopyOfOldHook reports whether the database at path appears to be in the private
-// directory .NAME/XXXXXXXX that earlier versions of the repo-sign hook script create with
-// mktemp. Installed copies of that script must keep working. They create the symlink
-// NAME.db.sig themselves, and fail if it already exists.
-func inCopyOfOldHook(path string) bool {
-	dir, name, _ := splitName(path, packagesKind)
-	dir = filepath.Clean(dir)
-	info, err := os.Stat(dir)
-	return err == nil && info.Mode().Perm() == 0o700 && len(filepath.Base(dir)) == len("XXXXXXXX") && filepath.Base(filepath.Dir(dir)) == "."+name
 }

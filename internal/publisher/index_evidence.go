@@ -95,10 +95,6 @@ func (x *Index) defaultRoot() (string, error) {
 	if x.format.SignerReadsPackages {
 		return filepath.Dir(indexDir), nil
 	}
-	// An old version of the hook script keeps a pacman database in ROOT/.NAME/XXXXXXXX.
-	if inCopyOfOldHook(x.path) {
-		return filepath.Join(indexDir, "..", ".."), nil
-	}
 	// An apt Release file is somewhere below ROOT/dists, unless the repository is flat.
 	for dir := filepath.Dir(indexDir); !x.format.SelfContained && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if filepath.Base(dir) == "dists" {
