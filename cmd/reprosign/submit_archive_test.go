@@ -80,10 +80,10 @@ func (p *archiveUser) requested(t *testing.T) (all []attest.Request) {
 	return all
 }
 
-func TestInputsOfAPublishedPackageAreIgnoredWithAWarning(t *testing.T) {
+func TestInputsOfAPublishedPackageAreRefused(t *testing.T) {
 	t.Parallel()
 	status, stdout, stderr := newArchiveUser(t).submit(t, "pkg:deb/debian/libfoo@1.0-1", "--inputs", "unread")
-	if status != failure.OK || !strings.Contains(stderr, "warning: --inputs is ignored") {
+	if status != failure.Usage || !strings.Contains(stderr, "--inputs is for") {
 		t.Errorf("status %d\n%s%s", status, stdout, stderr)
 	}
 }

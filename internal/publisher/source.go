@@ -114,9 +114,6 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	case s.Rules != 0:
 		err = failure.Usagef("--rules is for a Git tag; %s is not git+URL@TAG or a checkout", s.Name)
 	case isPublished:
-		if s.Inputs != "" { // This is not an error, because released versions accept the flag.
-			c.Progress.Warnf("--inputs is ignored for %s; it is for a .dsc or a recipe", s.Name)
-		}
 		p.published, err = s.target()
 	default:
 		p.request, err = c.localRequest(p.source)
@@ -138,6 +135,8 @@ func (s Source) target() (*archive.Target, error) {
 		return nil, failure.Usagef("--source and --version are for recipes; %s already specifies them", s.Name)
 	case len(s.Claim) > 0 || s.ClaimSet != "":
 		return nil, failure.Usagef("--claim is for files of your own build; for %s the published files are claimed", s.Name)
+	case s.Inputs != "":
+		return nil, failure.Usagef("--inputs is for a .dsc, a recipe or a Git tag; leave it out for %s", s.Name)
 	case s.Debian.URLBase != "" || s.NoEnvironment:
 		return nil, failure.Usagef("--url-base and --no-environment are for a .dsc; %s is rebuilt from the archives", s.Name)
 	}
