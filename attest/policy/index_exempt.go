@@ -29,8 +29,7 @@ func (p *Policy) AdmitNameExemption(x attest.NameExemption) error {
 		return err
 	}
 	if !s.exemptsNames() {
-		return fmt.Errorf("policy %d allows no exemptions by name in suite %s; upgrade all parties and verifiers to a version that reads policy format 5, "+
-			"then run reprosign policy edit --exempt-names on --suite %s", p.Serial, s.Name, s.Name)
+		return fmt.Errorf("policy %d allows no exemptions by name in suite %s; run reprosign policy edit --exempt-names on --suite %s", p.Serial, s.Name, s.Name)
 	}
 	return nil
 }

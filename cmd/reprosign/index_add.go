@@ -32,8 +32,7 @@ func (a *app) indexAddCommand() *cobra.Command {
 		Long: `Add the index of a repository to a suite, and say what its clients need. NAME is its name in the policy, by default
 the format. For pacman it is also the name of the database, unless you pass --published-as.
 
-An index for rpm serves dnf and zypper, and has the suite sign rpm headers. It requires policy format 6, so upgrade
-all parties and your customers' verifiers first. The command asks whether you have; in a script, pass --yes.
+An index for rpm serves dnf and zypper, and has the suite sign rpm headers.
 
 ` + additionHelp + ownKeyHelp,
 		Example: `  reprosign index add apt --repository apt --suite testing --published-as trixie
@@ -51,10 +50,6 @@ all parties and your customers' verifiers first. The command asks whether you ha
 			if len(args) > 0 {
 				newIndex.Name = args[0]
 			}
-			// An rpm index may need a newer policy format, which all programs must support.
-			// The user confirms that with --yes, or else at the terminal.
-			f.addition.AcceptsUpgrade = f.proposal.yes
-			f.addition.ConfirmUpgrade = a.confirmFunc(false)
 			// Without --key, sign with the stored admin key, unless --out asks for the
 			// unsigned policy.
 			f.proposal.ownKey = f.proposal.out == ""
@@ -70,7 +65,6 @@ all parties and your customers' verifiers first. The command asks whether you ha
 	flags.StringVar(&newIndex.PublishedAs, "published-as", "", publishedAsHelp)
 	flags.StringVar(&newIndex.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default the architecture of the first database)")
 	a.defineAdditionFlags(cmd, &f)
-	cmd.Flags().Lookup("yes").Usage = "sign without asking, and confirm that all programs are upgraded if the index requires that"
 	f.definePublisherFlag(cmd)
 	return cmd
 }

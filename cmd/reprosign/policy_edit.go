@@ -122,10 +122,10 @@ With two operators and two admins, --admin-threshold 2 removes the mark insecure
 key, the policy cannot be renewed, so add a third admin soon.
 
 --confirmed-builds on signs a file only if the publisher has built it too, and has named it with submit --claim. It
-applies to all suites, unless --suite names one. It requires policy format 5, so upgrade all parties and verifiers first.
+applies to all suites, unless --suite names one.
 
 --settle-from-quorum on gives the slower operators the whole settle time to dissent, however long the build takes.
-It requires policy format 5, so upgrade all parties and verifiers first. New installations have it on.
+New installations have it on.
 
 --stolen declares a key of this or an earlier policy stolen. Its signatures no longer count, starting at the log
 entry in --since. A rebuilder, admin, approver or witness who still uses that key is removed, unless you give them a
@@ -155,11 +155,11 @@ packages. It applies to all indexes, unless you select some with --suite or --in
 earlier stay covered.
 
 --keep-exempted on lets a file stay in the index after its exemption ends. It also allows a lower version of a
-package after an admin has withdrawn the listed version. It applies to the same indexes as --relations, and requires
-policy format 5. New installations have it on.
+package after an admin has withdrawn the listed version. It applies to the same indexes as --relations.
+New installations have it on.
 
 --exempt-names on lets the admins exempt all versions of a package with reprosign index exempt --package. It applies to the
-same indexes as --relations. It requires policy format 5, so upgrade all parties and verifiers first.
+same indexes as --relations.
 
 --rpm-headers on has the headers of a suite's rpm packages signed, so that reprosign attach can put a signature into them.`
 
@@ -221,7 +221,7 @@ func (a *app) policyEditCommand() *cobra.Command {
 			if flags.continued {
 				return proposal.Continue(ctx, args[0])
 			}
-			change, err := a.changeOf(ctx, edits, proposal, flags.yes)
+			change, err := a.changeOf(ctx, edits, proposal)
 			if err != nil {
 				return policyedit.Result{}, err
 			}
@@ -282,7 +282,7 @@ func (e *editFlags) define(cmd *cobra.Command) {
 
 // changeOf returns the change that the flags e describe. If they describe none, the
 // returned change opens the policy in the user's editor. If yes is set, it asks no questions.
-func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Proposal, yes bool) (policyedit.Change, error) {
+func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Proposal) (policyedit.Change, error) {
 	if e.isZero() {
 		return func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) }, nil
 	}
@@ -305,11 +305,8 @@ func (a *app) changeOf(ctx context.Context, e editFlags, proposal policyedit.Pro
 	// stolen keys.
 	change := policyedit.All(e.theft.Change(e.operators, chain), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM)
 	if e.renew {
-		renewal := policyedit.Renewal{
-			Known: chain, KeepRelations: e.derived.Relations != nil, KeepSettle: e.operators.SettleFromQuorum != nil,
-			ConfirmFormat: a.confirmFunc(yes), Warn: a.Warnf,
-		}
-		change = policyedit.All(change, renewal.Change(ctx))
+		renewal := policyedit.Renewal{Known: chain, KeepRelations: e.derived.Relations != nil, KeepSettle: e.operators.SettleFromQuorum != nil}
+		change = policyedit.All(change, renewal.Apply)
 	}
 	return change, nil
 }

@@ -35,12 +35,6 @@ type Addition struct {
 	// PublishersAreNamed is true if the user has named Publishers explicitly. Only then are
 	// they added to an existing suite or index.
 	PublishersAreNamed bool
-
-	// AcceptsUpgrade is true if the user has agreed in advance to a policy that older
-	// programs cannot read. Otherwise ConfirmUpgrade prompts for that. If ConfirmUpgrade is
-	// nil, such an addition fails.
-	AcceptsUpgrade bool
-	ConfirmUpgrade func(ctx context.Context, question string) (bool, error)
 }
 
 // hasKey reports whether a names an existing key, which clients may already trust.
@@ -113,9 +107,8 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		apply: func(next *policy.Policy, key additionKey) error {
 			return policyedit.AddIndex(next, s.Name, x, key.Signing)
 		},
-		access:       indexAccess(s, x),
-		signsRPMs:    x.Format == policy.IndexRPM,
-		needsUpgrade: x.Format == policy.IndexRPM && current.Format() < rpmIndexFormat,
+		access:    indexAccess(s, x),
+		signsRPMs: x.Format == policy.IndexRPM,
 	}
 	// An error means that the index is new, so x gets its defaults. Otherwise the policy
 	// already has the index, and the flags must not contradict it.
@@ -128,9 +121,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		// Compare dependencies with the votes. For rpm, the signer compares the whole entry
 		// anyway.
 		x.Relations = x.Format != policy.IndexRPM
-		// KeepExempted needs policy format 5, which older programs cannot read. Set it only
-		// if the policy has that format, or is being upgraded anyway.
-		x.KeepExempted = current.Format() >= keepExemptedFormat || item.needsUpgrade
+		x.KeepExempted = true
 	} else {
 		if !matchesFlags(*existing, x) {
 			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with settings that differ from the flags", current.Serial, item.what),
@@ -155,12 +146,6 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 	added.Repository.SharesKey = a.Shared && policyedit.Uses(&current.Policy, c.Fingerprint()) > 0
 	return added, err
 }
-
-// The policy formats that [policy.Index].KeepExempted and [policy.IndexRPM] require.
-const (
-	keepExemptedFormat = 5
-	rpmIndexFormat     = 6
-)
 
 // chooseSuite returns the named suite. name may be empty if the policy has only one suite.
 func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
@@ -196,15 +181,14 @@ func fileKeys(s *policy.Suite) []string {
 // describes the signing key for a given user id, and apply adds the item to the next
 // policy.
 type policyItem struct {
-	what         string // a description for the user
-	suite        string
-	present      []string // fingerprints of its certificates, if the policy in force has it
-	noClients    bool     // no existing client needs to trust its key
-	signsRPMs    bool     // rpm must be able to use its key
-	needsUpgrade bool     // it raises the policy to [rpmIndexFormat]
-	key          func(owner string) SigningKey
-	apply        func(*policy.Policy, additionKey) error
-	access       *publisherAccess // nil if the item has no publishers of its own
+	what      string // a description for the user
+	suite     string
+	present   []string // fingerprints of its certificates, if the policy in force has it
+	noClients bool     // no existing client needs to trust its key
+	signsRPMs bool     // rpm must be able to use its key
+	key       func(owner string) SigningKey
+	apply     func(*policy.Policy, additionKey) error
+	access    *publisherAccess // nil if the item has no publishers of its own
 }
 
 // additionKey is the signing key of a [policyItem].
@@ -238,11 +222,6 @@ func (i Installer) add(ctx context.Context, a Addition, item policyItem) (Added,
 	// Try the change first, so that a mistake does not leave an unused key in the HSM.
 	if err := a.Proposal.Try(change(c)); err != nil {
 		return Added{}, err
-	}
-	if item.needsUpgrade {
-		if err := i.confirmUpgrade(ctx, a); err != nil {
-			return Added{}, err
-		}
 	}
 	if !a.hasKey() && !item.noClients {
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+

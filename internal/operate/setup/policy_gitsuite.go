@@ -70,9 +70,8 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		if err := git.Apply(next); err != nil {
 			return err
 		}
-		// Set SignedTagsOnly only where it has an effect, because older programs cannot
-		// read a policy that has it. A rule for * already requires signed tags for all
-		// sources.
+		// Set SignedTagsOnly only where it has an effect. A rule for * already requires
+		// signed tags for all sources.
 		if git.SignedTagsOnly == nil && s.Tags != nil && !s.RequiresSignedTags() {
 			s.SignedTagsOnly = true
 		}

@@ -1,13 +1,10 @@
 package setup
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
@@ -86,24 +83,4 @@ func (i Installer) warnOfFileKeys(a Addition, s *policy.Suite) {
 			warnOfRPMKey(s.Name, c, i.Warn)
 		}
 	}
-}
-
-// confirmUpgrade warns that the first index for rpm raises the policy format, and requires
-// the user's confirmation. Unlike for other policy changes, a script must confirm too,
-// because the change breaks older verifiers even for customers who never use that index.
-func (i Installer) confirmUpgrade(ctx context.Context, a Addition) error {
-	i.Warn("an index for rpm requires policy format %d, and that cannot be undone. Older programs halt at such a policy, so first upgrade "+
-		"all servers, rebuilders, monitors and CI jobs of this installation. Customers who use reprosign-verify must upgrade it first too, "+
-		"even if they use only apt or pacman, or it refuses all your packages", rpmIndexFormat)
-	if a.AcceptsUpgrade || a.Proposal.DryRun {
-		return nil
-	}
-	if a.ConfirmUpgrade == nil {
-		return failure.Advise(failure.Usagef("nothing was changed, because the upgrade is not confirmed"), "when all of these programs are upgraded, pass --yes")
-	}
-	agreed, err := a.ConfirmUpgrade(ctx, "Are all of these programs upgraded?")
-	if err == nil && !agreed {
-		err = errors.New("not confirmed; nothing was changed")
-	}
-	return err
 }

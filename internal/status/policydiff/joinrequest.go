@@ -36,8 +36,7 @@ type JoinRequest struct {
 	// NATS is the public key with which the party logs in to the message bus.
 	NATS     string `json:"nats,omitzero"`
 	Operator string `json:"operator,omitzero"` // set only for a rebuilder or witness
-	// Role is empty for rebuilders and witnesses, so that released programs that do not
-	// know this member can read their requests.
+	// Role is empty for rebuilders and witnesses; see [JoinRequest.RequestedRole].
 	Role   string `json:"role,omitzero"`
 	Schema string `json:"schema"`
 	// URL is the address at which coordinators reach a witness. A witness's request has no
@@ -93,19 +92,9 @@ func InstallationOf(p *policy.Policy) []string {
 	return keys
 }
 
-// To returns a copy of r that is addressed to p's installation. If p has an old format, the
-// admins' program may be old too and reject unknown JSON members. The copy then omits the
-// members that are newer than that format: HSM, and for a rebuilder or witness also
-// Installation.
+// To returns a copy of r that is addressed to p's installation.
 func (r JoinRequest) To(p *policy.Policy) JoinRequest {
-	const knowsInstallation, knowsHSM = 4, 5 // the policy formats introduced with these members
-	if p.Format() < knowsHSM {
-		r.HSM = RequestedHSM{}
-	}
-	// Role is empty only for a rebuilder or witness. The other roles require Installation.
-	if r.Role != "" || p.Format() >= knowsInstallation {
-		r.Installation = InstallationOf(p)
-	}
+	r.Installation = InstallationOf(p)
 	return r
 }
 

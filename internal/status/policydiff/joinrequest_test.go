@@ -37,12 +37,14 @@ func TestARequestArrivesAsItWasSentOrIsRefused(t *testing.T) {
 	}
 }
 
-func TestARebuilderNamesTheInstallationOnlyIfItsAdminsCanReadThat(t *testing.T) {
+func TestARequestNamesItsInstallationAndHSM(t *testing.T) {
 	p := evidencetest.New(t, evidencetest.Options{}).Version.Policy
-	released := JoinRequest{}.To(&p)
-	p.Suites[0].SignedTagsOnly = true
-	if later := (JoinRequest{}).To(&p); released.Installation != nil || later.Installation == nil {
-		t.Errorf("%q before format 4, %q with it", released.Installation, later.Installation)
+	if got := (JoinRequest{}).To(&p); got.Installation == nil || !got.IsFor(&p) {
+		t.Errorf("a rebuilder names the installation %q", got.Installation)
+	}
+	r := JoinRequest{Role: RoleSigner, HSM: RequestedHSM{URL: "https://hsm.example.org", Trust: "system"}}
+	if got := r.To(&p).HSM; got != r.HSM {
+		t.Errorf("a signer names %+v", got)
 	}
 }
 
@@ -63,18 +65,6 @@ func TestTheChecksumOfASignerCoversItsHSM(t *testing.T) {
 			t.Errorf("%s does not begin with %s, which further admins see", checksum, fromPolicy)
 		}
 		seen[checksum] = true
-	}
-}
-
-func TestASignerNamesItsHSMOnlyIfItsAdminsCanReadThat(t *testing.T) {
-	p := evidencetest.New(t, evidencetest.Options{}).Version.Policy
-	r := JoinRequest{Role: RoleSigner, HSM: RequestedHSM{URL: "https://hsm.example.org", Trust: "system"}}
-	if got := r.To(&p).HSM; got != (RequestedHSM{}) {
-		t.Errorf("before format 5, the request names %+v", got)
-	}
-	p.Suites[0].SettleFromQuorum = true
-	if got := r.To(&p).HSM; got != r.HSM {
-		t.Errorf("with format 5, the request names %+v", got)
 	}
 }
 
