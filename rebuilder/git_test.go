@@ -27,7 +27,7 @@ func TestAnAgentItselfAppliesThePolicysRulesForTags(t *testing.T) {
 	r := gitsourcetest.New(t, map[string]string{project.FileName: "command: echo x >thing-1.3.tar.gz\noutputs: thing-*"})
 	r.Tag("v1.3")
 	dir := t.TempDir()
-	src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.3"}, dir, gitsource.Options{Select: project.Selector(project.NewestRules, "")})
+	src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.3"}, dir, gitsource.Options{Select: project.Selector("")})
 	if err != nil {
 		t.Fatal(err)
 	}

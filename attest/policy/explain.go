@@ -378,8 +378,6 @@ var causeTexts = map[attest.Cause]string{
 var gitRemedies = map[string]string{
 	// No rebuilder setting is named after this back-end.
 	"configure the back-end git": "upgrade the rebuilder to a version with the back-end git, and let it install build environments (packages.dir)",
-	// The publisher can work around this without waiting for an upgrade.
-	"upgrade reprosign-rebuilder to the publisher's version": "upgrade reprosign-rebuilder to the publisher's version, or submit with --rules 1",
 }
 
 // describeFailure returns the text and the reason code for a failure report. The text

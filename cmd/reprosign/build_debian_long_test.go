@@ -56,7 +56,7 @@ func TestLongBuildComparesTheBuildsOfADSCWithTheShippedPackage(t *testing.T) {
 	build(dsc, "--compare", filepath.Join(dir, deb), "--out", out).expect(t, failure.OK, "hello 1.0 from hello_1.0.dsc", "same: ")
 	testkit.Must(os.Stat(filepath.Join(out, deb)))
 	build("--compare", filepath.Join(dir, "planted", deb), dsc).expect(t, failure.Refused, "1 added, 0 missing, 0 changed")
-	build(dsc, "--rules", "1").expect(t, failure.Usage, "are for a project in Git")
+	build(dsc, "--rules", "2").expect(t, failure.Usage, "are for a project in Git")
 	build(gitsourcetest.New(t, map[string]string{"README": ""}).Dir, "--build", "all").expect(t, failure.Usage, "are for a .dsc")
 	testkit.Check(t, os.Remove(filepath.Join(dir, "hello_1.0.tar.xz")))
 	build(dsc).expect(t, failure.Usage, "hello_1.0.tar.xz is not in the same directory")

@@ -221,3 +221,11 @@ func TestLongBuildSaysWhichSystemsRunADynamicProgram(t *testing.T) {
 		})
 	}
 }
+
+func TestLongBuildRefusesASlipUnlessItRepeatsARelease(t *testing.T) {
+	t.Parallel()
+	r := gitsourcetest.New(t, map[string]string{".reprosign.yaml": "checksums: no"})
+	buildLocally(t.Context(), t, io.Discard, r.Dir).expect(t, failure.Usage, "checksums: no would be used as a name", "--rules")
+	buildLocally(t.Context(), t, io.Discard, r.Dir, "--rules", "2", "--once").expect(t, failure.OK)
+	buildLocally(t.Context(), t, io.Discard, r.Dir, "--rules", "1").expect(t, failure.Usage, "no new votes")
+}

@@ -30,12 +30,6 @@ func TestLongBuildFindsWhatDiffersBetweenRebuilders(t *testing.T) {
 	}
 }
 
-func TestLongBuildUnderRules1FindsTheUserID(t *testing.T) {
-	t.Parallel()
-	testkit.Require(t, testkit.Root)
-	buildLocally(t.Context(), t, io.Discard, projectWith(t, "id -u >user.txt").Dir, "--rules", "1").expect(t, failure.Refused, "differs: user.txt")
-}
-
 func TestLongBuildThatRefusesAnOldKernelIsRepeatedWithAWarning(t *testing.T) {
 	t.Parallel()
 	r := projectWith(t, `uname -r | grep -v '^2\.6'; echo a >a.txt`)

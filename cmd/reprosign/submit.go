@@ -137,7 +137,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	f.StringVar(&source.Statement.Architecture, "arch", "", "architecture, named as in the policy")
 	f.StringVar(&source.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
 	f.StringVar(&source.Commit, "commit", "", "full id of the commit that the Git tag must name")
-	f.IntVar((*int)(&source.Rules), "rules", 0, "version of the built-in rules for a Git tag (default as in the commit's earlier release, or else the version that the project requires)")
+	f.IntVar((*int)(&source.Rules), "rules", 0, "version of the built-in rules for a Git tag (default as in the commit's earlier release, or else the newest)")
 	f.StringVar(&finalVersions, "final-versions", "", "regular `expression` for further versions that are no pre-releases, such as '[0-9.]+[a-z]' for 1.1.1w")
 	debianFlags(cmd, &source.Debian, "default the directory of the .dsc")
 	archiveFlags(cmd, &source.Archives)

@@ -50,7 +50,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) 
 		return Submitted{}, fmt.Errorf("creating a directory for the packs: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	plan, err := c.planGit(ctx, s, suite, tag, dir)
+	plan, requiredRules, err := c.planGit(ctx, s, suite, tag, dir)
 	if err != nil {
 		return Submitted{}, err
 	}
@@ -97,6 +97,9 @@ func (c *Client) submitGit(ctx context.Context, s Source, tag gitsource.Target) 
 	}
 
 	// No earlier release is reused. The remaining steps apply only to a new release.
+	if err := checkNewRequest(plan, requiredRules); err != nil {
+		return Submitted{}, err
+	}
 	if err := c.checkPrerelease(ctx, *statement, s, packageKinds(request, plan.Summary().Command, suite)); err != nil {
 		return Submitted{}, err
 	}
@@ -241,7 +244,7 @@ func (c *Client) checkChoices(ctx context.Context, suite *policy.Suite, g *recip
 	if err := project.CheckSignedRelease(chosen, c.Policy.SuiteArchives(suite)); err != nil {
 		return err
 	}
-	hidden, blanked, err := project.RestrictSignedTree(ctx, g.Checked.Tree, project.RulesOf(g.Recipe), chosen, suite.TagKeys(chosen.Source))
+	hidden, blanked, err := project.RestrictSignedTree(ctx, g.Checked.Tree, chosen, suite.TagKeys(chosen.Source))
 	if len(hidden) > 0 {
 		c.Progress.Warnf("the build does not see %s, such as %s: an earlier tag must be a plain version or be signed by a tag key", words.Count(len(hidden), "earlier tag"), hidden[0])
 	}

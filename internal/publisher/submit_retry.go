@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // Retry submits a new request for a release that has ended without a signature, for example
@@ -50,6 +51,10 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	statement, err := old.retryRequest(c.Key)
 	if err != nil {
 		return Submitted{}, err
+	}
+	if statement.Recipe.Backend == attest.GitBackend && project.RulesOf(statement.Recipe) == project.RetiredRules {
+		return Submitted{}, failure.Advise(failure.New(failure.Refused, project.ErrRetiredRules),
+			"if the commit has no decided release, submit its tag again, which uses the newest rules")
 	}
 	if c.lacksDerived(statement, old.status) {
 		c.Progress.Warnf("this request does not ask for all derived values that the policy now uses; to get them, submit its source again")

@@ -78,8 +78,7 @@ type Options struct {
 	Keep, KeepEvidence string
 	// NoVote is set if the report will not become a vote, as in a local build. The
 	// artifacts then keep the names that the build gave them. Lists of checksums among them
-	// are verified only for Git recipes with version 2 or later of the built-in rules
-	// (docs/spec/git-backend.md).
+	// are verified only for Git recipes (docs/spec/git-backend.md).
 	NoVote bool
 	// Timeout bounds the build command; zero is sandbox.DefaultTimeout.
 	Timeout time.Duration

@@ -73,8 +73,13 @@ func (git) Check(job Job) error {
 	p := job.Recipe.Parameters
 	// Check the version of the built-in build rules first, because newer rules may add
 	// parameters that this program would refuse.
-	if rules := project.RulesOf(job.Recipe); rules > project.NewestRules {
+	//
+	// A missing version says nothing about the source, so it is not a failed build.
+	switch rules := project.RulesOf(job.Recipe); {
+	case rules > project.NewestRules:
 		return Fault(attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version", rules.Check())
+	case rules == project.RetiredRules:
+		return Fault(attest.CauseConfiguration, "nothing on the rebuilder: "+project.ErrRetiredRules.Error(), project.ErrRetiredRules)
 	}
 	if err := checkParameters(p, gitParameters); err != nil {
 		return err
@@ -91,7 +96,7 @@ func (git) Check(job Job) error {
 	if err := checkGitSources(job.Recipe.Sources, p["commit"]); err != nil {
 		return err
 	}
-	if err := project.CheckTagVersion(project.RulesOf(job.Recipe), p["tag"], job.Version); err != nil {
+	if err := project.CheckTagVersion(p["tag"], job.Version); err != nil {
 		return refuseSource(err)
 	}
 	if dir, ok := p[project.ParamSubdirectory]; ok {
@@ -225,7 +230,7 @@ func (g git) openTree(ctx context.Context, job Job, site *Site, packs []attest.S
 		paths = append(paths, filepath.Join(dir, s.Name))
 	}
 	from, _ := job.Recipe.Git()
-	tree, err := gitsource.Open(ctx, from.Commit, from.Tag, paths, project.Selector(project.RulesOf(job.Recipe), choicesOf(job).Subdirectory))
+	tree, err := gitsource.Open(ctx, from.Commit, from.Tag, paths, project.Selector(choicesOf(job).Subdirectory))
 	if err != nil {
 		return nil, nil, refuseSource(err)
 	}
@@ -248,7 +253,7 @@ func admitTree(ctx context.Context, job Job, tree *gitsource.Tree) error {
 	if _, err := tree.VerifyTag(job.TagKeys); err != nil {
 		return refuseSource(err)
 	}
-	if _, _, err := project.RestrictSignedTree(ctx, tree, project.RulesOf(job.Recipe), chosen, job.TagKeys); err != nil {
+	if _, _, err := project.RestrictSignedTree(ctx, tree, chosen, job.TagKeys); err != nil {
 		return cmp.Or[error](context.Cause(ctx), &Failure{Outcome: attest.BuildFailed, Err: err})
 	}
 	return nil

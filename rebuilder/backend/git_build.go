@@ -43,11 +43,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		"PYTHONDONTWRITEBYTECODE": "1",
 		"PYTHONHASHSEED":          "0",
 	}
-	script := []string{"set -e", "cd " + checkoutDir}
-	// Version 1 of the built-in rules always builds at the top of the checkout.
-	if checkedOut.Rules != project.Rules1 {
-		script = append(script, `export REPROSIGN_CHECKOUT="$PWD"`, "cd "+words.ShellQuote("./"+checkedOut.Subdirectory))
-	}
+	script := []string{"set -e", "cd " + checkoutDir, `export REPROSIGN_CHECKOUT="$PWD"`, "cd " + words.ShellQuote("./"+checkedOut.Subdirectory)}
 	if checkedOut.Go != nil {
 		maps.Copy(env, goEnvironment(site, ""))
 		// A container image has its own PATH, which only the shell knows. So prepend Go's

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/format/efi/efitest"
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/test/testkit"
-	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 func TestE2EAVoteHasQualifiedNamesAndTheListHasShortOnes(t *testing.T) {
@@ -58,49 +57,40 @@ func TestE2EEachFileCanHaveAListOfItsOwn(t *testing.T) {
 
 func TestE2EWrongListsAndNamesGetNoVote(t *testing.T) {
 	t.Parallel()
-	for cause, c := range map[string]struct {
-		file        string
-		underRules1 attest.Outcome
-	}{
-		`SUMS:2: this list of checksums names "b"`: {"command: touch a b; sha256sum a b >SUMS\noutputs: [a, SUMS]", attest.Built},
-		"has the reserved form":                    {"command: touch other@1.0@amd64@SUMS\noutputs: [other*]", attest.BuildFailed},
-		"checksums that the rebuilder writes":      {"command: touch SUMS\noutputs: [SUMS]\nchecksums: SUMS", attest.BuildFailed},
-		`"a.sum" has the same name as the list`:    {"command: touch a a.sum\noutputs: [a, a.sum]\nchecksums: '*.sum'", attest.BuildFailed},
-		"would be empty":                           {"command: ':'\noutputs: [a.efi]\nchecksums: SUMS", attest.BuildFailed},
-		"no deb package":                           {"checksums: a.deb", attest.BuildFailed},
+	for cause, file := range map[string]string{
+		`SUMS:2: this list of checksums names "b"`: "command: touch a b; sha256sum a b >SUMS\noutputs: [a, SUMS]",
+		"has the reserved form":                    "command: touch other@1.0@amd64@SUMS\noutputs: [other*]",
+		"checksums that the rebuilder writes":      "command: touch SUMS\noutputs: [SUMS]\nchecksums: SUMS",
+		`"a.sum" has the same name as the list`:    "command: touch a a.sum\noutputs: [a, a.sum]\nchecksums: '*.sum'",
+		"would be empty":                           "command: ':'\noutputs: [a.efi]\nchecksums: SUMS",
+		"no deb package":                           "checksums: a.deb",
 	} {
 		t.Run(cause, func(t *testing.T) {
 			t.Parallel()
-			g := hello(t, map[string]string{project.FileName: c.file, "a.efi": string(efitest.Program("a"))})
-			job := g.job()
-			wantRefusal(t, newFixture(t).run(g.backend(), job), cause)
-			job.Recipe.Parameters[project.ParamRules] = project.Rules1.String()
-			if report := newFixture(t).run(g.backend(), job); report.Outcome != c.underRules1 {
-				t.Errorf("without a vote, under version 1 of the rules: %s, %v", report.Outcome, report.Err)
-			}
+			g := hello(t, map[string]string{project.FileName: file, "a.efi": string(efitest.Program("a"))})
+			wantRefusal(t, newFixture(t).run(g.backend(), g.job()), cause)
 		})
 	}
 }
 
-func TestE2ENoChoiceOfRulesOrBackEndGetsAWrongListAVote(t *testing.T) {
+func TestE2ENoChoiceOfBackEndGetsAWrongListAVote(t *testing.T) {
 	t.Parallel()
-	for script, want := range map[string]attest.Outcome{
-		"sha256sum a >hashes":                  attest.Built,
-		"sha256sum a ../b >hashes":             attest.BuildFailed,
-		"(echo; sha256sum ../b) >SHA256SUMS":   attest.BuildFailed,
-		"(echo Notes; sha256sum ../b) >README": attest.Built,
+	for script, want := range map[string]struct{ git, command attest.Outcome }{
+		"sha256sum a >hashes":                  {attest.Built, attest.Built},
+		"sha256sum a ../b >hashes":             {attest.BuildFailed, attest.BuildFailed},
+		"(echo; sha256sum ../b) >SHA256SUMS":   {attest.BuildFailed, attest.BuildFailed},
+		"(echo Notes; sha256sum ../b) >README": {attest.BuildFailed, attest.Built},
 	} {
 		g := hello(t, map[string]string{project.FileName: "command: mkdir out; cd out; touch a ../b; " + script + "\noutputs: [out/*]"})
-		job := g.job()
-		job.Recipe.Parameters[project.ParamRules] = project.Rules1.String()
 		s := newFixture(t)
 		s.votes = true
 		shell := newShell(t, "mkdir out; cd out; touch a ../b; "+script+`; cp * "$REPROSIGN_OUT"`)
 		shell.votes = true
-		for name, report := range map[string]backend.Report{"git": s.run(g.backend(), job), "command": shell.run(shell.backend, shell.job)} {
-			if report.Outcome != want {
-				t.Errorf("%s with the back-end %s: %s, %v", script, name, report.Outcome, report.Err)
-			}
+		if report := s.run(g.backend(), g.job()); report.Outcome != want.git {
+			t.Errorf("%s with the back-end git: %s, %v", script, report.Outcome, report.Err)
+		}
+		if report := shell.run(shell.backend, shell.job); report.Outcome != want.command {
+			t.Errorf("%s with the back-end command: %s, %v", script, report.Outcome, report.Err)
 		}
 	}
 }

@@ -39,32 +39,21 @@ func TestE2EABuildThatMissesEarlierFilesGetsNoVote(t *testing.T) {
 	r.Tag("v1.2")
 	g := planOf(t, r, "v1.2", project.Options{})
 	wantRefusal(t, newFixture(t).run(g.backend(), g.job()), "requires history: full")
-	if rules := project.RulesOf(g.job().Recipe); rules != project.Rules2 {
-		t.Errorf("the recipe names rules %v, which older rebuilders lack", rules)
-	}
 
-	g = planOf(t, r, "v1.2", project.Options{Rules: project.Rules1})
-	wantPrinted(t, g, g.job(), "1\n")
 	r.Commit(map[string]string{project.FileName: file + "history: false"})
 	r.Tag("v1.2")
 	g = planOf(t, r, "v1.2", project.Options{})
 	wantPrinted(t, g, g.job(), "1\n")
 }
 
-func TestE2EAFullHistoryRequiresRules3(t *testing.T) {
+func TestE2EAFullHistoryHasTheFilesOfEarlierCommits(t *testing.T) {
 	t.Parallel()
 	r := gitsourcetest.New(t, map[string]string{"README": "first\n"})
 	r.Commit(map[string]string{"README": "second\n"})
 	r.Commit(map[string]string{project.FileName: printing("git log --numstat --format= -- README") + "history: full"})
 	r.Tag("v1.2")
 	g := planOf(t, r, "v1.2", project.Options{})
-	job := g.job()
-	if rules := project.RulesOf(job.Recipe); rules != project.Rules3 {
-		t.Errorf("the recipe names rules %v", rules)
-	}
-	wantPrinted(t, g, job, "1\t1\tREADME\n1\t0\tREADME\n")
-	job.Recipe.Parameters[project.ParamRules] = project.Rules2.String()
-	wantRefusal(t, newFixture(t).run(g.backend(), job), "full requires version 3")
+	wantPrinted(t, g, g.job(), "1\t1\tREADME\n1\t0\tREADME\n")
 }
 
 func TestE2EWithTagKeysUnsignedTagsCarryNoText(t *testing.T) {
@@ -130,11 +119,11 @@ func TestE2EALinkThatLeavesTheTreeIsRefusedOnlyWhereItIsFollowed(t *testing.T) {
 	g = planOf(t, withLink("link", map[string]string{project.FileName: "command: ls\noutputs: [link]"}), "v1.2", project.Options{})
 	wantRefusal(t, newFixture(t).run(g.backend(), g.job()), "leaves the checkout")
 
-	for name, rules := range map[string]project.Rules{project.FileName: project.Rules2, "main.go": project.Rules2, "link": project.Rules1} {
+	for _, name := range []string{project.FileName, "main.go"} {
 		target := gitsource.Target{Dir: withLink(name, map[string]string{"go.mod": "module hello"}).Dir}
-		_, err := recipe.FromGit(t.Context(), target, t.TempDir(), recipe.GitOptions{Plan: project.Options{Rules: rules}})
+		_, err := recipe.FromGit(t.Context(), target, t.TempDir(), recipe.GitOptions{})
 		if err == nil || !strings.Contains(err.Error(), "leaves the tree") {
-			t.Errorf("%s under rules %v: %v", name, rules, err)
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

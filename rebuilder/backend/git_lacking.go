@@ -104,7 +104,7 @@ func diagnoseMissing(site *Site, p *project.Project, tail []byte, programMissing
 	if err := diagnoseWheel(p, tail); err != nil {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
 	}
-	if err := networkFailure(p, tail); err != nil {
+	if err := networkFailure(tail); err != nil {
 		return err
 	}
 	// Builds look for optional programs too, so only the last lines count.

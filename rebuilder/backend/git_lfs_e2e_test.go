@@ -31,7 +31,7 @@ func newLFSRepository(t *testing.T, files map[string]string) *gitsourcetest.Repo
 // followLFSAdvice serves the files of a checkout, and adds the lines of the refusal to its build file.
 func followLFSAdvice(t *testing.T, r *gitsourcetest.Repository, buildFile string) tagged {
 	t.Helper()
-	options := gitsource.Options{Untagged: true, Select: project.Selector(0, "")}
+	options := gitsource.Options{Untagged: true, Select: project.Selector("")}
 	_, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir}, t.TempDir(), options)
 	refusal, ok := errors.AsType[interface {
 		error
@@ -72,9 +72,6 @@ command: |
 	r.Submodule("lib", newLFSRepository(t, map[string]string{"c.bin": "c\n"}))
 	testkit.Check(t, os.WriteFile(filepath.Join(r.Dir, "lib/c.bin"), []byte("c\n"), 0o644)) // The submodule's clone has no filter.
 	g := followLFSAdvice(t, r, buildFile)
-	if rules := project.RulesOf(g.plan.Recipe); rules != project.Rules4 {
-		t.Errorf("the request names rules %v, which released rebuilders have", rules)
-	}
 
 	s := newFixture(t)
 	s.built(g.backend(), g.job())
@@ -82,10 +79,6 @@ command: |
 	if got := testkit.Must(os.ReadFile(filepath.Join(s.keep, "all"))); string(got) != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-
-	job := g.job()
-	job.Recipe.Parameters[project.ParamRules] = project.Rules3.String()
-	wantRefusal(t, newFixture(t).run(g.backend(), job), "is a Git LFS pointer")
 }
 
 func TestE2EAnInputOfAnotherSizeDoesNotStandInForAnLFSPointer(t *testing.T) {

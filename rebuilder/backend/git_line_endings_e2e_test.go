@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-func TestE2EFilesHaveTheLineEndingsOfACloneSinceRules2(t *testing.T) {
+func TestE2EFilesHaveTheLineEndingsOfAClone(t *testing.T) {
 	t.Parallel()
 	r := gitsourcetest.New(t, map[string]string{
 		".gitattributes": "* eol=crlf\nb eol=lf\n", "-a a": "a\n", "b": "b\n",
@@ -25,12 +25,11 @@ command: |
 	r.Submodule("lib", gitsourcetest.New(t, map[string]string{".gitattributes": "c text eol=crlf\n", "c": "c\n"}))
 	r.Submodule("plain", gitsourcetest.New(t, map[string]string{"d": "d\n"}))
 	r.Tag("v1.2")
-	for rules, want := range map[project.Rules]string{project.Rules1: "a\nb\nc\nd\n", project.Rules2: "a\r\nb\nc\r\nd\n"} {
-		g := planOf(t, r, "v1.2", project.Options{Source: "hello", Rules: rules})
-		s := newFixture(t)
-		s.built(g.backend(), g.job())
-		if got, err := os.ReadFile(filepath.Join(s.keep, "all")); string(got) != want {
-			t.Errorf("rules %v: got %q, %v, want %q", rules, got, err, want)
-		}
+	g := planOf(t, r, "v1.2", project.Options{Source: "hello"})
+	s := newFixture(t)
+	s.built(g.backend(), g.job())
+	const want = "a\r\nb\nc\r\nd\n"
+	if got, err := os.ReadFile(filepath.Join(s.keep, "all")); string(got) != want {
+		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
 }

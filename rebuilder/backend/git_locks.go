@@ -78,14 +78,9 @@ var lacksLocked = regexp.MustCompile("code ENOTCACHED|location searched: directo
 
 // networkFailure returns a failure if tail, the end of the build log, shows that the build
 // tried to download something, and nil otherwise.
-func networkFailure(p *project.Project, tail []byte) error {
-	const tried = triedNetwork + "; "
-	switch {
-	case !lacksNetwork.Match(tail) && !lacksLocked.Match(tail):
+func networkFailure(tail []byte) error {
+	if !lacksNetwork.Match(tail) && !lacksLocked.Match(tail) {
 		return nil
-	// Version 1 of the built-in rules does not support the setting "locks".
-	case p.Rules == project.Rules1:
-		return failure(attest.BuildFailed, tried+"add what it downloads to the repository, or to inputs or packages in %s", project.FileName)
 	}
-	return failure(attest.BuildFailed, tried+"under locks in %s, name a lock file that has all its dependencies, or add what it downloads to inputs or packages", project.FileName)
+	return failure(attest.BuildFailed, triedNetwork+"; under locks in %s, name a lock file that has all its dependencies, or add what it downloads to inputs or packages", project.FileName)
 }

@@ -3,12 +3,14 @@ package backend_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/go-json-experiment/json"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
@@ -32,5 +34,21 @@ func TestARecordedReleaseOfRules2IsRebuiltToTheSameBytes(t *testing.T) {
 	report := s.run(g.backend(), backend.Job{Source: "hello", Version: "1.2", Architecture: "all", Recipe: recorded.Recipe})
 	if diff := cmp.Diff(recorded.Artifacts, report.Artifacts); diff != "" {
 		t.Errorf("%s: %v\n%s(-recorded +rebuilt):\n%s", report.Outcome, report.Err, s.log.String(), diff)
+	}
+}
+
+func TestRefusingRules1DoesNotBlameTheSource(t *testing.T) {
+	t.Parallel()
+	g := hello(t, map[string]string{"README": ""})
+	job := g.job()
+	job.Recipe.Parameters[project.ParamRules] = "1"
+	report := newFixture(t).run(g.backend(), job)
+	if cause := attest.Cause(report.Environment[attest.EnvironmentCause]); report.Outcome != attest.InfraError || cause != attest.CauseConfiguration {
+		t.Errorf("got %s with the cause %s: %v", report.Outcome, cause, report.Err)
+	}
+	for _, want := range []string{"nothing on the rebuilder", "no new votes", "a new version", "reprosign index exempt"} {
+		if remedy := report.Environment[attest.EnvironmentRemedy]; !strings.Contains(remedy, want) {
+			t.Errorf("no %q in the remedy %q", want, remedy)
+		}
 	}
 }

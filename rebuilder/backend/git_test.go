@@ -37,7 +37,7 @@ func planOf(t *testing.T, r *gitsourcetest.Repository, tag string, o project.Opt
 func planOfTarget(t *testing.T, target gitsource.Target, o project.Options) tagged {
 	t.Helper()
 	dir := t.TempDir()
-	src, err := gitsource.Fetch(t.Context(), target, dir, gitsource.Options{Select: project.Selector(o.Rules, target.Subdirectory)})
+	src, err := gitsource.Fetch(t.Context(), target, dir, gitsource.Options{Select: project.Selector(target.Subdirectory)})
 	testkit.Check(t, err)
 	defer src.Close()
 	o.Architecture = runtime.GOARCH

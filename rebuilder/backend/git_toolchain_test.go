@@ -51,14 +51,14 @@ func smallToolchain(t *testing.T) backend.GoDownloads {
 }
 
 // seenWithGo builds a Go module with a command, and returns what that command printed and the build's inputs.
-func seenWithGo(t *testing.T, downloads backend.GoDownloads, rules project.Rules, command string) (string, backend.Inputs) {
+func seenWithGo(t *testing.T, downloads backend.GoDownloads, command string) (string, backend.Inputs) {
 	t.Helper()
 	r := gitsourcetest.New(t, map[string]string{
 		"go.mod":         "module example.org/hello\ngo 1.23\ntoolchain go1.23.4\n",
 		project.FileName: "outputs: [seen]\ncommand: |\n  exec >seen; cd $GOROOT/..; " + command,
 	})
 	r.Tag("v1.2")
-	g := planOf(t, r, "v1.2", project.Options{Source: "hello", Rules: rules})
+	g := planOf(t, r, "v1.2", project.Options{Source: "hello"})
 	open := func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
 		return os.Open(filepath.Join(g.uploads, s.Name))
 	}
@@ -73,31 +73,24 @@ func TestABuildCannotChangeWhatTheNextSeesOfTheToolchain(t *testing.T) {
 	const (
 		change = `chmod -R u+w root || true; echo changed >root/bin/go || true; mkdir root/new || true`
 		// Owner and time are compared with a directory that each build gets anew.
-		list = `find . -printf '%p %y %m %n\n' | sort; cat root/bin/go; find . ! -user $(stat -c %u proxy)`
+		list = `find . -printf '%p %y %m %n\n' | sort; cat root/bin/go; find . ! -user $(stat -c %u proxy); find . -newer proxy; find proxy -newer root/bin/go`
 	)
-	for rules, command := range map[project.Rules]string{
-		project.Rules1:      list,
-		project.NewestRules: list + `; find . -newer proxy; find proxy -newer root/bin/go`,
-	} {
-		t.Run("rules "+rules.String(), func(t *testing.T) {
-			downloads := smallToolchain(t)
-			want, wantInputs := seenWithGo(t, downloads, rules, command)
-			seenWithGo(t, downloads, project.NewestRules, change)
-			got, gotInputs := seenWithGo(t, downloads, rules, command)
-			if diff := cmp.Diff(want, got); diff != "" {
-				t.Errorf("files: %s", diff)
-			}
-			if !slices.Equal(gotInputs, wantInputs) {
-				t.Errorf("inputs: got %v, want %v", gotInputs, wantInputs)
-			}
-		})
+	downloads := smallToolchain(t)
+	want, wantInputs := seenWithGo(t, downloads, list)
+	seenWithGo(t, downloads, change)
+	got, gotInputs := seenWithGo(t, downloads, list)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("files: %s", diff)
+	}
+	if !slices.Equal(gotInputs, wantInputs) {
+		t.Errorf("inputs: got %v, want %v", gotInputs, wantInputs)
 	}
 }
 
 func TestTheToolchainStaysUnpackedAfterABuild(t *testing.T) {
 	t.Parallel()
 	downloads := smallToolchain(t)
-	seenWithGo(t, downloads, project.NewestRules, "true")
+	seenWithGo(t, downloads, "true")
 	if got := testkit.Must(filepath.Glob(downloads.Dir + "/*/bin/go")); len(got) != 1 {
 		t.Errorf("the cache has the toolchains %q, want one", got)
 	}

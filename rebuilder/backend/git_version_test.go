@@ -36,10 +36,10 @@ func TestATagsSuffixIsDroppedAsTheRefusalAdvises(t *testing.T) {
 func TestASignedTagHasOnlyTheVersionThatItsTreeGivesIt(t *testing.T) {
 	t.Parallel()
 	key := gitsourcetest.NewSSHKey(t)
-	for _, c := range []struct{ buildFile, rules, meant, other string }{
-		{"", "2", "1.0-final", "1.0"},
-		{"tag_suffix: -final", "5", "1.0", "1.0-final"},
-		{"tag_suffix: -RELEASE", "5", "1.0-final", "1.0"},
+	for _, c := range []struct{ buildFile, meant, other string }{
+		{"", "1.0-final", "1.0"},
+		{"tag_suffix: -final", "1.0", "1.0-final"},
+		{"tag_suffix: -RELEASE", "1.0-final", "1.0"},
 	} {
 		r := gitsourcetest.New(t, map[string]string{project.FileName: c.buildFile})
 		r.SignTag("v1.0-final", key)
@@ -49,15 +49,11 @@ func TestASignedTagHasOnlyTheVersionThatItsTreeGivesIt(t *testing.T) {
 		if job.Version != c.meant {
 			t.Errorf("%q: version %s, want %s", c.buildFile, job.Version, c.meant)
 		}
-		if rules := job.Recipe.Parameters[project.ParamRules]; rules != c.rules {
-			t.Errorf("%q: rules %s, want %s", c.buildFile, rules, c.rules)
-		}
 		newFixture(t).built(g.backend(), job)
 
 		job.Version = c.other
-		job.Recipe.Parameters[project.ParamRules] = "5"
 		wantRefusal(t, newFixture(t).run(g.backend(), job), "the signed tag has the version")
-		job.Recipe.Parameters[project.ParamRules] = "4"
-		wantRefusal(t, newFixture(t).run(g.backend(), job), "tag")
+		job.Recipe.Parameters[project.ParamRules] = "2"
+		wantRefusal(t, newFixture(t).run(g.backend(), job), "the signed tag has the version")
 	}
 }

@@ -19,9 +19,9 @@ import (
 // to every back-end, because the publisher chooses the back-end. noVote is true if it does
 // not, as in a local build.
 //
-// For a Git tag with version 2 or later of the built-in build rules, any file with a
-// checksum entry counts as a list. For other recipes, only a file that is named like a list
-// or begins with an entry counts, and nothing is checked if noVote is true.
+// For a Git tag, any file with a checksum entry counts as a list. For other recipes, only a
+// file that is named like a list or begins with an entry counts, and nothing is checked if
+// noVote is true.
 func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string, noVote bool) error {
 	scope := checksums.PlainLists
 	remedy := "list only the files that are released"

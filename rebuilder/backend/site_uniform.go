@@ -11,15 +11,13 @@ import (
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // uniform reports whether commands run with [sandbox.Spec.Uniform], which hides differences
 // between rebuilders such as the build's uid. That changes the output of some builds, so it
-// applies only to Git recipes that select version 2 or later of the built-in build rules
-// ([project.Rules]).
-func (s *Site) uniform() bool { return s.checkout != nil && s.checkout.Rules >= project.Rules2 }
+// applies only to Git recipes.
+func (s *Site) uniform() bool { return s.checkout != nil }
 
 // openInputs lets the build read the fetched files. In a uniform build it also sets their
 // times to that of the commit and, if the sandbox has namespaces, makes the build their

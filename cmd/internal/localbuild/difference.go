@@ -123,9 +123,9 @@ func listMembers(ctx context.Context, different []Difference, firstDir, secondDi
 
 // adviseNormalize sets the Cause of archives whose members are the same in both builds, and
 // recommends the build file's setting normalize for them. It skips Debian packages, and
-// does nothing for a Debian source or under version 1 of the build rules.
+// does nothing for a Debian source.
 func (j *job) adviseNormalize(different []Difference) {
-	if j.plan == nil || j.Rules == project.Rules1 {
+	if j.plan == nil {
 		return
 	}
 	var archives []*Difference

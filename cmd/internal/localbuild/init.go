@@ -45,7 +45,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(packsDir)) }()
 	// Detecting the build system needs no content from Git LFS.
-	onlyFiles := func(fs.FS) (gitsource.Selection, error) { return gitsource.Selection{LFS: gitsource.IgnoreLFS}, nil }
+	onlyFiles := func(fs.FS) (gitsource.Selection, error) { return gitsource.Selection{IgnoreLFS: true}, nil }
 	head, err := gitsource.Fetch(ctx, o.Target, packsDir, gitsource.Options{Untagged: true, Select: onlyFiles, Progress: &lineWriter{line: o.Step}})
 	if err != nil {
 		return nil, "", err

@@ -76,6 +76,11 @@ func (m *machine) prepareJob(ctx context.Context, src *source) (*job, error) {
 		return nil, err
 	}
 	defer gitRecipe.Close()
+	if m.Rules == 0 { // with --rules, the user repeats an earlier release
+		if err := gitRecipe.CheckSlips(); err != nil {
+			return nil, err
+		}
+	}
 	if gitRecipe.Checked.Dirty {
 		m.Progress.Warnf(dirtyCheckoutWarning)
 	}

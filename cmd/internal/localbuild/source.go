@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/archivediff"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
@@ -54,9 +53,9 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	}
 	// The selector tells Fetch which submodules, history and inputs the build needs. It uses
 	// the build file in the working tree if there is one, and otherwise the committed file.
-	selector := project.Selector(o.Rules, subdirectory)
+	selector := project.Selector(subdirectory)
 	if buildFile != nil {
-		selector = project.SelectorOf(buildFile, o.Rules, subdirectory)
+		selector = project.SelectorOf(buildFile, subdirectory)
 	}
 	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Select: selector, Progress: &lineWriter{line: o.Step}})
 	if err != nil {
@@ -79,9 +78,7 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	// Check out HEAD in a copy, commit the changed files there, and tag the result.
 	r := &repository{
 		dir: filepath.Join(scratch, "copy", head.Name), date: fmt.Sprintf("@%d +0000", head.Time.Unix()),
-		// Version 1 of the build rules uses a separate commit and a lightweight tag.
-		amend:    o.Rules != project.Rules1,
-		annotate: o.Rules != project.Rules1 && (head.Annotated || head.Tag == ""),
+		annotate: head.Annotated || head.Tag == "",
 	}
 	if err := os.Mkdir(filepath.Dir(r.dir), 0o700); err != nil {
 		return nil, err
@@ -121,8 +118,6 @@ func (s *source) setVersion(ctx context.Context, version string) error {
 type repository struct {
 	dir  string
 	date string // date for new commits, so that SOURCE_DATE_EPOCH does not change
-	// amend makes commit amend HEAD, so that the history gains no extra commit or author.
-	amend bool
 	// annotate makes tag create an annotated tag. git describe would skip a lightweight tag
 	// and use an earlier one.
 	annotate bool
@@ -143,10 +138,8 @@ func (r *repository) commit(ctx context.Context, files uncommitted) error {
 			return err
 		}
 	}
-	if r.amend {
-		return r.git(ctx, "commit", "--quiet", "--allow-empty", "--allow-empty-message", "--amend", "--no-edit")
-	}
-	return r.git(ctx, "commit", "--quiet", "--allow-empty", "--message", "Use the uncommitted "+words.And(files.names()))
+	// Amend HEAD, so that the history gains no extra commit or author.
+	return r.git(ctx, "commit", "--quiet", "--allow-empty", "--allow-empty-message", "--amend", "--no-edit")
 }
 
 func (r *repository) tag(ctx context.Context, name string) error {

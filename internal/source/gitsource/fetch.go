@@ -148,10 +148,7 @@ func (f *fetcher) write(ctx context.Context, want packRequest, tag resolvedTag) 
 	r, err := f.openSubmodule(ctx, want)
 	if err != nil {
 		err = fmt.Errorf("submodule %q: %w", want.path, err)
-		if f.Select != nil {
-			err = failure.Advise(err, "If the build does not require it, list it under skip_submodules in .reprosign.yaml.")
-		}
-		return attest.Source{}, err
+		return attest.Source{}, failure.Advise(err, "If the build does not require it, list it under skip_submodules in .reprosign.yaml.")
 	}
 	f.repositories[want.commit] = r
 	return r.writeCommit(ctx, f.dir, want.commit, "")

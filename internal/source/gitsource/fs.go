@@ -64,7 +64,7 @@ func (t *Tree) lookup(op, name string, followLast bool) (*node, error) {
 	for i, part := range parts {
 		next := r.at.child(part)
 		err := r.step(part, followLast || i < len(parts)-1)
-		if err != nil && next != nil && t.lazyLinkChecks {
+		if err != nil && next != nil {
 			// The step failed at an existing entry, so that entry is an unsafe symlink,
 			// which loading has not rejected. Reporting the file as missing would be wrong,
 			// because the build may find a file behind this symlink.

@@ -25,21 +25,6 @@ var (
 	lfsFilter = regexp.MustCompile(`(?m)^[ \t]*[^#\s].*[ \t]filter=lfs(\s|$)`)
 )
 
-// LFSRule selects how the Git LFS pointers in a tree are treated.
-type LFSRule int
-
-// The rules for Git LFS.
-const (
-	// RefuseLFS refuses every pointer.
-	RefuseLFS LFSRule = iota
-	// ReplaceLFS refuses a pointer unless one of [Selection.Inputs], the files that are
-	// downloaded for the build, has its digest. The build then replaces the pointer with that
-	// file.
-	ReplaceLFS
-	// IgnoreLFS is for a caller that only reads the tree, and builds nothing.
-	IgnoreLFS
-)
-
 // LFSObject is the content that one or more Git LFS pointers stand for.
 type LFSObject struct {
 	SHA256 attest.Digest
@@ -53,19 +38,16 @@ func isLFSPointer(content []byte) bool {
 	return bytes.Contains(content, []byte("\noid sha256:")) && lfsPointer.Match(content)
 }
 
-// checkLFS applies the rule s.LFS to the Git LFS pointers in the tree, so that a build does
-// not use a pointer in place of the real file. Under [ReplaceLFS], it also sets [Tree.LFS].
+// checkLFS sets [Tree.LFS]. It returns an error if s has no input for a Git LFS pointer, so
+// that a build does not use a pointer in place of the real file.
 func (l *loader) checkLFS(s Selection) error {
-	if s.LFS == IgnoreLFS {
+	if s.IgnoreLFS {
 		return nil
 	}
 	// No .gitattributes lies above the top directory, so usesLFS starts as false.
 	pointers, err := l.findLFSPointers(l.tree.top, false)
 	if err != nil || len(pointers) == 0 {
 		return err
-	}
-	if s.LFS == RefuseLFS {
-		return malformed("%q is a Git LFS pointer, which requires version 4 of the built-in rules; leave out --rules", pointers[0].path())
 	}
 	objects, err := l.readLFSPointers(pointers)
 	if err != nil {

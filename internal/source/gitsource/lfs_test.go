@@ -29,7 +29,7 @@ func withLFS(t *testing.T, files map[string]string) *gitsourcetest.Repository {
 // refusalOf fetches a tag whose build file has inputs with these contents, and requires a refusal.
 func refusalOf(t *testing.T, r *gitsourcetest.Repository, inputs ...string) error {
 	t.Helper()
-	selection := gitsource.Selection{LFS: gitsource.ReplaceLFS}
+	var selection gitsource.Selection
 	for _, content := range inputs {
 		selection.Inputs = append(selection.Inputs, attest.SHA256([]byte(content)))
 	}

@@ -6,24 +6,6 @@ import (
 	"strings"
 )
 
-// checkLinks returns an error if a symlink at or below n leads out of the tree or into a
-// .git directory, or is a loop. A symlink may lead to a file that does not exist, because a
-// build may create it.
-func checkLinks(n *node) error {
-	if n.mode == modeLink {
-		r := resolver{at: n.parent}
-		if err := r.follow(n); err != nil {
-			return unsafeLink(n, err)
-		}
-	}
-	for _, child := range n.children {
-		if err := checkLinks(child); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func unsafeLink(link *node, cause error) error {
 	return malformed("symbolic link %q to %.300q %w", link.path(), link.blob.data, cause)
 }

@@ -85,7 +85,7 @@ func load(ctx context.Context, commit, tag string, selector Selector, find finde
 			return nil, err
 		}
 	}
-	t := &Tree{Commit: commit, Tag: tag, top: &node{name: ".", mode: modeDir}, packs: map[string]*pack{}, lazyLinkChecks: selector != nil}
+	t := &Tree{Commit: commit, Tag: tag, top: &node{name: ".", mode: modeDir}, packs: map[string]*pack{}}
 	l := loader{budgets: newBudgets(), tree: t, find: find}
 	if err := l.load(ctx, selector); err != nil {
 		return nil, errors.Join(err, t.Close())
@@ -112,17 +112,7 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	if t.Time, err = l.loadRepository(ctx, t.top, position{pack: p}); err != nil {
 		return err
 	}
-	var selection Selection
-	if selector != nil {
-		selection, err = l.loadSelection(ctx, selector)
-	} else {
-		// Without a selector, load all submodules and no history, and check all symlinks
-		// now instead of when they are followed.
-		err = l.loadSubmodules(ctx, nil)
-		if err == nil {
-			err = checkLinks(t.top)
-		}
-	}
+	selection, err := l.loadSelection(ctx, selector)
 	if err != nil {
 		return err
 	}

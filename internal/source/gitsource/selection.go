@@ -18,25 +18,29 @@ type Selection struct {
 	// SkipSubmodules are the paths of submodules to leave out, relative to the top. They
 	// stay empty directories, and have no packs.
 	SkipSubmodules []string
-	// LFS is the rule for Git LFS pointers. Inputs are the digests of the files that the
-	// build file (.reprosign.yaml) lists for download, which can replace such pointers.
-	LFS    LFSRule
+	// Inputs are the digests of the files that the build file (.reprosign.yaml) lists for
+	// download. A Git LFS pointer is refused unless its digest is among them. The build then
+	// replaces the pointer with that file.
 	Inputs []attest.Digest
+	// IgnoreLFS accepts all pointers. It is for a caller that only reads the tree, and builds
+	// nothing.
+	IgnoreLFS bool
 }
 
 // Selector reads the selection from the build file in tree, so that the commit and not the
 // publisher determines which Git packs a source has. It is called before the submodules are
 // loaded, and again afterward.
 //
-// A nil Selector gives the behavior of version 1 of reprosign's build rules: all
-// submodules, no history, no Git LFS pointers, and no symlink that leaves the tree, even if
-// it is never followed.
+// A nil Selector returns the zero Selection: all submodules, no history and no inputs.
 type Selector func(tree fs.FS) (Selection, error)
 
 // loadSelection loads the submodules and histories that selector requests. The commit's own
 // files must be loaded already. It returns the selection of the complete tree, because the
 // build file may be in a submodule.
 func (l *loader) loadSelection(ctx context.Context, selector Selector) (Selection, error) {
+	if selector == nil {
+		return Selection{}, l.loadSubmodules(ctx, nil)
+	}
 	s, err := selector(l.tree)
 	if err != nil {
 		return s, malformed("%w", err)

@@ -24,8 +24,8 @@ type Tree struct {
 	Annotated bool
 	// Submodules are the paths of the submodules that were not skipped, parents first.
 	Submodules []string
-	// LFS lists the files that the tree's Git LFS pointers stand for. It is set only under
-	// [ReplaceLFS]. A checkout has the pointers, and the build replaces them.
+	// LFS lists the files that the tree's Git LFS pointers stand for. A checkout has the
+	// pointers, and the build replaces them.
 	LFS []LFSObject
 
 	top          *node
@@ -33,8 +33,7 @@ type Tree struct {
 	packs        map[string]*pack // by commit
 	repositories []*node          // the top and the submodules
 	// hasHistory is true if the ancestors and earlier tags were requested.
-	hasHistory     bool
-	lazyLinkChecks bool // symlinks are checked only when they are followed
+	hasHistory bool
 }
 
 // Open verifies the Git pack files that a publisher has uploaded, and returns their tree.

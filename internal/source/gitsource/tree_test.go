@@ -36,24 +36,15 @@ func TestUnsafeTreesAreRefused(t *testing.T) {
 		entries func(*packBuilder) string
 		want    string
 	}{
-		"dot dot":         {func(f *packBuilder) string { return f.dir("..", f.file("x", "")) }, `forbidden name ".."`},
-		"slash":           {func(f *packBuilder) string { return f.file("a/b", "") }, "forbidden name"},
-		"empty name":      {func(f *packBuilder) string { return f.file("", "") }, "forbidden name"},
-		"long name":       {func(f *packBuilder) string { return f.file(strings.Repeat("n", 256), "") }, "too long"},
-		"twice":           {func(f *packBuilder) string { return f.link("a", "b") + f.file("a.c", "") + f.dir("a", f.file("x", "")) }, `"a" occurs twice`},
-		"unsorted":        {func(f *packBuilder) string { return f.file("b", "") + f.file("a", "") }, "not sorted"},
-		"setuid":          {func(f *packBuilder) string { return treeEntry("104755", "a", f.object("blob", "")) }, "unknown mode"},
-		"truncated":       {func(f *packBuilder) string { return f.file("a", "")[:15] }, "truncated"},
-		"linked modules":  {func(f *packBuilder) string { return f.link(".GitModules", "a") }, "forbids for .gitmodules"},
-		"absolute link":   {func(f *packBuilder) string { return f.link("a", "/etc/passwd") }, `link "a" to "/etc/passwd" leaves the tree`},
-		"link up":         {func(f *packBuilder) string { return f.dir("d", f.link("a", "../../x")) }, `link "d/a" to "../../x" leaves the tree`},
-		"link out and in": {func(f *packBuilder) string { return f.link("a", "../source/b") + f.file("b", "") }, "leaves the tree"},
-		"link via link":   {func(f *packBuilder) string { return f.link("a", "d/up/..") + f.dir("d", f.link("up", "..")) }, "leaves the tree"},
-		"link via a directory of the build": {
-			func(f *packBuilder) string { return f.link("a", "later/../here/..") + f.link("here", ".") }, "leaves the tree",
-		},
-		"link into .git": {func(f *packBuilder) string { return f.link("a", ".git/config") }, "leads to a .git path"},
-		"link loop":      {func(f *packBuilder) string { return f.link("a", "b") + f.link("b", "a") }, "is a loop"},
+		"dot dot":        {func(f *packBuilder) string { return f.dir("..", f.file("x", "")) }, `forbidden name ".."`},
+		"slash":          {func(f *packBuilder) string { return f.file("a/b", "") }, "forbidden name"},
+		"empty name":     {func(f *packBuilder) string { return f.file("", "") }, "forbidden name"},
+		"long name":      {func(f *packBuilder) string { return f.file(strings.Repeat("n", 256), "") }, "too long"},
+		"twice":          {func(f *packBuilder) string { return f.link("a", "b") + f.file("a.c", "") + f.dir("a", f.file("x", "")) }, `"a" occurs twice`},
+		"unsorted":       {func(f *packBuilder) string { return f.file("b", "") + f.file("a", "") }, "not sorted"},
+		"setuid":         {func(f *packBuilder) string { return treeEntry("104755", "a", f.object("blob", "")) }, "unknown mode"},
+		"truncated":      {func(f *packBuilder) string { return f.file("a", "")[:15] }, "truncated"},
+		"linked modules": {func(f *packBuilder) string { return f.link(".GitModules", "a") }, "forbids for .gitmodules"},
 		"empty link":     {func(f *packBuilder) string { return f.link("a", "") }, "has 0 bytes"},
 		"link with zero": {func(f *packBuilder) string { return f.link("a", "..\x00x") }, "zero byte"},
 		"LFS": {
@@ -79,6 +70,34 @@ func TestUnsafeTreesAreRefused(t *testing.T) {
 			var f packBuilder
 			commit := f.commit(test.entries(&f))
 			_, err := open(t, commit, f.write(t, commit))
+			wantError(t, err, gitsource.ErrMalformed, test.want)
+		})
+	}
+}
+
+func TestUnsafeLinksAreNotFollowed(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		entries func(*packBuilder) string
+		want    string
+	}{
+		"absolute link":   {func(f *packBuilder) string { return f.link("a", "/etc/passwd") }, `link "a" to "/etc/passwd" leaves the tree`},
+		"link up":         {func(f *packBuilder) string { return f.link("a", "d/../../x") + f.dir("d", f.file("x", "")) }, `link "a" to "d/../../x" leaves the tree`},
+		"link out and in": {func(f *packBuilder) string { return f.link("a", "../source/b") + f.file("b", "") }, "leaves the tree"},
+		"link via link":   {func(f *packBuilder) string { return f.link("a", "d/up/..") + f.dir("d", f.link("up", "..")) }, "leaves the tree"},
+		"link via a directory of the build": {
+			func(f *packBuilder) string { return f.link("a", "later/../here/..") + f.link("here", ".") }, "leaves the tree",
+		},
+		"link into .git": {func(f *packBuilder) string { return f.link("a", ".git/config") }, "leads to a .git path"},
+		"link loop":      {func(f *packBuilder) string { return f.link("a", "b") + f.link("b", "a") }, "is a loop"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var f packBuilder
+			commit := f.commit(test.entries(&f))
+			tree, err := open(t, commit, f.write(t, commit))
+			testkit.Check(t, err)
+			_, err = tree.Open("a")
 			wantError(t, err, gitsource.ErrMalformed, test.want)
 		})
 	}
@@ -273,6 +292,10 @@ func FuzzOpen(f *testing.F) {
 		dir, err := filepath.EvalSymlinks(checkout(t, tree).Dir)
 		testkit.Check(t, err)
 		for _, path := range []string{"a", "d/up", name} {
+			inTree, err := fs.ReadFile(tree, path)
+			if errors.Is(err, gitsource.ErrMalformed) {
+				continue // an unsafe link
+			}
 			target, err := filepath.EvalSymlinks(filepath.Join(dir, path))
 			if err != nil {
 				continue
@@ -282,7 +305,7 @@ func FuzzOpen(f *testing.F) {
 				t.Fatalf("%q leads to %q", path, target)
 			}
 			onDisk, _ := os.ReadFile(target)
-			if inTree, _ := fs.ReadFile(tree, path); string(inTree) != string(onDisk) {
+			if string(inTree) != string(onDisk) {
 				t.Fatalf("%q: %q in the tree, %q in the checkout", path, inTree, onDisk)
 			}
 		}

@@ -90,10 +90,6 @@ type Options struct {
 	// Toolchain overrides the toolchain line of go.mod. It can pin the same version as the
 	// go line, whereas the go command removes such a toolchain line.
 	Toolchain string `yaml:"toolchain"`
-	// SeriesAsToolchain reads a toolchain line without a patch version, such as "toolchain
-	// go1.24", as go1.24.0. It is false only for version 1 of reprosign's build rules,
-	// under which such a line is an error if it is newer than the go line.
-	SeriesAsToolchain bool `yaml:"-"`
 }
 
 var platformPattern = regexp.MustCompile(`^[a-z0-9]{1,16}/[a-z0-9]{1,16}$`)

@@ -79,7 +79,6 @@ func TestWhatCannotBeBuiltIsRefusedWithItsCause(t *testing.T) {
 		"are both called hello":                         {files: files{"cmd/hello/main.go": mainGo}},
 		"has a name that go does not allow":             {files: files{"cmd/a b/main.go": mainGo}},
 		"go.mod:3: unknown directive":                   {files: files{"go.mod": goMod + "fly high"}},
-		`"go1.23" is not a release`:                     {files: files{"go.mod": goMod + "toolchain go1.23"}},
 		`"go1.23.1-custom" is not a release`:            {files: files{"go.mod": goMod + "toolchain go1.23.1-custom"}},
 		`"go1.20.1" is not a release`:                   {options: Options{Toolchain: "go1.20.1"}},
 		"but the module requires go 1.22":               {options: Options{Toolchain: "go1.21.5"}},

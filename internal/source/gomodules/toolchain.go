@@ -63,7 +63,7 @@ func (m *Module) setToolchain(w *workspace, o Options) error {
 	// The toolchain line is newer than the go line.
 	case version.IsValid(w.toolchain.Name) && !atLeast(w.goLine, w.toolchain.Name):
 		m.namedToolchain = w.toolchain.Name
-		if o.SeriesAsToolchain && m.namedToolchain == version.Lang(m.namedToolchain) {
+		if m.namedToolchain == version.Lang(m.namedToolchain) { // a series, such as go1.24
 			m.namedToolchain += ".0"
 		}
 	default: // The toolchain line is invalid, or is not newer than the go line, so pin the go line's version.

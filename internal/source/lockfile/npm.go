@@ -79,10 +79,6 @@ func (s *Set) readNPM(t *text) error {
 	case version < 1 || version > 4:
 		return Place{t.name, 1}.refuse("lockfileVersion is not 1, 2, 3 or 4; run npm install --package-lock-only --lockfile-version 3")
 	case version == 4: // Version 4 adds patches, which are files of the tree and need no download.
-		// checkRules3 fails if the release uses version 2 of reprosign's build rules.
-		if err := s.checkRules3(Place{t.name, 1}, "lockfileVersion 4"); err != nil {
-			return err
-		}
 		s.needNPM12 = true
 	case version == 1:
 		packages = dependencies
@@ -136,8 +132,8 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 		return nil
 	case r.resolved == "" && r.integrity == "" && (r.bundled || r.extraneous): // in another package's file, or not installed
 		return nil
-	case isFile && r.place.isCommitted(file):
-		return s.checkRules3(r.place, committedFile)
+	case isFile && r.place.isCommitted(file): // the checkout has it
+		return nil
 	// The version may be missing only if the record has a URL.
 	case !npmNamePattern.MatchString(name), !versionPattern.MatchString(r.version) && (r.version != "" || r.resolved == ""):
 		return r.place.refuse("%s is not the name and version of a package; %s", quote(name+"@"+r.version), adviceLockAgain)
@@ -162,11 +158,6 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	if r.optional {
 		p.os = r.os
 		p.cpu = r.cpu
-	}
-	if r.resolved != "" && !strings.HasPrefix(r.resolved, npmRegistry) {
-		// npm 12 accepts such a URL only with npm_config_allow_remote, which [Set.Offline]
-		// sets from version 3 of reprosign's build rules on.
-		s.usesRules3 = true
 	}
 	s.npm = append(s.npm, p)
 	return nil

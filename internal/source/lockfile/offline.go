@@ -63,10 +63,7 @@ func (s *Set) Offline(downloads, scratch string) (env map[string]string, script 
 		env["npm_config_update_notifier"] = "false"
 		script += fillNPMCache
 	}
-	if s.npm != nil && !s.rules2 {
-		// npm 12 refuses the URLs of other registries, even if its cache has the verified
-		// files. Builds under version 2 of reprosign's build rules must keep their
-		// environment, so they do not get this variable.
+	if s.npm != nil && !s.RefuseRemoteNPM {
 		env["npm_config_allow_remote"] = "all"
 	}
 	if s.needNPM12 {

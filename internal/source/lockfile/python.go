@@ -67,12 +67,6 @@ func (s *Set) readPylock(t *text) error {
 		if err := s.checkRoom(locked.place); err != nil {
 			return err
 		}
-		if p.committed {
-			// Version 2 of reprosign's build rules does not allow such files.
-			if err := s.checkRules3(locked.place, committedFile); err != nil {
-				return err
-			}
-		}
 		// A package with only committed files needs no download.
 		if p.files != nil {
 			s.python = append(s.python, p)

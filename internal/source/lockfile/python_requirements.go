@@ -101,9 +101,8 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 	case requirement == "":
 		return nil
 	case exact == nil && file != nil && at.isCommitted(file[1]):
-		// A wheel or sdist in the repository needs no download. Version 2 of reprosign's
-		// build rules does not allow it.
-		return r.checkRules3(at, committedFile)
+		// A wheel or sdist in the repository needs no download.
+		return nil
 	case exact == nil && file == nil && requirement[0] == '.':
 		return at.refuse("a requirement is a local directory; %s", adviceOmitProject)
 	case exact == nil && strings.ContainsAny(requirement, "@/"):
@@ -132,7 +131,7 @@ func (r *requirementsReader) readOption(p *PythonPackage, name, value string) er
 		// SHA-256.
 		if longerHash.MatchString(value) {
 			p.otherHash = true
-			return r.checkRules3(at, "a --hash other than sha256")
+			return nil
 		}
 		hexadecimal, isSHA256 := strings.CutPrefix(value, "sha256:")
 		d, ok := parseSHA256(hexadecimal)

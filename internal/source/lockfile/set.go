@@ -26,15 +26,16 @@ const (
 // has no network, so the rebuilder downloads these packages in advance. The zero value is
 // empty.
 type Set struct {
+	// RefuseRemoteNPM makes [Set.Offline] omit npm_config_allow_remote. npm 12 then refuses
+	// the URLs of other registries, even if its cache has the verified files.
+	RefuseRemoteNPM bool
+
 	names  []string
 	npm    []npmPackage
 	crates []entry
 	python []PythonPackage
 
-	rules2 bool // set by [ReadByRules2]
-	// usesRules3 is the result of [Set.UsesRules3].
-	usesRules3 bool
-	needNPM12  bool // an npm lock file has lockfileVersion 4, which needs npm 12
+	needNPM12 bool // an npm lock file has lockfileVersion 4, which needs npm 12
 }
 
 // readerFor returns the reader for a file of this name, or nil.
@@ -57,17 +58,8 @@ func Known(name string) bool { return readerFor(name) != nil }
 
 // Read reads lock files of a tree. An error names the file, and is the fault of the source unless
 // the tree could not be read.
-func Read(tree fs.FS, names []string) (Set, error) { return Set{names: names}.read(tree) }
-
-// ReadByRules2 is like [Read], but for version 2 of the built-in rules, the versioned
-// procedure by which rebuilders build a Git tree. It rejects the entries that version 2
-// does not support, and [Set.Offline] then returns only the environment variables of that
-// version.
-func ReadByRules2(tree fs.FS, names []string) (Set, error) {
-	return Set{names: names, rules2: true}.read(tree)
-}
-
-func (s Set) read(tree fs.FS) (Set, error) {
+func Read(tree fs.FS, names []string) (Set, error) {
+	s := Set{names: names}
 	bytesLeft := MaxText
 	for _, name := range s.names {
 		read := readerFor(name)
@@ -121,22 +113,6 @@ func (s *Set) checkRoom(at Place) error {
 	}
 	return nil
 }
-
-// checkRules3 records that an entry requires version 3 of the built-in rules, or returns an
-// error if s is read by version 2. what describes the entry.
-func (s *Set) checkRules3(at Place, what string) error {
-	if s.rules2 {
-		return at.refuse("%s requires version 3 of the built-in rules; leave out --rules", what)
-	}
-	s.usesRules3 = true
-	return nil
-}
-
-// UsesRules3 reports whether the lock files have an entry for which version 2 of the built-in rules may not be enough.
-func (s *Set) UsesRules3() bool { return s.usesRules3 }
-
-// committedFile describes a dependency that needs no download, since the checkout has it.
-const committedFile = "a dependency on a file of the repository"
 
 // Place is a line of a lock file.
 type Place struct {

@@ -91,7 +91,7 @@ func TestBadEntriesAreRefusedWithFileAndLine(t *testing.T) {
 	}
 }
 
-func TestEntriesOfRules3AreRefusedByRules2(t *testing.T) {
+func TestPatchesCommittedFilesAndLongerHashesAreAccepted(t *testing.T) {
 	for _, c := range []struct {
 		name, content string
 		downloads     bool
@@ -111,13 +111,6 @@ func TestEntriesOfRules3AreRefusedByRules2(t *testing.T) {
 		}
 		if got := !set.Empty(); got != c.downloads {
 			t.Errorf("%s: downloads something: got %t, want %t", c.content, got, c.downloads)
-		}
-		if !set.UsesRules3() {
-			t.Errorf("%s: rules 3 are not asked for", c.content)
-		}
-		_, err = lockfile.ReadByRules2(lockfiletest.Tree(files{c.name: c.content}), []string{c.name})
-		if !strings.Contains(fmt.Sprint(err), "requires version 3 of the built-in rules") {
-			t.Errorf("%s: got %v by rules 2, want a refusal", c.content, err)
 		}
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
@@ -25,8 +25,7 @@ import (
 
 // FileName is the name of the build file: the optional YAML file in a project's directory
 // that tells rebuilders how to build it. Without a command in that file, the built-in rules
-// apply, which make a source tarball, Python packages or Go programs. The version of these
-// [Rules] also determines which settings the file may have.
+// apply, which make a source tarball, Python packages or Go programs.
 const FileName = ".reprosign.yaml"
 
 // Limits of a build file.
@@ -61,12 +60,10 @@ type buildFile struct {
 	skipSubmodules []string
 	subdirectories map[string]string // project directories, by normalized source name
 
-	// converted is true if the file needs the cleanup of [savedtext.Normalize], such as
-	// decoding UTF-16, which version 4 of the rules introduced. Earlier versions only
-	// remove a byte order mark and replace CRLF.
-	converted bool
 	// isBlank is true if the file exists, but contains only white space.
 	isBlank bool
+	// slip is the first mistake that [buildFile.nameText] has found, or nil.
+	slip error
 }
 
 // Input is a file that the build requires besides the tree.
@@ -78,7 +75,7 @@ type Input struct {
 
 // readBuildFile reads and parses the build file at the top of tree. A missing file is
 // treated as one without settings.
-func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
+func readBuildFile(tree fs.FS) (buildFile, error) {
 	data, found, err := readFile(tree, FileName, MaxFile)
 	if err != nil {
 		return buildFile{}, err
@@ -89,36 +86,41 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 			return buildFile{}, fmt.Errorf("the build file is named %s; rename it to %s", other, FileName)
 		}
 	}
-	f, err := parseBuildFile(data, rules)
-	if err == nil {
-		f.isBlank = found && len(bytes.TrimSpace(savedtext.Decode(data))) == 0
-		return f, nil
+	f, err := parseBuildFile(data)
+	if err != nil {
+		return buildFile{}, fmt.Errorf("%s: %w", FileName, err)
 	}
-	err = fmt.Errorf("%s: %w", FileName, err)
-	// If the newest rules accept the file, the cause is the version of the rules.
-	if _, errWithNewest := parseBuildFile(data, NewestRules); errWithNewest == nil {
-		err = failure.Advise(err, "this build file requires a later version of the rules than %v; if a rebuilder lacks that version, its operator must upgrade it", rules)
-	}
-	return buildFile{}, err
+	f.isBlank = found && len(bytes.TrimSpace(savedtext.Decode(data))) == 0
+	return f, nil
 }
 
-func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
-	f := buildFile{goOptions: gomodules.Options{SeriesAsToolchain: rules != Rules1}}
-	// A shell would treat a carriage return as part of the command.
-	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
-	if rules >= Rules4 {
-		normal, err := savedtext.Normalize(data)
-		if err != nil {
-			return f, err
-		}
-		f.converted = string(normal) != text
-		text = string(normal)
+// decodeBuildFile returns the text of a build file. Rebuilders of every version must read
+// the same text, so it also refuses the files that 35ac18e54 decodes in another way than
+// [savedtext.Normalize].
+func decodeBuildFile(data []byte) (string, error) {
+	text, err := savedtext.Normalize(data)
+	switch {
+	case err != nil:
+		return "", err
+	case !bytes.Equal(text, data) && bytes.ContainsAny(text, "\x01\x02\x03\x04\x05\x06\x07\x08"):
+		return "", errors.New("it has a control character; remove it, or save the file as UTF-8 with LF line ends and no byte-order mark")
+	case !utf8.Valid(data) && bytes.Contains(text, []byte("\ufffd")):
+		return "", errors.New("it has a character that cannot be decoded; save the file as UTF-8")
+	}
+	return string(text), nil
+}
+
+func parseBuildFile(data []byte) (buildFile, error) {
+	var f buildFile
+	text, err := decodeBuildFile(data)
+	if err != nil {
+		return f, err
 	}
 	body, err := parseYAML(text)
 	if err != nil || body == nil {
 		return f, err
 	}
-	err = members(f.settings(rules)).read("the file", body)
+	err = members(f.settings()).read("the file", body)
 	switch {
 	case err != nil:
 	case f.image != "" && f.packages != nil:
@@ -133,44 +135,34 @@ func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 	return f, err
 }
 
-// settings returns the readers, by key, for the settings that exist in the given version of
-// the rules. They store their values in f.
-func (f *buildFile) settings(rules Rules) map[string]reader {
-	known := map[string]reader{
-		"name":     text(&f.name, CheckName),
-		"packages": texts("packages", &f.packages, checkPackage),
-		"image":    text(&f.image, policy.CheckImage),
-		"command":  text(&f.command, checkCommand),
-		"outputs":  texts("outputs", &f.outputs, checkPattern),
-		"inputs":   list("inputs", gitsource.MaxInputs, f.readInput),
-		"tarball":  boolean(&f.tarball),
-		"python":   boolean(&f.python),
-		"go":       f.readGo,
+// settings returns the readers of the settings, by key. They store their values in f.
+func (f *buildFile) settings() map[string]reader {
+	return map[string]reader{
+		"name":            f.nameText("name", &f.name, CheckName),
+		"packages":        texts("packages", &f.packages, checkPackage),
+		"image":           text(&f.image, policy.CheckImage),
+		"command":         text(&f.command, checkCommand),
+		"outputs":         texts("outputs", &f.outputs, checkPattern),
+		"inputs":          list("inputs", gitsource.MaxInputs, f.readInput),
+		"tarball":         boolean(&f.tarball),
+		"python":          boolean(&f.python),
+		"go":              f.readGo,
+		"checksums":       f.nameText("checksums", &f.checksums, checkChecksums),
+		"locks":           list("locks", MaxEntries, scalar(f.addLock)),
+		"normalize":       texts("normalize", &f.normalize, checkNormalizePattern),
+		"history":         f.readHistory,
+		"skip_submodules": texts("skip_submodules", &f.skipSubmodules, checkRelative),
+		"subdirectories":  f.readSubdirectories,
+		"tag_suffix":      text(&f.tagSuffix, checkTagSuffix),
 	}
-	if rules == Rules1 {
-		return known
-	}
-	known["checksums"] = text(&f.checksums, checkChecksums)
-	known["locks"] = list("locks", MaxEntries, scalar(f.addLock))
-	known["normalize"] = texts("normalize", &f.normalize, checkNormalizePattern)
-	known["history"] = func(n ast.Node) error { return f.readHistory(n, rules) }
-	known["skip_submodules"] = texts("skip_submodules", &f.skipSubmodules, checkRelative)
-	known["subdirectories"] = f.readSubdirectories
-	if rules >= Rules5 {
-		known["tag_suffix"] = text(&f.tagSuffix, checkTagSuffix)
-	}
-	return known
 }
 
-func (f *buildFile) readHistory(n ast.Node, rules Rules) error {
+func (f *buildFile) readHistory(n ast.Node) error {
 	if _, ok := n.(*ast.BoolNode); ok {
 		return boolean(&f.history)(n)
 	}
 	if word, ok := n.(*ast.StringNode); !ok || word.Value != "full" {
 		return unexpected(n, "true, false or full")
-	}
-	if rules < Rules3 {
-		return fmt.Errorf("full requires version %v of the built-in rules, not %v; leave out --rules", Rules3, rules)
 	}
 	f.fullHistory = true
 	return nil
@@ -179,7 +171,7 @@ func (f *buildFile) readHistory(n ast.Node, rules Rules) error {
 func (f *buildFile) readInput(n ast.Node) error {
 	var in Input
 	err := members(map[string]reader{
-		"name": text(&in.Name, checkInputName),
+		"name": f.nameText("name", &in.Name, checkInputName),
 		"url":  text(&in.URL, checkInputURL),
 		"sha256": scalar(func(s string) (err error) {
 			if in.SHA256, err = attest.ParseDigest(strings.ToLower(s)); err != nil {

@@ -8,13 +8,9 @@ import _ "embed"
 var lineEndingsScript string
 
 // CheckoutSteps returns the build steps that give files with the Git attribute eol=crlf the
-// line endings that they have in a clone. Version 1 of the built-in rules has no such step.
-// The steps must run before those of [Project.Steps]. submodules are the paths of the
-// checkout's submodules.
+// line endings that they have in a clone. The steps must run before those of
+// [Project.Steps]. submodules are the paths of the checkout's submodules.
 func (p *Project) CheckoutSteps(submodules []string) []Step {
-	if p.Rules == Rules1 {
-		return nil
-	}
 	script := lineEndingsScript
 	// Skip the step if the project's container image has no git that can select files by
 	// attribute. All rebuilders use the same image, so they all skip it.

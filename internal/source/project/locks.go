@@ -90,7 +90,7 @@ func adviseOnCrates(err error, top fs.FS) error {
 // file of each Go checksum file. The paths are relative to the top of the repository. It
 // returns nil if buildFile does not parse, or names a lock file outside the repository.
 func LockPaths(buildFile []byte, subdirectory string) []string {
-	f, err := parseBuildFile(buildFile, NewestRules)
+	f, err := parseBuildFile(buildFile)
 	if err != nil || f.resolveLocks(subdirectory) != nil {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/lockfile/lockfiletest"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -21,11 +20,8 @@ func TestLocksMustBeKnownFilesOfTheCommit(t *testing.T) {
 		"tools/a.sum":   "tools/a.mod",
 	} {
 		tree := lockfiletest.Tree(lockfiletest.Files{project.FileName: "locks: [" + name + "]"})
-		if _, err := project.Read(t.Context(), tree, project.Rules2); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := project.Read(t.Context(), tree, project.NewestRules); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", name, err, want)
-		}
-		if _, err := project.Read(t.Context(), tree, project.Rules1); !strings.Contains(fmt.Sprint(err), `"locks"`) {
-			t.Errorf("with rules 1: got %v, want an unknown setting", err)
 		}
 	}
 }
@@ -36,7 +32,7 @@ func TestNPMMayUseOtherRegistriesSinceRules3(t *testing.T) {
 		"package-lock.json": `{"lockfileVersion": 3, "packages": {"node_modules/a":
 			{"version": "1.0.0", "resolved": "https://example.org/a.tgz", "integrity": "sha1-qUqP5cyxm6YcTAhz05Hph5gvu9M="}}}`,
 	})
-	for rules, want := range map[project.Rules]string{project.Rules2: "", project.Rules3: "all"} {
+	for rules, want := range map[project.Rules]string{2: "", 3: "all", 4: "all", 5: "all"} {
 		p, err := project.Read(t.Context(), tree, rules)
 		if err != nil {
 			t.Fatal(err)
@@ -44,16 +40,6 @@ func TestNPMMayUseOtherRegistriesSinceRules3(t *testing.T) {
 		env, _ := p.Locks.Offline("/in", "/scratch")
 		if got := env["npm_config_allow_remote"]; got != want {
 			t.Errorf("rules %v: got %q, want %q", rules, got, want)
-		}
-	}
-}
-
-func TestASettingOfLaterRulesIsToldFromAMisspeltSetting(t *testing.T) {
-	t.Parallel()
-	for text, isLater := range map[string]bool{"tag_suffix: -final": true, "checksums: SHA256SUMS": true, "checksum: SHA256SUMS": false} {
-		_, err := project.Read(t.Context(), lockfiletest.Tree(lockfiletest.Files{project.FileName: text}), project.Rules1)
-		if advice := fmt.Sprint(failure.Advice(err)); strings.Contains(advice, "later version of the rules") != isLater {
-			t.Errorf("%s: got %v with the advice %s", text, err, advice)
 		}
 	}
 }

@@ -13,16 +13,14 @@ func TestNormalizeAddsItsPackagesOrIsRefused(t *testing.T) {
 	const command = "command: make\noutputs: [a]\n"
 	for _, c := range []struct {
 		file    string
-		rules   project.Rules
 		refusal string
 	}{
-		{command + "normalize: [a]", project.Rules2, ""},
-		{command + "normalize: [a]", project.Rules1, "normalize"},
-		{command + "normalize: [../a]", project.Rules2, "leaves the checkout"},
-		{command + "normalize: ['[^a]']", project.Rules2, "[^ is not supported"},
-		{"normalize: [a]", project.Rules2, "no command"},
+		{command + "normalize: [a]", ""},
+		{command + "normalize: [../a]", "leaves the checkout"},
+		{command + "normalize: ['[^a]']", "[^ is not supported"},
+		{"normalize: [a]", "no command"},
 	} {
-		p, err := project.Read(t.Context(), fstest.MapFS{project.FileName: {Data: []byte(c.file)}}, c.rules)
+		p, err := project.Read(t.Context(), fstest.MapFS{project.FileName: {Data: []byte(c.file)}}, project.NewestRules)
 		switch {
 		case (err == nil) != (c.refusal == ""), err != nil && !strings.Contains(err.Error(), c.refusal):
 			t.Errorf("%q: got %v, want %q", c.file, err, c.refusal)

@@ -39,8 +39,7 @@ type Options struct {
 	Source, Version string
 	// Architecture is the architecture of the machines that build; see [Architecture].
 	Architecture string
-	// Rules is the version of the built-in rules. If it is zero, the recipe names version
-	// 2, or a later version if the tree needs it.
+	// Rules is the version of the built-in rules. Zero means [NewestRules].
 	Rules Rules
 	// Fetch downloads the inputs.
 	Fetch fetch.Client
@@ -66,15 +65,13 @@ type Plan struct {
 // release's name or version; such errors have the status [failure.Usage]. It downloads each
 // input of the build file to check its digest and learn its size.
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
-	p, err := ReadIn(ctx, src, src.Subdirectory, cmp.Or(o.Rules, NewestRules))
+	rules := cmp.Or(o.Rules, NewestRules)
+	p, err := ReadIn(ctx, src, src.Subdirectory, rules)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
 		return nil, failure.New(failure.Usage, err)
-	}
-	if o.Rules == 0 {
-		p.Rules = p.sufficientRules(src.Tree, o.Version)
 	}
 	plan := &Plan{
 		Source:       cmp.Or(o.Source, p.Name(), src.Name),
@@ -83,11 +80,11 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 		Image:        p.Image, Packages: p.Packages(), Builds: p.describeBuilds(), project: p,
 		Recipe: attest.Recipe{
 			Backend:    attest.GitBackend,
-			Parameters: map[string]string{"repository": src.Repository, "tag": src.Tag, "commit": src.Commit, ParamRules: p.Rules.String()},
+			Parameters: map[string]string{"repository": src.Repository, "tag": src.Tag, "commit": src.Commit, ParamRules: rules.String()},
 			Sources:    slices.Clone(src.Packs),
 		},
 	}
-	if err := CheckTagVersion(p.Rules, src.Tag, plan.Version); err != nil {
+	if err := CheckTagVersion(src.Tag, plan.Version); err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
 	if err := p.CheckRelease(plan.Source, plan.Version); err != nil {

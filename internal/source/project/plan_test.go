@@ -4,9 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"testing"
-	"testing/fstest"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -77,56 +75,52 @@ func TestNobodyHasToNameAnArchitecture(t *testing.T) {
 	}
 }
 
-func TestOnlyLocksThatNeedRules3AskForThem(t *testing.T) {
+// planOf plans the release of a tag whose build file is text.
+func planOf(t *testing.T, text string, o project.Options) *project.Plan {
+	t.Helper()
+	r := gitsourcetest.New(t, files{project.FileName: text})
+	r.Tag("v1.2")
+	src := testkit.Must(gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.2"}, t.TempDir(), gitsource.Options{Select: project.Selector("")}))
+	plan, err := project.NewPlan(t.Context(), src, o)
+	testkit.Check(t, err, src.Close())
+	return plan
+}
+
+func TestAPlanHasRules5UnlessOthersAreRequested(t *testing.T) {
 	t.Parallel()
-	for resolved, want := range map[string]project.Rules{
-		"https://registry.npmjs.org/a/-/a-1.0.0.tgz": project.Rules2,
-		"https://example.org/a.tgz":                  project.Rules3,
-		"file:a.tgz":                                 project.Rules3,
-	} {
-		r := gitsourcetest.New(t, files{
-			project.FileName: "name: hello\ncommand: npm ci\noutputs: [a]\nlocks: [package-lock.json]",
-			"package-lock.json": `{"lockfileVersion": 3, "packages": {"node_modules/a":
-				{"version": "1.0.0", "resolved": "` + resolved + `", "integrity": "sha1-qUqP5cyxm6YcTAhz05Hph5gvu9M="}}}`,
-		})
-		r.Tag("v1.2")
-		src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.2"}, t.TempDir(), gitsource.Options{})
-		testkit.Check(t, err)
-		plan, err := project.NewPlan(t.Context(), src, project.Options{})
-		testkit.Check(t, err, src.Close())
-		if got := project.RulesOf(plan.Recipe); got != want {
-			t.Errorf("%s: got rules %v, want %v", resolved, got, want)
+	for rules, want := range map[project.Rules]string{0: "5", 2: "2"} {
+		if got := planOf(t, "history: full", project.Options{Rules: rules}).Recipe.Parameters[project.ParamRules]; got != want {
+			t.Errorf("for %v, the recipe has the rules %s, want %s", rules, got, want)
 		}
 	}
 }
 
-func TestABuildFileIsReadInEverySavedFormAndAsksForRules4OnlyIfNeeded(t *testing.T) {
+func TestASwitchWordInPlaceOfANameIsASlip(t *testing.T) {
 	t.Parallel()
-	readByRules2 := []string{"plain", "byte-order mark", "CRLF", "mixed line ends", "no final line end", "blank lines after it"}
+	for text, want := range map[string]string{
+		"checksums: no":               "line 1: checksums: no would be used as a name",
+		"\nchecksums: False # !":      "line 2: checksums: False would",
+		"checksums: 0":                "checksums: 0 would",
+		"name: off":                   "name: off would",
+		"name: 'off'":                 "",
+		`checksums: "no"`:             "",
+		"checksums: notes":            "",
+		"command: true\noutputs: yes": "",
+	} {
+		err := planOf(t, text, project.Options{}).CheckSlips()
+		if want != "" {
+			wantError(t, err, want)
+		} else if err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestABuildFileIsReadInEverySavedForm(t *testing.T) {
+	t.Parallel()
 	for form, saved := range savedtexttest.Forms("# How to build.\nname: sesame\nhistory: false\n") {
-		r := gitsourcetest.New(t, files{project.FileName: string(saved)})
-		r.Tag("v1.2")
-		src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.2"}, t.TempDir(), gitsource.Options{Select: project.Selector(0, "")})
-		testkit.Check(t, err)
-		plan, err := project.NewPlan(t.Context(), src, project.Options{})
-		testkit.Check(t, err, src.Close())
-		if plan.Source != "sesame" {
+		if plan := planOf(t, string(saved), project.Options{}); plan.Source != "sesame" {
 			t.Errorf("%s: the source is %q", form, plan.Source)
 		}
-		want := project.Rules4
-		if slices.Contains(readByRules2, form) {
-			want = project.Rules2
-		}
-		if got := project.RulesOf(plan.Recipe); got != want {
-			t.Errorf("%s: got rules %v, want %v", form, got, want)
-		}
-	}
-}
-
-func TestRules3StillRefuseABuildFileInUTF16(t *testing.T) {
-	t.Parallel()
-	tree := fstest.MapFS{project.FileName: {Data: savedtexttest.PowerShell("name: sesame\n")}}
-	if _, err := project.Read(t.Context(), tree, project.Rules3); err == nil {
-		t.Error("the file was read")
 	}
 }

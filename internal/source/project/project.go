@@ -27,8 +27,6 @@ import (
 // wheel, or Go programs without any configuration. The publisher and each rebuilder derive
 // the Project from the tree independently.
 type Project struct {
-	// Rules is the version of the built-in rules.
-	Rules Rules
 	// Subdirectory is the path of the project in the repository, or empty for its top.
 	Subdirectory string
 	// FullHistory is true if the build sees the files of earlier commits, except in
@@ -52,8 +50,8 @@ type Project struct {
 	name, namedIn, likelyName string
 
 	tagSuffix string // removed from the tag to get the version, such as -final
-	converted bool   // the build file needed decoding, for example from UTF-16
 	isBlank   bool   // the build file exists, but has only white space
+	slip      error  // see [Plan.CheckSlips]
 	chosen    bool   // the build file has a command, or turns on the tarball or Python
 	// tarball is true if the built-in rule makes a source tarball.
 	tarball bool
@@ -81,9 +79,6 @@ func Read(ctx context.Context, tree fs.FS, rules Rules) (*Project, error) {
 // ReadIn is like [Read], but reads the project in subdirectory of top. An empty
 // subdirectory means top itself.
 func ReadIn(ctx context.Context, top fs.FS, subdirectory string, rules Rules) (*Project, error) {
-	if subdirectory != "" && rules == Rules1 {
-		return nil, fmt.Errorf("version %v of the built-in rules builds only the top of a repository", rules)
-	}
 	metered := &meteredFS{ctx: ctx, tree: top}
 	p, err := read(metered, subdirectory, rules)
 	if metered.err != nil {
@@ -100,24 +95,23 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := readBuildFile(tree, rules)
+	f, err := readBuildFile(tree)
 	if err != nil {
 		return nil, err
 	}
 	p := &Project{
-		Rules: rules, Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.choosesBuild(),
+		Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.choosesBuild(),
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
-		FullHistory: f.fullHistory, converted: f.converted, isBlank: f.isBlank, tagSuffix: f.tagSuffix,
+		FullHistory: f.fullHistory, isBlank: f.isBlank, slip: f.slip, tagSuffix: f.tagSuffix,
 	}
 	if err := f.resolveLocks(subdirectory); err != nil {
 		return nil, err
 	}
-	readLocks := lockfile.Read
-	if rules < Rules3 {
-		readLocks = lockfile.ReadByRules2
-	}
-	if p.Locks, err = readLocks(top, f.locks); err != nil {
+	if p.Locks, err = lockfile.Read(top, f.locks); err != nil {
 		return nil, adviseOnCrates(err, top)
+	}
+	if rules == 2 { // these releases were built without npm_config_allow_remote
+		p.Locks.RefuseRemoteNPM = true
 	}
 	if err := p.addPython(tree, f); err != nil {
 		return nil, err
@@ -195,9 +189,6 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 		return nil
 	}
 	p.python = found
-	if p.Rules == Rules1 {
-		return nil
-	}
 	return p.preparePython()
 }
 

@@ -224,3 +224,23 @@ func FuzzPythonMetadata(f *testing.F) {
 		}
 	})
 }
+
+func TestATextThatRebuildersCouldReadDifferentlyIsRefusedUnderAllRules(t *testing.T) {
+	for text, want := range map[string]string{
+		"outputs: a\ncommand: |\n  a\r  b\n":      "carriage return",
+		"outputs: a\ncommand: 'a\n\ufeff b'\n":    "byte-order mark",
+		"outputs: a\r\ncommand: |\r\n  a\x01\r\n": "control character",
+		"\xff\xfe#\x00\x00\xdc\x00\xdc":           "cannot be decoded",
+		"outputs: a\ncommand: |\n  a\x01\n":       "",
+		"# \ufffd\r\n":                            "",
+	} {
+		for rules := project.OldestRules; rules <= project.NewestRules; rules++ {
+			_, err := project.Read(t.Context(), fstest.MapFS{project.FileName: {Data: []byte(text)}}, rules)
+			if want != "" {
+				wantError(t, err, want)
+			} else if err != nil {
+				t.Errorf("%q: %v", text, err)
+			}
+		}
+	}
+}

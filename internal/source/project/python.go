@@ -38,8 +38,7 @@ type python struct {
 	// pyproject is the text of pyproject.toml.
 	pyproject []byte
 
-	// [Project.preparePython] sets these fields for version 2 and later of the built-in
-	// rules.
+	// [Project.preparePython] sets these fields.
 	wheels map[string]int // number of locked versions and input wheels, by normalized name
 	rule   []byte         // an encoded [pythonRule]
 }

@@ -14,11 +14,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// These scripts are the built-in rule that builds a Python project's sdist and wheel, from
-// version 2 of the [Rules] on.
+// These scripts are the built-in rule that builds a Python project's sdist and wheel.
 var (
-	//go:embed rules/python2.sh
-	python2Script string
+	//go:embed rules/python.sh
+	pythonScript string
 	//go:embed rules/python_build.py
 	pythonBuild string
 	//go:embed rules/python_checks.py
@@ -62,8 +61,7 @@ type alternative struct {
 // wheelName is NAME-VERSION[-BUILD]-PYTHON-ABI-PLATFORM.whl.
 var wheelName = regexp.MustCompile(`\A([^-]+)(?:-[^-]+){4,5}\.whl\z`)
 
-// preparePython sets p.python.wheels and p.python.rule, which version 2 and later of the
-// rules need.
+// preparePython sets p.python.wheels and p.python.rule.
 func (p *Project) preparePython() error {
 	py := p.python
 	rule, err := py.readBackend()
@@ -96,7 +94,7 @@ func (p *Project) preparePython() error {
 	return nil
 }
 
-// readBackend reads the parts of pyproject.toml that version 1 of the rules leaves to the build.
+// readBackend reads the build back-end and the declared metadata from pyproject.toml.
 func (p *python) readBackend() (pythonRule, error) {
 	var t struct {
 		BuildSystem struct {
@@ -133,12 +131,9 @@ func hasText(value any) bool {
 
 // pythonStep returns the step that builds the sdist and the wheel.
 func (p *Project) pythonStep() Step {
-	if p.Rules == Rules1 {
-		return Step{Script: pythonScript, Args: append([]string{checkRequirements, normalizeSdist}, p.python.requires...)}
-	}
 	// The script takes the encoded pythonRule, and then the name and text of each Python
 	// file that it needs.
-	return Step{Script: python2Script, Args: []string{
+	return Step{Script: pythonScript, Args: []string{
 		string(p.python.rule),
 		"check_requirements.py", checkRequirements,
 		"normalize_sdist.py", normalizeSdist,

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -25,15 +24,6 @@ func TestAWheelReplacesDebiansPackage(t *testing.T) {
 	}
 	// python3-pip may depend on it.
 	testkit.Check(t, p.CheckVersions(buildenv.List{Packages: []buildenv.Package{{Name: "python3-setuptools", Version: "66.1-1"}}}))
-}
-
-func TestVersion1OfTheRulesUsesNoWheels(t *testing.T) {
-	tree := fstest.MapFS{"setup.py": {Data: []byte("import setuptools")}, project.FileName: {Data: []byte(setuptoolsWheel)}}
-	p, err := project.Read(t.Context(), tree, project.Rules1)
-	testkit.Check(t, err)
-	if got := p.Packages(); !slices.Equal(got, []string{"git", "python3-build", "python3-setuptools", "python3-wheel"}) {
-		t.Errorf("packages %q", got)
-	}
 }
 
 func TestTheLockCommandHasOnlyQuotedRequirements(t *testing.T) {

@@ -32,8 +32,7 @@ func (p *Project) NewerTools() string {
 var lockable = regexp.MustCompile(`\A[A-Za-z0-9][\w .*+!~<=>,;()\[\]"'-]*\z`)
 
 // LockCommand returns the shell command that locks the project's build requirements and
-// those in extra, skipping any that lockable does not match. It returns "" if none is left,
-// or under version 1 of the built-in rules, which has no lock files.
+// those in extra, skipping any that lockable does not match. It returns "" if none is left.
 func (p *Project) LockCommand(extra ...string) string {
 	var all []string
 	for _, r := range slices.Concat(p.pythonRequires, extra) {
@@ -42,7 +41,7 @@ func (p *Project) LockCommand(extra ...string) string {
 			all = append(all, r)
 		}
 	}
-	if all == nil || p.Rules == Rules1 {
+	if all == nil {
 		return ""
 	}
 	// The lock is for every machine, and for the Python of Debian 12 and all later ones.

@@ -1,59 +1,47 @@
 package project
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 // Rules is a version of the built-in rules, the procedure by which rebuilders build a Git
 // tree. Every Git recipe names a version. Any change that makes the same tree and
 // environment produce different files requires a new version. A rebuilder that lacks the
-// version then reports that, instead of voting for a different result. Earlier versions
-// never change, so that their releases can be rebuilt. docs/spec/git-backend.md lists the
-// differences.
+// version then reports that, instead of voting for a different result.
+//
+// Versions 2 to 5 share one implementation, and differ only in
+// [lockfile.Set.RefuseRemoteNPM]. See docs/spec/git-backend.md.
 type Rules int
 
-// The versions of the built-in rules.
+// Versions of the built-in rules.
 const (
-	Rules1 Rules = 1 + iota
-	Rules2
-	Rules3
-	Rules4
-	Rules5
-	NewestRules = Rules5
+	// RetiredRules can no longer be built. Its releases still verify.
+	RetiredRules Rules = 1
+	OldestRules  Rules = 2
+	NewestRules  Rules = 5 // the version of new releases
 )
+
+// ErrRetiredRules is the error of [Rules.Check] for [RetiredRules]. Its text fits into the
+// remedy of a rebuilder's statement.
+var ErrRetiredRules = errors.New("version 1 of the built-in rules is retired, so a release with it still verifies but can get no new votes; " +
+	"release a new version, or have the admins exempt its files with reprosign index exempt")
 
 // String returns the value of [ParamRules].
 func (r Rules) String() string { return strconv.Itoa(int(r)) }
 
-// Check returns an error unless this program supports version r.
+// Check returns an error unless this program can build with version r.
 func (r Rules) Check() error {
-	if r < Rules1 || r > NewestRules {
-		return fmt.Errorf("version %v of the built-in rules is required, and this program has versions %v to %v", r, Rules1, NewestRules)
+	switch {
+	case r == RetiredRules:
+		return ErrRetiredRules
+	case r < OldestRules || r > NewestRules:
+		return fmt.Errorf("version %v of the built-in rules is required, and this program has versions %v to %v", r, OldestRules, NewestRules)
 	}
 	return nil
-}
-
-// sufficientRules returns the default version of the rules for p. That is version 2, which
-// more rebuilders support, unless the project uses a later feature. top is the whole
-// repository, and version is the release version that the user requested, or "".
-func (p *Project) sufficientRules(top *gitsource.Tree, version string) Rules {
-	// For a signed tag, rebuilders also read the build file at the top of the repository,
-	// so the rules must suffice for that file too. Its errors are ignored here, because
-	// [RestrictSignedTree] reports them.
-	atTop, _ := readBuildFile(top, NewestRules)
-	switch {
-	case p.tagSuffix != "" || atTop.tagSuffix != "" || dropsSuffix(gitsource.TagVersion(top.Tag), version):
-		return Rules5
-	case len(top.LFS) > 0 || p.converted || atTop.converted:
-		return Rules4
-	case p.FullHistory || atTop.fullHistory || p.Locks.UsesRules3():
-		return Rules3
-	}
-	return Rules2
 }
 
 // RulesOf returns the version that a recipe names, or zero if the parameter is missing or

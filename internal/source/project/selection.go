@@ -1,7 +1,6 @@
 package project
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"path"
@@ -13,40 +12,27 @@ import (
 // Selector returns the [gitsource.Selector] that reads from the project's build file which
 // submodules, Git history and inputs the build requires. subdirectory is the project's
 // path, or empty for the top of the tree.
-//
-// rules is the version of the built-in build rules; zero means the newest. For version 1,
-// which always takes all submodules and no history, Selector returns nil.
-func Selector(rules Rules, subdirectory string) gitsource.Selector {
-	if rules == Rules1 {
-		return nil
-	}
+func Selector(subdirectory string) gitsource.Selector {
 	return func(top fs.FS) (gitsource.Selection, error) {
 		data, _, err := readFile(top, path.Join(subdirectory, FileName), MaxFile)
 		if err != nil {
 			return gitsource.Selection{}, err
 		}
-		return SelectorOf(data, rules, subdirectory)(top)
+		return SelectorOf(data, subdirectory)(top)
 	}
 }
 
 // SelectorOf is like [Selector], but uses the text buildFile instead of the committed build
 // file.
-func SelectorOf(buildFile []byte, rules Rules, subdirectory string) gitsource.Selector {
-	if rules == Rules1 {
-		return nil
-	}
-	rules = cmp.Or(rules, NewestRules)
+func SelectorOf(buildFile []byte, subdirectory string) gitsource.Selector {
 	return func(fs.FS) (gitsource.Selection, error) {
-		f, err := parseBuildFile(buildFile, rules)
+		f, err := parseBuildFile(buildFile)
 		if err != nil {
 			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), savedtext.Explain(err, buildFile))
 		}
 		s := gitsource.Selection{History: !isOff(f.history), Full: f.fullHistory}
 		for _, skipped := range f.skipSubmodules {
 			s.SkipSubmodules = append(s.SkipSubmodules, path.Join(subdirectory, skipped))
-		}
-		if rules >= Rules4 {
-			s.LFS = gitsource.ReplaceLFS
 		}
 		for _, in := range f.inputs {
 			s.Inputs = append(s.Inputs, in.SHA256)

@@ -53,11 +53,11 @@ var plainVersion = regexp.MustCompile(`(?i)\A\d{1,8}([._-]\d{1,8}){0,4}([._-]?(a
 // RestrictSignedTree then hides each earlier tag that is not signed by one of keys. If such
 // a tag is a plain version of this source, it only blanks the annotation. It returns the
 // names of the hidden and the blanked tags.
-func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
-	if err := checkSignedDirectory(tree, rules, c.Source, c.Subdirectory); err != nil {
+func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
+	if err := checkSignedDirectory(tree, c.Source, c.Subdirectory); err != nil {
 		return nil, nil, err
 	}
-	if err := checkSignedVersion(tree, rules, c); err != nil {
+	if err := checkSignedVersion(tree, c); err != nil {
 		return nil, nil, err
 	}
 	return tree.RestrictTags(ctx, keys, func(tag string) bool {

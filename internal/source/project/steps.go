@@ -9,13 +9,11 @@ import (
 var (
 	//go:embed rules/tarball.sh
 	tarballScript string
-	//go:embed rules/python.sh
-	pythonScript string
 	//go:embed rules/check_requirements.py
 	checkRequirements string
 	// normalizeSdist is the script that makes an sdist reproducible. Unlike
 	// normalizeArchives, it renames the top directory, copies hard links and gives symlinks
-	// the mode 755. Version 1 of the built-in rules requires exactly that output.
+	// the mode 755. Earlier releases can be rebuilt only with exactly that output.
 	//go:embed rules/normalize_sdist.py
 	normalizeSdist string
 )

@@ -51,8 +51,8 @@ func (f *buildFile) readSubdirectories(n ast.Node) error {
 // tag. It returns an error unless subdirectory is the directory that the top build file
 // assigns to source. If the file assigns none, subdirectory must be empty. A name declared
 // in the directory itself is not enough, because examples and test data declare names too.
-func checkSignedDirectory(top fs.FS, rules Rules, source, subdirectory string) error {
-	f, err := readBuildFile(top, rules)
+func checkSignedDirectory(top fs.FS, source, subdirectory string) error {
+	f, err := readBuildFile(top)
 	switch assigned := f.subdirectories[policy.NormalName(source)]; {
 	case err != nil || assigned == subdirectory:
 		return err

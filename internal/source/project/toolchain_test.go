@@ -13,10 +13,7 @@ func TestAToolchainLineMayNameASeries(t *testing.T) {
 		"go.mod":  {Data: []byte("module hello\ngo 1.23\ntoolchain go1.24\n")},
 		"main.go": {Data: []byte("package main\n")},
 	}
-	if p, err := project.Read(t.Context(), tree, project.Rules2); err != nil || p.Go.Toolchain() != "go1.24.0" {
+	if p, err := project.Read(t.Context(), tree, project.NewestRules); err != nil || p.Go.Toolchain() != "go1.24.0" {
 		t.Errorf("got %+v, %v", p, err)
-	}
-	if _, err := project.Read(t.Context(), tree, project.Rules1); err == nil {
-		t.Error("version 1 of the rules accepts it")
 	}
 }

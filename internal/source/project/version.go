@@ -36,10 +36,9 @@ func dropsSuffix(tagged, version string) bool {
 }
 
 // CheckTagVersion returns an error unless tag names version, as [gitsource.CheckVersion]
-// does. From version 5 of the built-in rules on, version may also lack the tag's -RELEASE
-// or -final.
-func CheckTagVersion(rules Rules, tag, version string) error {
-	if rules >= Rules5 && dropsSuffix(gitsource.TagVersion(tag), version) {
+// does. version may also lack the tag's -RELEASE or -final.
+func CheckTagVersion(tag, version string) error {
+	if dropsSuffix(gitsource.TagVersion(tag), version) {
 		return nil
 	}
 	return gitsource.CheckVersion(tag, version)
@@ -53,12 +52,12 @@ func versionOf(tag, tagSuffix string) string {
 // checkSignedVersion returns an error unless c.Version is exactly the version of the tag,
 // after the build file's tag_suffix is removed. Otherwise a publisher could release the tag
 // 1.0-final twice, or in place of the tag 1.0.
-func checkSignedVersion(top fs.FS, rules Rules, c Choices) error {
+func checkSignedVersion(top fs.FS, c Choices) error {
 	tree, err := within(top, c.Subdirectory)
 	if err != nil {
 		return err
 	}
-	f, err := readBuildFile(tree, rules)
+	f, err := readBuildFile(tree)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ type Git struct {
 // makes the recipe that builds them. The recipe has no build environment until
 // [Git.AddEnvironment] is called. The caller must close the result.
 func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) (*Git, error) {
-	o.Fetch.Select = project.Selector(o.Plan.Rules, t.Subdirectory)
+	o.Fetch.Select = project.Selector(t.Subdirectory)
 	source, err := gitsource.Fetch(ctx, t, dir, o.Fetch)
 	if err != nil {
 		return nil, err

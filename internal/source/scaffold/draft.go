@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // draft is a build file (.reprosign.yaml) under construction, with notes and warnings for
@@ -127,14 +128,11 @@ func writeList(b *bytes.Buffer, key string, values []string) {
 	}
 }
 
-var (
-	plainScalar = regexp.MustCompile(`\A[A-Za-z_$][\w$./*+-]*\z`)
-	yamlKeyword = regexp.MustCompile(`(?i)\A(true|false|null)\z`)
-)
+var plainScalar = regexp.MustCompile(`\A[A-Za-z_$][\w$./*+-]*\z`)
 
 // scalar returns text as a YAML string, quoted if necessary.
 func scalar(text string) string {
-	if plainScalar.MatchString(text) && !yamlKeyword.MatchString(text) {
+	if plainScalar.MatchString(text) && !project.IsSwitchWord(text) {
 		return text
 	}
 	return strconv.Quote(text) // YAML has all of Go's escapes

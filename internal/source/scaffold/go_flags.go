@@ -112,7 +112,7 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 
 // goPrograms returns the programs that the built-in rule builds.
 func goPrograms(t *tree) ([]gomodules.Program, error) {
-	o := gomodules.Options{Dir: t.subdirectory, SeriesAsToolchain: true}
+	o := gomodules.Options{Dir: t.subdirectory}
 	top := t.Tree
 	if t.subdirectory != "" {
 		top = t.top

@@ -139,7 +139,7 @@ func (d *draft) followGoVersion(t *tree) {
 // goModule reads the Go module as a build would if go.toolchain were set to toolchain,
 // which may be empty.
 func (t *tree) goModule(toolchain string) (*gomodules.Module, error) {
-	o := gomodules.Options{Dir: t.subdirectory, Toolchain: toolchain, SeriesAsToolchain: true}
+	o := gomodules.Options{Dir: t.subdirectory, Toolchain: toolchain}
 	if t.subdirectory == "" {
 		return gomodules.ReadRequirements(t.Tree, o)
 	}

@@ -291,30 +291,72 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		}
 		r := newTaggedRepository(t, "name: old")
 		u.submit(t, failure.Usage, "version 9 of the built-in rules", r.Dir, "--rules", "9")
-		u.failBuilds(t, u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1"))
+		u.submit(t, failure.Usage, "can get no new votes", r.Dir, "--rules", "1")
+		u.failBuilds(t, u.submit(t, failure.OK, "is open", r.Dir, "--rules", "2"))
 		release := u.submit(t, failure.OK, "requesting a new release", r.Dir)
-		if got := rulesOf(release); got != project.Rules2 {
+		if got := rulesOf(release); got != project.NewestRules {
 			t.Errorf("after a failed release, the rules are %v", got)
 		}
 		u.AwaitState(t, release, coordinator.Building)
-		u.submit(t, failure.Refused, "reprosign withdraw "+release.String(), r.Dir, "--rules", "1")
+		u.submit(t, failure.Refused, "reprosign withdraw "+release.String(), r.Dir, "--rules", "2")
 		u.failBuilds(t, release)
 
-		release = u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1")
+		release = u.submit(t, failure.OK, "is open", r.Dir, "--rules", "2")
 		u.AwaitState(t, release, coordinator.Building)
 		u.submit(t, failure.OK, release.String(), r.Dir)
 		b := harness.Build(t, "1.0", "", "old-1.0.tar.gz")
 		b.Artifacts[0].Kind = "file"
 		u.VoteAll(t, release, b)
 		u.AwaitState(t, release, coordinator.Signed)
-		if again := u.submit(t, failure.OK, "version 1 of the built-in rules", r.Dir, "--again"); again == release || rulesOf(again) != project.Rules1 {
+		if again := u.submit(t, failure.OK, "version 2 of the built-in rules", r.Dir, "--again"); again == release || rulesOf(again) != 2 {
 			t.Errorf("%v is built again as %v, with rules %v", release, again, rulesOf(again))
 		}
 		// The names stay taken.
 		u.failBuilds(t, u.submit(t, failure.OK, "continuing", r.Dir, "--again"))
 		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--only-release", "--reason", "early")
 		u.AwaitState(t, release, coordinator.Withdrawn)
-		u.submit(t, failure.OK, "version 1 of the built-in rules", r.Dir, "--again")
+		u.submit(t, failure.OK, "version 2 of the built-in rules", r.Dir, "--again")
+	})
+
+	// signedWithRules has the tag of r signed under these rules. It makes two requests
+	// itself, from one that has uploaded the packs, and calls afterFailure between them.
+	signedWithRules := func(t *testing.T, r *gitsourcetest.Repository, rules string, afterFailure func(failed attest.Digest)) attest.Digest {
+		t.Helper()
+		failed := u.submit(t, failure.OK, "is open", r.Dir, "--rules", "5")
+		u.failBuilds(t, failed)
+		q := testkit.Must(attest.ParseRequest(testkit.Must(u.Writer.Release(t.Context(), failed)).Body.Payload))
+		q.Recipe.Parameters[project.ParamRules] = rules
+		request := func(inputs string) attest.Digest {
+			q.Inputs = attest.SHA256([]byte(inputs))
+			return u.Submit(t, bus.SubmitRequest{Request: testkit.Must(q.Seal(u.Publisher))})
+		}
+		failed = request("first")
+		u.failBuilds(t, failed)
+		afterFailure(failed)
+		release := request("second")
+		u.AwaitState(t, release, coordinator.Building)
+		b := harness.Build(t, "1.0", "", q.Source+"-1.0.tar.gz")
+		b.Artifacts[0].Kind = "file"
+		u.VoteAll(t, release, b)
+		u.AwaitState(t, release, coordinator.Signed)
+		return release
+	}
+
+	t.Run("finds a release of rules 1 but does not request it again", func(t *testing.T) {
+		r := newTaggedRepository(t, "name: retired")
+		release := signedWithRules(t, r, "1", func(failed attest.Digest) {
+			harness.Expect(t, u.workspace.Run(t, failure.Refused, "reprosign", "retry", failed.String()), "no new votes", "submit its tag again")
+		})
+		u.submit(t, failure.OK, release.String(), r.Dir)
+		u.submit(t, failure.Refused, "no new votes", r.Dir, "--again")
+	})
+
+	t.Run("refuses a slip unless the commit was released with it", func(t *testing.T) {
+		r := newTaggedRepository(t, "name: slip\nchecksums: no")
+		const slip = "checksums: no would be used as a name"
+		u.submit(t, failure.Usage, slip, r.Dir)
+		signedWithRules(t, r, "2", func(attest.Digest) { u.submit(t, failure.Usage, slip, r.Dir, "--again") })
+		u.submit(t, failure.OK, "building again", r.Dir, "--again")
 	})
 
 	t.Run("refuses a tag that was moved since", func(t *testing.T) {

@@ -57,7 +57,7 @@ git commit -q --allow-empty -m Third && git tag v64`)
 	const submit = "reprosign submit --suite releases --no-environment --wait --timeout 5m "
 	const trust = " --trust trust/trust.json"
 
-	expect(submit + "one@v1.0 --rules 1 --out dist/1.0")
+	expect(submit + "one@v1.0 --rules 2 --out dist/1.0")
 	expect(submit + "two@v1.0 --out dist/two")
 	expect("reprosign build one@v1.0.1 --no-environment --out built", "  SHA256SUMS")
 	expect(submit+"one@v1.0.1 --claim built --out dist/1.0.1", "files stored with their signatures")

@@ -50,7 +50,7 @@ func readRecipe(path string) (any, error) {
 }
 
 func readBuildFile(path string) (any, error) {
-	return project.SelectorOf(testkit.Must(os.ReadFile(path)), 0, "")(nil)
+	return project.SelectorOf(testkit.Must(os.ReadFile(path)), "")(nil)
 }
 
 func files(t *testing.T) []file {

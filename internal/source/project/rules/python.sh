@@ -1,17 +1,20 @@
-# The sdist and the wheel. The arguments are the texts of check_requirements.py and normalize_sdist.py,
-# and what the project requires to build.
-check=$1 normalize=$2 checkout=$PWD
-shift 2
-# Not in the checkout, where a file such as build.py would replace a module.
-mkdir ../python
-cd ../python
+# The sdist and the wheel, from version 2 of the rules on. $1 describes the project for
+# python_build.py. The other arguments are the names and texts of that program's files, in turn.
+description=$1
+shift
+checkout=$PWD
+# Not in the checkout, where a file such as venv.py would replace a module.
+work=${REPROSIGN_CHECKOUT:-$PWD}/../python
+mkdir -p "$work/rule"
+cd "$work"
+while [ $# -gt 0 ]; do
+	printf %s "$2" >"rule/$1"
+	shift 2
+done
 
-python3 -c "$check" "$@"
-python3 -m build --no-isolation --skip-dependency-check --sdist --outdir built "$checkout"
-python3 -c "$normalize" built/*.tar.gz "$REPROSIGN_OUT" >name
-read -r name <name
-
-# The wheel comes from the sdist, which shows that the sdist is complete. Left to itself, build
-# would unpack it in a directory with a random name, which compilers write into their output.
-tar -x -z -f "$REPROSIGN_OUT/$name.tar.gz" --no-same-owner
-python3 -m build --no-isolation --skip-dependency-check --wheel --outdir "$REPROSIGN_OUT" "./$name"
+# Most images have the module packaging only inside pip.
+if ! python3 -c 'import packaging' 2>/dev/null; then
+	inside=$(python3 -c 'import pip._vendor.packaging as p; print(p.__path__[0])')
+	ln -s "$inside" rule/packaging
+fi
+exec python3 -u rule/python_build.py "$checkout" "$description"
