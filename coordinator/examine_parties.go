@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -78,7 +77,7 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 		return health.Attribute(findings, health.RoleSigner, names[0])
 	case reports.Unknown: // without the database, a signer would only report that it cannot read the log
 		return nil
-	case len(reports.Current(health.RoleSigner, names...)) == 0: // older signers send no reports
+	case len(reports.Current(health.RoleSigner, names...)) == 0: // the reports may not have arrived yet
 		findings, _ := e.querySigner(ctx)
 		return slices.Concat(findings, reports.OfReplicas(health.RoleSigner, names))
 	}
@@ -112,12 +111,7 @@ func (e *Examiner) recordSignerReply() {
 // bus is connected, a finding about the missing signer.
 func (e *Examiner) querySigner(ctx context.Context) (findings []health.Finding, answered bool) {
 	h, err := e.config.Bus.SignerHealth(ctx)
-	// A signer of an older version rejects the health request as invalid.
-	if bus.KindOf(err) == bus.KindInvalid {
-		h.Findings = []health.Finding{{
-			Level: health.Warning, Topic: health.Signer, Text: "the signer is an older version, which does not report when its certificates expire", Advice: "upgrade it",
-		}}
-	} else if err != nil {
+	if err != nil {
 		// Keep the expiry warnings, because certificates expire whether or not their signer
 		// replies.
 		findings = slices.DeleteFunc(slices.Clone(e.signerFindings), func(f health.Finding) bool { return f.Ends.IsZero() })

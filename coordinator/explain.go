@@ -65,10 +65,9 @@ type WantedPair struct{ First, Second WantedFile }
 var errNotWanted = bus.Errorf(bus.KindDenied, "this file was not requested from this rebuilder, or is no longer needed")
 
 // WantedFiles returns the files that rebuilder should upload to explain why the builds of
-// releases differ. These files affect no decision. allKinds adds published files and
-// .buildinfo files.
-func (c api) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]bus.BuildFile, *bus.Error) {
-	wanted, err := c.wantedFrom(ctx, rebuilder, releases, allKinds)
+// releases differ. These files affect no decision.
+func (c api) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, *bus.Error) {
+	wanted, err := c.wantedFrom(ctx, rebuilder, releases)
 	return wanted, c.rebuilderBusError(ctx, rebuilder, "listing files to upload", err)
 }
 
@@ -132,7 +131,7 @@ func (c *Coordinator) storeBuildPiece(ctx context.Context, rebuilder string, p b
 
 // wantedFrom updates the lists of wanted files for those of releases that have new
 // statements, and then returns the files that rebuilder should upload.
-func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]bus.BuildFile, error) {
+func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
 	unexplained, err := c.store.Unexplained(ctx, releases)
 	if err != nil {
 		return nil, err
@@ -150,9 +149,6 @@ func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases
 		if err := c.store.WantFiles(ctx, x, MaxReleaseFiles, MaxBuildFiles); err != nil {
 			return nil, err
 		}
-	}
-	if allKinds {
-		return c.store.AllWantedFrom(ctx, rebuilder, releases)
 	}
 	return c.store.WantedFrom(ctx, rebuilder, releases)
 }
@@ -272,9 +268,6 @@ func (c *Coordinator) withDifferences(ctx context.Context, reply bus.StatusReply
 	if reply.Differences, err = DifferencesOf(ctx, c.reader, v.Release); err != nil {
 		c.log.WarnContext(ctx, "reading the differences between builds failed", slog.Any("release", v.Release), slog.Any("reason", err))
 		return bus.StatusReply{Error: toBusError(err)}
-	}
-	if !q.Details {
-		reply.Differences.RemoveDetails()
 	}
 	reply.CauseCode = reply.Differences.CauseCode
 	return reply

@@ -23,8 +23,8 @@ import (
 // lists a package whose quorum needed a stolen key. In that case it requests only the
 // signer's verdict, and adds those packages to the verdict as refused.
 //
-// The signer refuses such packages too. But an older signer does not, and no signer
-// recognizes the same bytes under another name.
+// The signer refuses such packages too. But it does not recognize the same bytes under
+// another name.
 func (c *Coordinator) callIndexUnlessStolen(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
 	stolen, err := c.stolenPackages(ctx, request)
 	if err != nil {

@@ -149,10 +149,10 @@ func (c *Coordinator) storeLoss(ctx context.Context, lost attest.Lost) error {
 	return nil
 }
 
-// withdrawAgain logs the lost withdrawal e again, so that status queries, repositories and
-// older signers see it too. It skips a withdrawal that readers of the log would reject, for
-// example because the withdrawn release is lost too. The statement of loss keeps such a
-// withdrawal in force.
+// withdrawAgain logs the lost withdrawal e again, so that status queries and repositories
+// see it too. It skips a withdrawal that readers of the log would reject, for example
+// because the withdrawn release is lost too. The statement of loss keeps such a withdrawal
+// in force.
 func (c *Coordinator) withdrawAgain(ctx context.Context, e *attest.Envelope) error {
 	w, err := lostnames.OpenWithdrawal(e, c.trust.Since(0))
 	if err != nil {

@@ -366,13 +366,10 @@ type Store interface {
 	// take the release above perRelease bytes. If the files of all releases then exceed
 	// total bytes, it deletes the oldest.
 	WantFiles(ctx context.Context, x Explanation, perRelease, total int64) error
-	// WantedFrom returns a batch of the logs and outputs of releases that rebuilder should
+	// WantedFrom returns a batch of the files of releases that rebuilder should
 	// upload, and assigns them to it. Unless rebuilder reports a problem, an assigned file
 	// is not requested from another rebuilder for an hour.
 	WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
-	// AllWantedFrom is like WantedFrom, but also returns published files and .buildinfo
-	// files.
-	AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
 	// NoteMissingFile records why rebuilder cannot upload a file, and ends the assignment.
 	// The file can be assigned to other rebuilders at once, and to this one after a growing
 	// pause. It returns [ErrNotFound] if the file is not assigned to rebuilder.

@@ -4,20 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signerProbeTimeout limits the probe of the signer, for which the author of a file's withdrawal
-// has to wait.
-const signerProbeTimeout = 3 * time.Second
-
 // withdrawFile stores and logs w, an admin's verified statement that a file must no longer
 // be signed or listed in an index. e is its envelope. If such a withdrawal of the file is
-// already in force, withdrawFile succeeds without storing w. The reply has a warning if the
-// signer may ignore the withdrawal.
+// already in force, withdrawFile succeeds without storing w.
 func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) (bus.WithdrawReply, error) {
 	switch _, err := c.store.Release(ctx, w.File); {
 	case err == nil:
@@ -39,25 +33,7 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 		c.metrics.withdrawn.Inc()
 		c.log.WarnContext(ctx, "file withdrawn", slog.Any("sha256", w.File), slog.Any("by", w.By), slog.Any("reason", w.Reason))
 	}
-	return bus.WithdrawReply{Warning: c.oldSignerWarning(ctx)}, nil
-}
-
-// oldSignerWarning probes whether the signer supports withdrawals of files. It returns ""
-// if the signer confirms that, and otherwise a warning. An older signer treats them as
-// invalid log entries, and keeps signing indexes that list the file.
-func (c *Coordinator) oldSignerWarning(ctx context.Context) string {
-	within, cancel := context.WithTimeout(ctx, signerProbeTimeout)
-	defer cancel()
-	err := c.signer.ProbeFileWithdrawals(within)
-	switch {
-	case err == nil:
-		return ""
-	case bus.KindOf(err) == bus.KindInvalid:
-		c.log.ErrorContext(ctx, "the signer is too old for withdrawals of files and ignores them; upgrade it")
-		return "the signer is too old for withdrawals of files: until it is upgraded, it signs indexes that list this file"
-	default:
-		return "the signer did not answer; if it is older than the coordinator, it may sign indexes that list this file"
-	}
+	return bus.WithdrawReply{}, nil
 }
 
 // explainUnknownFile returns the error for a file that no decided release contains. If a

@@ -90,8 +90,8 @@ func (a *Agent) nextAttempt(ctx context.Context, status *bus.ReleaseStatus) (*jo
 	var task *bus.Task
 	// If a newer attempt exists, continue with its status and its task.
 	if !status.Newest.IsZero() && status.Newest != status.Release {
-		// The error is ignored, because older coordinators do not support this request. The
-		// stored result is then found when the task arrives on the bus.
+		// After an error, the caller asks again, or the stored result is found when the
+		// task arrives on the bus.
 		reply, _ := a.requestStatus(ctx, bus.StatusRequest{Release: status.Newest, Task: true})
 		status, task = reply.Release, reply.Task
 	}

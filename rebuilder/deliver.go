@@ -39,7 +39,7 @@ func (a *Agent) deliverOutputs(ctx context.Context) error {
 		// So the loop needs no pause of its own in that case.
 		releases, err := a.Bus.RequestedReleases(ctx)
 		if err != nil {
-			a.Log.DebugContext(ctx, "asking for requested releases failed; older coordinators do not answer it", slog.Any("reason", err))
+			a.Log.DebugContext(ctx, "asking for requested releases failed", slog.Any("reason", err))
 			_ = pauses.Wait(ctx) // the loop ends with ctx
 			continue
 		}
@@ -87,7 +87,7 @@ func (a *Agent) uploadBeforeExit(ctx context.Context) error {
 		err = a.offer(ctx, bus.Offer{Release: release, Leaving: true})
 		// A refusal, such as for a quota, would recur in every run, and does not affect the
 		// vote.
-		if errors.Is(err, errNoDelivery) || bus.KindOf(err) == bus.KindDenied {
+		if bus.KindOf(err) == bus.KindDenied {
 			a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this rebuilder", slog.Any("release", release), slog.Any("reason", err))
 		} else if err != nil {
 			return fmt.Errorf("uploading the outputs of release %s: %w", release, err)
@@ -96,8 +96,6 @@ func (a *Agent) uploadBeforeExit(ctx context.Context) error {
 	})
 }
 
-var errNoDelivery = errors.New("the coordinators or their NATS configuration are too old to accept outputs")
-
 // offer offers the outputs of o.Release to the coordinators, and uploads the files that
 // they request, one by one.
 func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
@@ -105,11 +103,6 @@ func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 	uploaded := false
 	for range 2 * attest.MaxArtifacts { // bounded, so that a coordinator cannot keep the agent in this loop
 		next, err := client.OfferArtifacts(ctx, o)
-		// An old coordinator rejects the offer as invalid. With an old NATS configuration,
-		// the NATS server denies it before a coordinator can answer.
-		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindDenied && !bus.Answered(err) {
-			return fmt.Errorf("%w: %w", errNoDelivery, err)
-		}
 		if err != nil {
 			return err
 		}

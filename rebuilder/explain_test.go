@@ -29,7 +29,7 @@ type curious struct {
 	missing map[string]string // the first reasons, by the name of the file
 }
 
-func (h *fixture) WantedFiles(_ context.Context, _ string, releases []attest.Digest, _ bool) (wanted []bus.BuildFile, _ *bus.Error) {
+func (h *fixture) WantedFiles(_ context.Context, _ string, releases []attest.Digest) (wanted []bus.BuildFile, _ *bus.Error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, release := range releases {

@@ -66,7 +66,7 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 		state.WrongKey = !stopped && a.CheckKey(loopCtx) != nil
 		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sendCtx, bus.Working{Agent: name, Releases: a.activeReleases(), State: state})
 		if err != nil {
-			a.Log.DebugContext(sendCtx, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
+			a.Log.DebugContext(sendCtx, "sending the heartbeat failed", slog.Any("reason", err))
 		}
 		return err
 	}

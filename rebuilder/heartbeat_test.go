@@ -14,14 +14,12 @@ import (
 type listener struct {
 	*faultyBus
 
-	older bool // refuses the agent's state, as a released coordinator does
-
 	mu    sync.Mutex
 	heard []bus.Working
 }
 
 func (l *listener) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.ExplainReply, error) {
-	if q.Working == nil || l.older && q.Working.State != nil {
+	if q.Working == nil {
 		return bus.ExplainReply{}, bus.Errorf(bus.KindInvalid, "message is malformed")
 	}
 	l.mu.Lock()
@@ -40,21 +38,21 @@ func TestAnAgentSaysWhatItIsAndThatItStopsUnderOneNameAcrossRestarts(t *testing.
 	t.Parallel()
 	h := newFixture(t, nil)
 	spool := t.TempDir()
-	run := func(older bool) []bus.Working {
+	run := func() []bus.Working {
 		p := h.newAgentWithSpool(t, spool)
-		l := &listener{faultyBus: p.faults, older: older}
+		l := &listener{faultyBus: p.faults}
 		p.Bus, p.Version, p.Slots = l, "v1.2.3", 2 // without an Explainer: it shares no logs
 		p.start(t)
 		testkit.Eventually(t, "heartbeat", func() bool { return len(l.all()) > 0 })
 		p.stop()
 		return l.all()
 	}
-	heard := run(false)
+	heard := run()
 	first, last := heard[0], heard[len(heard)-1]
 	if s := first.State; s.Version != "v1.2.3" || s.Slots != 2 || s.FreeBytes <= 0 || s.Stopped || !last.State.Stopped {
 		t.Errorf("first heartbeat %+v, last one %+v", s, last.State)
 	}
-	if again := run(true)[0]; again.Agent != first.Agent {
+	if again := run()[0]; again.Agent != first.Agent {
 		t.Errorf("agent %q is %q after a restart", first.Agent, again.Agent)
 	}
 }

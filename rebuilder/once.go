@@ -100,11 +100,7 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	if err := r.Ready(ctx); err != nil {
 		return err
 	}
-	err := r.Bus.Schedule(ctx, r.Name, every)
-	if bus.KindOf(err) == bus.KindInvalid {
-		return fmt.Errorf("the coordinator is too old for `once`; ask the admins to upgrade it, or run the permanent rebuilder: %w", err)
-	}
-	if err != nil {
+	if err := r.Bus.Schedule(ctx, r.Name, every); err != nil {
 		return fmt.Errorf("reaching the coordinator: %w", err)
 	}
 	if err := r.refreshPolicies(ctx); err != nil {

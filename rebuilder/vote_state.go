@@ -36,18 +36,17 @@ func (e *faultError) Error() string { return e.report.Err.Error() }
 
 // depositor returns the function with which a permanent agent makes deposits.
 //
-// If the coordinator is too old for deposits ([bus.KindInvalid]), or accepts none for the
-// release ([bus.KindNotFound]), the function treats the agent's own statement as the first,
-// so that the agent publishes it. An older coordinator must still get the vote, and one
-// that does not know the release responds with a signed rejection. Other errors are
-// returned.
+// If the coordinator accepts no deposit for the release ([bus.KindNotFound]), the function
+// treats the agent's own statement as the first, so that the agent publishes it. A
+// coordinator that does not know the release responds with a signed rejection. Other errors
+// are returned.
 func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFunc {
 	return func(d bus.Deposit) (bus.Deposited, error) {
 		// An agent that is stopping must still deliver its result.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 		defer cancel()
 		stored, err := a.Bus.Deposit(ctx, a.Name, d)
-		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindNotFound {
+		if bus.KindOf(err) == bus.KindNotFound {
 			a.Log.DebugContext(ctx, "the coordinator stores no deposit for this release", slog.Any("release", d.Release), slog.Any("reason", err))
 			return bus.Deposited{Sealed: d.Sealed}, nil
 		}

@@ -119,10 +119,5 @@ func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, request
 // refuseWithoutVotes returns the retryable refusal for a failed download of votes. releases
 // is the number of releases whose votes are still missing.
 func refuseWithoutVotes(releases int, err error) error {
-	const waits = "%d releases of the index may depend on a stolen key, and the signer must first read their votes"
-	// An older coordinator does not know the request for votes, and refuses it as invalid.
-	if bus.KindOf(err) == bus.KindInvalid {
-		return refusal(bus.KindUnavailable, waits+"; upgrade the coordinators, because an older coordinator cannot send votes", releases)
-	}
-	return refusal(bus.KindUnavailable, waits+": %w", releases, err)
+	return refusal(bus.KindUnavailable, "%d releases of the index may depend on a stolen key, and the signer must first read their votes: %w", releases, err)
 }

@@ -20,13 +20,13 @@ const neededTheKey = "its quorum needed the key of rebuilder rebuilder-1"
 type ballotBox struct {
 	archive
 
-	votes map[int64]bus.DecidedVotes
-	isOld bool // the coordinator does not know the question for votes
+	votes   map[int64]bus.DecidedVotes
+	refuses bool // the coordinator does not know the question for votes
 }
 
 // VotesOf answers about one entry at a time, as a coordinator does if the votes are large.
 func (b *ballotBox) VotesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error) {
-	if b.isOld {
+	if b.refuses {
 		return b.archive.VotesOf(ctx, entries)
 	}
 	return []bus.DecidedVotes{b.votes[entries[0]]}, nil
@@ -166,16 +166,16 @@ func TestACoordinatorThatLiesAboutVotesGetsNoIndexDecided(t *testing.T) {
 	}
 }
 
-func TestAnOlderCoordinatorDelaysOnlyAnIndexThatMayDependOnAStolenKey(t *testing.T) {
+func TestMissingVotesDelayOnlyAnIndexThatMayDependOnAStolenKey(t *testing.T) {
 	b := newVotingBench(t, attest.IndexAll)
-	b.box.isOld = true
+	b.box.refuses = true
 	b.signedBy(t, hello1, []int{0, 1})
 	theft := b.signedBy(t, world1, []int{1, 2})
 	b.stealFirstRebuilder(t, theft)
 	b.publishIndex(t, b.archive.release(b.clock, hello1))
 	text := b.archive.release(b.clock, hello1, world1)
-	wantRefusal(t, b.signer.DecideIndex(t.Context(), b.request(t, text)).Error, bus.KindUnavailable, "upgrade the coordinators")
+	wantRefusal(t, b.signer.DecideIndex(t.Context(), b.request(t, text)).Error, bus.KindUnavailable, "must first read their votes")
 
-	b.box.isOld = false
+	b.box.refuses = false
 	b.publishIndex(t, text)
 }

@@ -36,7 +36,7 @@ func (a archive) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	return file[at:min(len(file), at+bus.MaxPiece)], nil
 }
 
-// VotesOf answers as a coordinator that is too old. See [ballotBox] for one that has votes.
+// VotesOf refuses the request. See [ballotBox] for one that has votes.
 func (archive) VotesOf(context.Context, []int64) ([]bus.DecidedVotes, error) {
 	return nil, bus.Errorf(bus.KindInvalid, "message is malformed")
 }

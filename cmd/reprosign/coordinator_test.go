@@ -56,7 +56,6 @@ type scenario struct {
 	evidence []byte
 	source   string // if set, a false source name to report
 	reason   string
-	older    bool // reject newer request members, as an older coordinator does
 	compares bool // the files differ from the published ones; the comparison is ready on the second request
 	missing  bool // report the processes of the first two rebuilders as missing
 	expires  bool // the release expires as soon as a client waits for it
@@ -99,7 +98,6 @@ func (c *fakeCoordinator) set(t testing.TB, name string) error {
 		"building":         {release: first, state: "building", reason: "1 of 3 operators agrees, 2 needed; waiting for operator-2, operator-3"},
 		"agents-missing":   {release: first, state: "building", missing: true, reason: "waiting for operator-2, operator-3 until 12:00 UTC"},
 		"expires":          {release: first, state: "building", expires: true},
-		"older-expires":    {release: first, state: "building", expires: true, older: true},
 		"agreed":           {release: first, state: "agreed"},
 		"logged":           {release: first, state: "logged"},
 		"signed":           {release: first, state: "signed", final: true, evidence: bundle(first)},
@@ -110,7 +108,6 @@ func (c *fakeCoordinator) set(t testing.TB, name string) error {
 		"differs":          {release: first, state: "conflict", final: true, compares: true, reason: "a rebuilt file differs from the published one"},
 		"expired":          {release: first, state: "expired", final: true, reason: "the deadline passed"},
 		"expired-for-now":  {release: first, state: "expired", reason: "the deadline passed"},
-		"older":            {release: first, state: "expired", final: true, older: true},
 		"swapped":          {release: first, state: "expired", final: true, swapped: true},
 		"withdrawn":        {release: first, state: "withdrawn", final: true, reason: "tampered\x1b[2J source"},
 		"held":             {release: first, state: "held", reason: "2 of 3 operators agree, but the suite allows no dissent"},
@@ -156,8 +153,8 @@ var errNotFound = bus.Errorf(bus.KindNotFound, "no such release, or none that ma
 
 // Status implements bus.Coordinator.
 func (c *fakeCoordinator) Status(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
-	if q.Items != nil { // as an older coordinator
-		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "items"`)}
+	if q.Items != nil {
+		return bus.StatusReply{Items: &bus.Items{}}
 	}
 	c.mu.Lock()
 	if c.onStatus != nil {
@@ -239,19 +236,13 @@ func (c *fakeCoordinator) reply(s scenario, q bus.StatusRequest) bus.StatusReply
 	}
 	reply := bus.StatusReply{Release: r}
 	switch {
-	case q.Work && s.older:
-		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "work"`)}
 	case q.Work:
 		r.Votes[1].Now = "building"
-	case q.Dashboard && s.older:
-		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "dashboard"`)}
 	case q.Dashboard && s.compares:
 		reply.Dashboard = "https://reprosign.example.org/"
 	case q.Differences && s.compares:
 		reply.Differences = comparedWithPublished(c.inquiries.Add(1) > 1)
 		return reply
-	case q.Task && s.older:
-		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "task"`)}
 	case q.Task && s.swapped:
 		reply.Task = &bus.Task{Opening: c.fixture.second.Opening, Request: c.fixture.second.Request}
 	case q.Task:
@@ -290,9 +281,6 @@ func (c *fakeCoordinator) Submit(_ context.Context, _ string, q bus.SubmitReques
 	}
 	if err != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
-	}
-	if s, _ := c.currentScenario(); s.older && q.Claim != nil && q.Claim.Files != nil {
-		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "files"`)}
 	}
 	if q.Claim != nil && !q.Claim.Matches(r.Claim) {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, "the claim does not open the salted digest")}
@@ -421,17 +409,13 @@ func (*fakeCoordinator) LostAbout(context.Context, attest.Digest, attest.Digest)
 	return attest.Lost{}, nil
 }
 
-// LastIndex implements bus.Coordinator. It answers as an older coordinator does.
+// LastIndex implements bus.Coordinator. It reports that no index was ever signed, so every
+// copy of a repository counts as current.
 func (*fakeCoordinator) LastIndex(context.Context, bus.IndexName) (*bus.IndexStatus, *bus.Error) {
-	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
+	return nil, nil
 }
 
-// DownloadIndexPiece implements bus.Coordinator. It answers as an older coordinator does.
-func (*fakeCoordinator) DownloadIndexPiece(context.Context, string, bus.IndexPiece) ([]byte, *bus.Error) {
-	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
-}
-
-// RebuiltFiles implements bus.Coordinator. It answers as an older coordinator does.
+// RebuiltFiles implements bus.Coordinator.
 func (*fakeCoordinator) RebuiltFiles(context.Context, string, attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
-	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
+	return nil, nil
 }

@@ -231,12 +231,3 @@ func TestE2EImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 		t.Errorf("after the release ended, %q was requested\n%s", got, printed)
 	}
 }
-
-func TestE2EAnOlderCoordinatorGetsAClaimAboutAllFiles(t *testing.T) {
-	t.Parallel()
-	p := newArchiveUser(t)
-	testkit.Check(t, p.coordinator.set(t, "older"))
-	if got, printed := p.imports(t, "pkg:deb/debian/foo?arch=all", "-"); len(got) != 1 || !strings.Contains(printed, "only claims about all files") {
-		t.Errorf("requested %q\n%s", got, printed)
-	}
-}

@@ -13,10 +13,7 @@ import (
 // "=" or ":".
 func (c *fakeCoordinator) Search(_ context.Context, text string) (bus.Found, *bus.Error) {
 	s, _ := c.currentScenario()
-	switch {
-	case s.older:
-		return bus.Found{}, bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "search"`)
-	case s.release == nil:
+	if s.release == nil {
 		return bus.Found{}, nil
 	}
 	m := bus.Match{

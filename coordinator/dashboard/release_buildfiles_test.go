@@ -92,7 +92,7 @@ func (h *fixture) compareWithPublished(m mismatch) {
 		Release: m.ID, Statements: rebuilders, Packages: []byte(packageList),
 		Logs: []coordinator.WantedFile{log, info}, Pairs: []coordinator.WantedPair{{First: rebuilt, Second: published}},
 	}, 1<<30, 1<<30))
-	_, err := h.writer.AllWantedFrom(h.t.Context(), name, []attest.Digest{m.ID})
+	_, err := h.writer.WantedFrom(h.t.Context(), name, []attest.Digest{m.ID})
 	testkit.Check(h.t, err)
 	h.bring(0, log.BuildFile, "log")
 	h.bring(0, info.BuildFile, buildInfo)

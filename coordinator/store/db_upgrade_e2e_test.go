@@ -218,7 +218,7 @@ func TestE2EAReleaseExplainedBeforeTheUpgradeIsComparedWithThePublishedFile(t *t
 	if found, err := w.writer.Unexplained(t.Context(), releases); err != nil || len(found) != 0 {
 		t.Errorf("releases to explain: %+v, %v; want it to be listed only once more", found, err)
 	}
-	_, err := w.writer.AllWantedFrom(t.Context(), "alpha", releases)
+	_, err := w.writer.WantedFrom(t.Context(), "alpha", releases)
 	testkit.Check(t, err)
 	w.brings("alpha", published, "cccc")
 	c, err := w.writer.ClaimComparison(t.Context(), "alpha", 0)

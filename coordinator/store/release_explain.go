@@ -218,27 +218,15 @@ func touchListIfComparison(ctx context.Context, tx pgx.Tx, files ...int64) error
 	return err
 }
 
-// WantedFrom assigns to rebuilder a batch of the missing logs and outputs of releases that
-// it can upload, and returns them.
-func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
-	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput)
-}
-
-// AllWantedFrom is like [Writer.WantedFrom], but also includes .buildinfo files, and files
-// that the publisher has published and no rebuilder has built.
-func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
-	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput, bus.FileBuildInfo, bus.FilePublished)
-}
-
-// wantedFrom assigns up to maxWantedFiles missing files of the given kinds to rebuilder,
-// and returns them. The column bringer holds the assignee. After uploadTimeout without an
-// uploaded piece, another rebuilder can take the file over; a repeated call does not extend
-// that time.
+// WantedFrom assigns up to maxWantedFiles missing files to rebuilder, and returns them. The
+// column bringer holds the assignee. After uploadTimeout without an uploaded piece, another
+// rebuilder can take the file over; a repeated call does not extend that time.
 //
 // A rebuilder that has reported a file as missing is asked again later, because a mirror
 // may be back, or the policy may name a new one. The pause is n² hours, where n counts all
 // such reports for that file.
-func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, kinds ...string) ([]bus.BuildFile, error) {
+func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
+	kinds := []string{bus.FileLog, bus.FileOutput, bus.FileBuildInfo, bus.FilePublished}
 	var wanted []bus.BuildFile
 	err := w.txAsync(ctx, "looking for files to request", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `

@@ -104,7 +104,7 @@ const byAdmin = `convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->>
 // A stored withdrawal has no effect even if the admins have lifted (canceled) it, because
 // anybody can replay it. After a restore from a backup, a withdrawal may be known only from
 // a report that it was lost. It does not count as an earlier withdrawal, because
-// repositories and older signers need the signed statement.
+// repositories need the signed statement.
 func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (effective bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)

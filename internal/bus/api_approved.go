@@ -51,7 +51,7 @@ type ApprovedAnswer struct {
 
 // ApprovedAPI contains the operations for signing files and tags by approval. They share
 // the subjects of [WithdrawAPI] and [StatusAPI]. Clients use the methods of [Conn] with the
-// same names. Older coordinators refuse them with [KindInvalid].
+// same names.
 type ApprovedAPI interface {
 	// SubmitApproved verifies and stores an approval. It is called only with a non-nil
 	// q.Approval.

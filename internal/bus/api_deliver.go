@@ -3,10 +3,8 @@ package bus
 import (
 	"context"
 	"io"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
 // MaxDelivery limits the total size, in bytes, of the artifacts that one [DeliveryRequest]
@@ -58,8 +56,7 @@ type Offer struct {
 
 // DeliveryAPI contains the operations that transfer the agreed artifacts from a rebuilder
 // to a publisher. They share the subjects of [SubmitAPI], [StatusAPI] and [ExplainAPI].
-// Clients use the methods of [Conn] and [ExplainClient] with the same names. Older
-// coordinators refuse them with [KindInvalid].
+// Clients use the methods of [Conn] and [ExplainClient] with the same names.
 type DeliveryAPI interface {
 	RequestArtifacts(ctx context.Context, q DeliveryRequest) (*Delivery, *Error)
 	DownloadArtifact(ctx context.Context, p ArtifactPiece) ([]byte, *Error)
@@ -95,7 +92,7 @@ func checkArtifactNames(names ...string) *Error {
 // the artifacts exceed [MaxDelivery], and of [KindNotFound] if an artifact is no longer
 // available from any rebuilder.
 func (c *Conn) RequestArtifacts(ctx context.Context, publisher string, q DeliveryRequest) (Delivery, error) {
-	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Deliver: &q})
+	r, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Deliver: &q})
 	return required(r.Delivery, err, KindInternal, "the coordinator's answer does not mention the artifacts")
 }
 
@@ -103,7 +100,7 @@ func (c *Conn) RequestArtifacts(ctx context.Context, publisher string, q Deliver
 // only the length of the piece. The error is of [KindNotFound] if the artifact is not
 // stored, or is withdrawn.
 func (c *Conn) DownloadArtifact(ctx context.Context, publisher string, p ArtifactPiece) ([]byte, error) {
-	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Download: &p})
+	r, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Download: &p})
 	if err != nil {
 		return nil, err
 	}
@@ -118,20 +115,6 @@ func (c *Conn) OpenArtifact(ctx context.Context, publisher string, release attes
 	return openPieces(ctx, RepositoryFile{SHA256: a.SHA256, Size: a.Size}, func(ctx context.Context, p PieceOf) ([]byte, error) {
 		return c.DownloadArtifact(ctx, publisher, ArtifactPiece{Release: release, Name: a.Name, PieceOf: p})
 	})
-}
-
-// submitToNewer sends q, and retries a limited number of times while it is refused with
-// [KindInvalid]. During an upgrade, any attempt may reach an older coordinator that does
-// not know the request.
-func (c *Conn) submitToNewer(ctx context.Context, publisher string, q SubmitRequest) (r SubmitReply, err error) {
-	const tries, pause = 32, 5 * time.Millisecond
-	for range tries {
-		r, err = c.submit(ctx, publisher, requestTimeout, q)
-		if KindOf(err) != KindInvalid || retry.Sleep(ctx, pause) != nil {
-			break
-		}
-	}
-	return r, err
 }
 
 // RequestedReleases returns at most [MaxReleasesAsked] releases whose artifacts a publisher

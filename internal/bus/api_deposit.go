@@ -108,15 +108,14 @@ func (q anyReceiptsRequest) dispatch(ctx context.Context, api API, rebuilder str
 
 // Deposit stores d.Sealed unless the rebuilder already has a deposit or a final statement
 // about the release, and returns the resulting state. The error is of [KindNotFound] if the
-// release is unknown, ended long ago, or does not invite the rebuilder. Older coordinators
-// refuse with [KindInvalid].
+// release is unknown, ended long ago, or does not invite the rebuilder.
 func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, error) {
 	r, err := callRetrying[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, anyReceiptsRequest{Deposit: &d})
 	return required(r.Deposited, replyError(err, r.Error), KindInvalid, "the answer says nothing about the deposit")
 }
 
 // Schedule reports that a scheduled process of rebuilder is running now, and will run again
-// after the duration next. Older coordinators refuse with [KindInvalid].
+// after the duration next.
 func (c *Conn) Schedule(ctx context.Context, rebuilder string, next time.Duration) error {
 	q := anyReceiptsRequest{Schedule: &Schedule{Seconds: int64(next / time.Second)}}
 	r, err := callRetrying[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)

@@ -41,37 +41,10 @@ type Differences struct {
 	Packages *LogOf `json:"packages,omitzero"`
 }
 
-// RemoveDetails clears the fields that older clients reject as unknown. See
-// [StatusRequest].Details.
-func (d *Differences) RemoveDetails() {
-	*d = Differences{Builds: d.Builds, Files: d.Files, Alike: d.Alike, NotCompared: d.NotCompared, Environment: d.Environment}
-	for i := range d.Builds {
-		d.Builds[i].BuildInfo = nil
-	}
-	for _, f := range d.Files {
-		for i := range f.Versions {
-			f.Versions[i].Stored = false
-			f.Versions[i].URL = ""
-		}
-		for i := range f.Comparisons {
-			f.Comparisons[i].Cause = ""
-		}
-	}
-}
-
-// Differences returns why the builds of a release differ, in as much detail as the
-// coordinator supports. It returns nil during the embargo, and if the coordinator is too
-// old for the request.
+// Differences returns why the builds of a release differ. It returns nil during the
+// embargo.
 func (c *Conn) Differences(ctx context.Context, release attest.Digest) (*Differences, error) {
 	reply, err := c.Status(ctx, StatusRequest{Release: release, Differences: true, Details: true})
-	// An older coordinator refuses fields that it does not know. Retry without Details, and
-	// give up if it does not know Differences either.
-	if KindOf(err) == KindInvalid {
-		reply, err = c.Status(ctx, StatusRequest{Release: release, Differences: true})
-	}
-	if KindOf(err) == KindInvalid {
-		err = nil
-	}
 	if reply.Differences != nil {
 		reply.Differences.CauseCode = reply.CauseCode
 	}

@@ -133,8 +133,7 @@ type ExplainRequest struct {
 	// Releases requests the list of files that the coordinators want from the rebuilder's
 	// builds of these releases.
 	Releases []attest.Digest `json:"releases,omitzero"`
-	// AllKinds modifies Releases. It is true if the rebuilder can also upload
-	// [FilePublished] and [FileBuildInfo]. Older coordinators refuse it with [KindInvalid].
+	// AllKinds has no effect. Protocol 3 requires it together with Releases.
 	AllKinds bool         `json:"allKinds,omitzero"`
 	Piece    *BuildPiece  `json:"piece,omitzero"`
 	Missing  *MissingFile `json:"missing,omitzero"`
@@ -186,13 +185,10 @@ type ExplainReply struct {
 // ExplainAPI is the interface that a coordinator serves on api.v1.explain.<rebuilder>.
 // Clients use the methods of [ExplainClient] with the same names. [ExplainRequest.Dispatch]
 // checks the limits of a request before it calls a method.
-//
-// If the coordinators are too old to serve this subject, calls fail with [KindUnavailable]
-// or [KindDenied].
 type ExplainAPI interface {
 	DeliveryAPI
 
-	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]BuildFile, *Error)
+	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]BuildFile, *Error)
 	// UploadBuildPiece is called for each piece of [ExplainClient.UploadBuildFile].
 	UploadBuildPiece(ctx context.Context, rebuilder string, p BuildPiece) *Error
 	ReportMissingFile(ctx context.Context, rebuilder string, m MissingFile) *Error
@@ -219,7 +215,7 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 	case q.Offer != nil:
 		r.Upload, r.Error = api.OfferArtifacts(ctx, rebuilder, *q.Offer)
 	default:
-		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases, q.AllKinds)
+		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases)
 	}
 	return r
 }
@@ -246,9 +242,6 @@ type ExplainClient struct {
 // [MaxReleasesAsked] releases.
 func (c ExplainClient) WantedFiles(ctx context.Context, releases []attest.Digest) ([]BuildFile, error) {
 	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Releases: releases, AllKinds: true})
-	if KindOf(err) == KindInvalid { // an older coordinator
-		r, err = c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Releases: releases})
-	}
 	return r.Wanted, err
 }
 

@@ -69,7 +69,6 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	}
 }
 
-// A coordinator of an earlier version does not serve the subject of explanations.
 func TestASubjectThatNobodyServesIsUnavailableAndTheConnectionGoesOn(t *testing.T) {
 	t.Parallel()
 	h := startTestBus(t)

@@ -46,8 +46,7 @@ func (q HealthRequest) dispatch(ctx context.Context, api StatusAPI) (*Health, *E
 	return &h, nil
 }
 
-// Health returns the health report of a coordinator. It does not retry. Older coordinators
-// refuse with [KindInvalid].
+// Health returns the health report of a coordinator. It does not retry.
 func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
 	if c.id.Role == RoleSigner { // a signer may not publish on subjectStatus
 		r, err := callOnce[PolicyReply](ctx, c, subjectPolicy, healthTimeout, PolicyRequest{Health: &q})
@@ -57,8 +56,7 @@ func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
 	return healthOf(r.Health, replyError(err, r.Error))
 }
 
-// SignerHealth returns the health report of a signer. It does not retry. Older signers
-// refuse with [KindInvalid].
+// SignerHealth returns the health report of a signer. It does not retry.
 func (c *Conn) SignerHealth(ctx context.Context) (Health, error) {
 	// Health requests share the subject of decisions; see [WithHealth].
 	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Health: true})

@@ -14,9 +14,7 @@ import (
 type Working struct {
 	Agent    string          `json:"agent"`    // unique among the rebuilder's agents, unless it is ScheduledAgent; one line of 1 to 64 bytes
 	Releases []attest.Digest `json:"releases"` // at most MaxWorking
-	// State is nil in the heartbeats of older agents. Older coordinators refuse it with
-	// [KindInvalid].
-	State *AgentState `json:"state,omitzero"`
+	State    *AgentState     `json:"state,omitzero"`
 }
 
 // AgentState is the state that an agent reports about itself. It is public.
@@ -61,21 +59,10 @@ func (w *Working) check() *Error {
 }
 
 // Heartbeat reports that an agent is running, and which releases it is building. Call it at
-// least every [WorkingPause]. If an older coordinator refuses w, Heartbeat sends it again
-// without the newer fields.
+// least every [WorkingPause].
 func (c ExplainClient) Heartbeat(ctx context.Context, w Working) error {
 	attempt, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	_, err := c.Conn.Explain(attempt, c.Rebuilder, ExplainRequest{Working: &w})
-	if KindOf(err) != KindInvalid || w.State == nil {
-		return err
-	}
-	// Drop one generation of fields at a time: first Frequent, and in the next call the
-	// whole State.
-	older := Working{Agent: w.Agent, Releases: w.Releases}
-	if w.State.Frequent {
-		older.State = new(*w.State)
-		older.State.Frequent = false
-	}
-	return c.Heartbeat(ctx, older)
+	return err
 }

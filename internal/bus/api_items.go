@@ -17,11 +17,10 @@ const (
 	ItemExemption ItemKind = "exemption" // permission for an index to list a file without a decision; has no file if it is for a package name
 	ItemLift      ItemKind = "lift"      // cancellation of the withdrawal of one file
 	// ItemRollback is a permission for an index to offer an older version again. It has no
-	// file. Older coordinators refuse this kind with [KindInvalid].
+	// file.
 	ItemRollback ItemKind = "rollback"
 	// ItemWithdrawal is a withdrawal, a statement that stops a release or a file. Its id is
-	// the id of its release, or its own digest if it names a file. Older coordinators
-	// refuse this kind with [KindInvalid].
+	// the id of its release, or its own digest if it names a file.
 	ItemWithdrawal ItemKind = "withdrawal"
 	// ItemFile is a file that a signed index has listed without a decision. Its id is its SHA-256.
 	ItemFile ItemKind = "file"
@@ -71,7 +70,7 @@ type ItemsRequest struct {
 	Kind  ItemKind  `json:"kind,omitzero"`
 	After []byte    `json:"after,omitempty"` // the cursor Items.Next of the previous reply
 
-	// BroughtBy asks for items of the kind [ItemFile]. Older coordinators refuse it, as [KindInvalid].
+	// BroughtBy asks for items of the kind [ItemFile].
 	BroughtBy *BroughtBy `json:"broughtBy,omitzero"`
 }
 
@@ -97,7 +96,7 @@ type Items struct {
 	Next []byte `json:"next,omitempty"` // cursor of the next page; empty on the last page
 }
 
-// Items finds items of all kinds, by a name or by keys. Older coordinators refuse with [KindInvalid].
+// Items finds items of all kinds, by a name or by keys.
 func (c *Conn) Items(ctx context.Context, q ItemsRequest) (Items, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Items: &q})
 	return required(r.Items, err, KindInternal, "the coordinator's answer has no list of items")

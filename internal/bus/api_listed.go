@@ -2,8 +2,6 @@ package bus
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -80,8 +78,7 @@ type Notice struct {
 }
 
 // ListedAPI is the part of a [StatusAPI] that serves the methods of [Conn] with the same
-// names. Older coordinators refuse these requests, and the client's error then wraps
-// [ErrNoListedAPI].
+// names.
 type ListedAPI interface {
 	RecordAPI
 
@@ -109,16 +106,8 @@ func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedRep
 	return r, err
 }
 
-// ErrNoListedAPI means that the request was refused as invalid, as a coordinator does that
-// is too old for [ListedAPI]. During an upgrade, the next request may reach a newer
-// coordinator.
-var ErrNoListedAPI = errors.New("the coordinator is too old")
-
 func (c *Conn) callListed(ctx context.Context, q ListedRequest) (ListedReply, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Listed: &q})
-	if KindOf(err) == KindInvalid {
-		err = fmt.Errorf("%w: %w", ErrNoListedAPI, err)
-	}
 	return r.Listed, err
 }
 

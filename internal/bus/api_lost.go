@@ -14,8 +14,7 @@ import (
 // restored from an old backup. Signers may know signed file names and withdrawals that the
 // restore has lost. They report these items, and the coordinator logs them again.
 //
-// Clients use the methods of [Conn] with the same names. Older coordinators refuse both
-// calls with [KindInvalid].
+// Clients use the methods of [Conn] with the same names.
 type LostAPI interface {
 	// ReportLost is called only for a signer, and with items that have passed
 	// [attest.Lost.Check].

@@ -123,7 +123,6 @@ func (q LogRequest) check() *Error {
 
 // VotesOf returns the votes of the decisions at 1 to [MaxVotesOf] log entries, unverified.
 // The result is in the order of entries, and is truncated if the reply would be too large.
-// Older coordinators refuse with [KindInvalid].
 func (c *Conn) VotesOf(ctx context.Context, entries []int64) ([]DecidedVotes, error) {
 	r, err := c.ReadLog(ctx, LogRequest{VotesOf: entries})
 	return r.Votes, err

@@ -29,8 +29,7 @@ type RebuiltFile struct {
 }
 
 // RebuiltAPI lets the publisher of a release in the state "conflict" see how the rebuilt
-// files differ from its claim. Its operations share the subject of [SubmitAPI]. Older
-// coordinators refuse them with [KindInvalid].
+// files differ from its claim. Its operations share the subject of [SubmitAPI].
 type RebuiltAPI interface {
 	RebuiltFiles(ctx context.Context, publisher string, release attest.Digest) ([]RebuiltFile, *Error)
 	DownloadRebuilt(ctx context.Context, publisher string, release attest.Digest, p PieceOf) ([]byte, *Error)
@@ -52,14 +51,14 @@ func (q *RebuiltRequest) dispatch(ctx context.Context, api RebuiltAPI, publisher
 // empty unless the release is in the state "conflict". The error is of [KindDenied] if
 // another publisher has requested the release.
 func (c *Conn) RebuiltFiles(ctx context.Context, publisher string, release attest.Digest) ([]RebuiltFile, error) {
-	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Rebuilt: &RebuiltRequest{Release: release}})
+	r, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Rebuilt: &RebuiltRequest{Release: release}})
 	return r.Rebuilt, err
 }
 
 // OpenRebuilt is [Conn.OpenFile] for a stored file of [Conn.RebuiltFiles].
 func (c *Conn) OpenRebuilt(ctx context.Context, publisher string, release attest.Digest, f RepositoryFile) (io.ReadCloser, error) {
 	return openPieces(ctx, f, func(ctx context.Context, p PieceOf) ([]byte, error) {
-		r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Rebuilt: &RebuiltRequest{Release: release, Piece: &p}})
+		r, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Rebuilt: &RebuiltRequest{Release: release, Piece: &p}})
 		if err != nil {
 			return nil, err
 		}

@@ -3,7 +3,6 @@ package bus
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -27,9 +26,8 @@ const (
 // signed while it reads.
 const recordTries = 5
 
-// ErrNoRecord means that the coordinator that replied is too old for [RecordAPI]. During an
-// upgrade, the next request may reach a newer coordinator.
-var ErrNoRecord = errors.New("the coordinator is too old to record what an index has listed")
+// ErrNoRecord is no longer returned.
+var ErrNoRecord = errors.New("the coordinator keeps no record")
 
 var errRecordChanged = Errorf(KindUnavailable, "the index was signed again while its record was read; try again")
 
@@ -97,7 +95,7 @@ func (q RecordRequest) check() *Error {
 
 // IndexRecord returns the spans that match q, in no particular order. They record the
 // packages that the index has listed, up to its last signed version. The query may have any
-// length. If the coordinator is too old, the error wraps [ErrNoRecord].
+// length.
 func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]indexrecord.Span, error) {
 	for range recordTries {
 		pages, err := c.readRecordPages(ctx, q)
@@ -148,14 +146,10 @@ func (q IndexRecordQuery) split() []RecordRequest {
 }
 
 func (c *Conn) fetchRecordPage(ctx context.Context, q RecordRequest) (RecordPage, error) {
-	// After this check, only a coordinator that does not know the request finds it invalid.
 	if err := q.check(); err != nil {
 		return RecordPage{}, err
 	}
 	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Record: &q}})
-	if KindOf(err) == KindInvalid && Answered(err) {
-		err = fmt.Errorf("%w: %w", ErrNoRecord, err)
-	}
 	return r.Listed.Record, err
 }
 

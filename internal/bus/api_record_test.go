@@ -2,7 +2,6 @@ package bus_test
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -52,13 +51,10 @@ func TestARecordThatChangesBetweenPagesIsReadAgain(t *testing.T) {
 	}
 }
 
-func TestAnAbsentCoordinatorIsNotTakenForOneWithoutARecord(t *testing.T) {
+func TestTheRecordOfAnAbsentCoordinatorIsUnavailable(t *testing.T) {
 	t.Parallel()
 	_, err := startTestBus(t).Connect(t, press).IndexRecord(timeoutContext(t), anyRecord)
 	if bus.KindOf(err) != bus.KindUnavailable {
 		t.Errorf("got %v, want it unavailable", err)
-	}
-	if errors.Is(err, bus.ErrNoRecord) {
-		t.Errorf("got %v, although nobody has answered", err)
 	}
 }

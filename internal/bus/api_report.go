@@ -109,8 +109,7 @@ func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	return r
 }
 
-// Report sends the report of a signer or a monitor. It does not retry. Older coordinators
-// refuse a signer's report with [KindInvalid].
+// Report sends the report of a signer or a monitor. It does not retry.
 func (c *Conn) Report(ctx context.Context, r Report) error {
 	if c.id.Role == RoleSigner {
 		reply, err := callOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Report: &r})

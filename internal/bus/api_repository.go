@@ -62,7 +62,7 @@ type IndexSubmission struct {
 	Check bool `json:"check,omitzero"`
 	// Continues makes a new request conditional: it is not stored if another request for
 	// the index is waiting, or if another request than the one that Continues names was
-	// signed last. Older coordinators refuse it with [KindInvalid].
+	// signed last.
 	Continues *IndexBase `json:"continues,omitzero"`
 }
 

@@ -11,8 +11,7 @@ import (
 // to offer an older version of a package again. It is usable until it expires, unless a
 // policy declares so many of its signing keys stolen that too few remain.
 //
-// Rollbacks trusts the coordinator and verifies no signatures. Older coordinators refuse
-// with [KindInvalid].
+// Rollbacks trusts the coordinator and verifies no signatures.
 func (c *Conn) Rollbacks(ctx context.Context, name IndexName) ([]attest.Rollback, error) {
 	reply, err := c.statusOnce(ctx, StatusRequest{Rollbacks: &name})
 	if err != nil {

@@ -60,8 +60,7 @@ func dispatchSearch(ctx context.Context, api SearchAPI, text string) (*Found, *E
 	return &found, nil
 }
 
-// Search finds releases by the start of a digest, by NAME=VERSION or by a package URL. Older
-// coordinators refuse with [KindInvalid].
+// Search finds releases by the start of a digest, by NAME=VERSION or by a package URL.
 func (c *Conn) Search(ctx context.Context, text string) (Found, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Search: text})
 	return required(r.Found, err, KindInternal, "the coordinator's answer has no result of the search")

@@ -136,8 +136,7 @@ func (c *Conn) IndexStatus(ctx context.Context, request attest.Digest, waitSecon
 	return required(r.Index, err, KindInternal, "the coordinator's answer has no status of the index")
 }
 
-// LastIndexAPI is the part of a [StatusAPI] that serves [Conn.LastIndex]. Older
-// coordinators lack it.
+// LastIndexAPI is the part of a [StatusAPI] that serves [Conn.LastIndex].
 type LastIndexAPI interface {
 	LastIndex(ctx context.Context, name IndexName) (*IndexStatus, *Error)
 }

@@ -116,11 +116,10 @@ func (c *Conn) UploadPiece(ctx context.Context, publisher string, p Piece) error
 // package lists. publisher must be allowed to publish that index. As with [Conn.OpenFile],
 // the reader verifies the digest at the end.
 //
-// The coordinators serve these files until a later index is signed. Older coordinators
-// refuse with [KindInvalid].
+// The coordinators serve these files until a later index is signed.
 func (c *Conn) OpenIndexFile(ctx context.Context, publisher string, request attest.Digest, f RepositoryFile) (io.ReadCloser, error) {
 	return openPieces(ctx, f, func(ctx context.Context, p PieceOf) ([]byte, error) {
-		r, err := c.submitToNewer(ctx, publisher, SubmitRequest{SignedIndex: &IndexPiece{Request: request, PieceOf: p}})
+		r, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{SignedIndex: &IndexPiece{Request: request, PieceOf: p}})
 		if err != nil {
 			return nil, err
 		}

@@ -12,13 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // fakeAPI is a coordinator that knows one release.
@@ -123,7 +119,7 @@ func TestBadRequestsAreAnsweredInvalid(t *testing.T) {
 		"waits negatively": `{"release":"` + digest + `","waitSeconds":-1}`,
 		"too large":        `{"release":"` + strings.Repeat(" ", bus.MaxRequest) + `"}`,
 	} {
-		m, err := p.Raw().RequestWithContext(timeoutContext(t), "api.v1.status", []byte(data))
+		m, err := rawRequest(t, p, "api.v1.status", "3", data)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -381,63 +377,5 @@ func TestQuestionsAreRepeatedWhileNobodyAnswers(t *testing.T) {
 	run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })
 	if err := receive(t, answered); err != nil {
 		t.Errorf("a question that was asked too early: %v", err)
-	}
-}
-
-func TestCodesAreSentOnlyToThoseWhoAskForThem(t *testing.T) {
-	t.Parallel()
-	h := startTestBus(t)
-	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
-		return bus.StatusReply{Differences: &bus.Differences{}, CauseCode: bus.CodeOther}
-	}})
-	p := h.Connect(t, press)
-	if d, err := p.Differences(timeoutContext(t), digestOf("x")); err != nil || d.CauseCode != bus.CodeOther {
-		t.Errorf("got %+v, %v; want a code", d, err)
-	}
-	m, err := p.Raw().RequestWithContext(timeoutContext(t), "api.v1.status", []byte(`{"release":"`+digestOf("x").String()+`"}`))
-	if err != nil || strings.Contains(string(m.Data), "causeCode") {
-		t.Errorf("without the header: got %+v, %v; want no code", m, err)
-	}
-}
-
-func TestAProgramThatKnowsOnlyTheFirstCodesGetsNoLaterMembers(t *testing.T) {
-	t.Parallel()
-	code := policy.ReasonCode{Kind: policy.ReasonFileBlocked, Differ: true, WithdrawnFile: "hello.deb", Unclaimed: true}
-	h := startTestBus(t)
-	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
-		return bus.StatusReply{Release: &bus.ReleaseStatus{Code: code}}
-	}})
-	p := h.Connect(t, press)
-	reply := testkit.Must(p.Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x")}))
-	if got := reply.Release.Code; got != code {
-		t.Errorf("this version got %+v, want %+v", got, code)
-	}
-	m := testkit.Must(p.Raw().RequestMsgWithContext(timeoutContext(t), &nats.Msg{
-		Subject: "api.v1.status", Header: nats.Header{"Reprosign-Codes": {"1"}}, Data: []byte(`{"release":"` + digestOf("x").String() + `"}`),
-	}))
-	if want := `"code":{"kind":"file-blocked","differ":true},`; !strings.Contains(string(m.Data), want) {
-		t.Errorf("an earlier version got %s, want %s", m.Data, want)
-	}
-}
-
-func TestOnlyAProgramThatKnowsDiagnosesGetsThem(t *testing.T) {
-	t.Parallel()
-	diagnosis := bus.Diagnosis{Kind: bus.PublisherDiffers, Text: "The publisher differs."}
-	h := startTestBus(t)
-	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
-		return bus.StatusReply{Release: &bus.ReleaseStatus{Diagnosis: diagnosis}}
-	}})
-	p := h.Connect(t, press)
-	reply := testkit.Must(p.Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x")}))
-	if got := reply.Release.Diagnosis; got != diagnosis {
-		t.Errorf("this version got %+v, want %+v", got, diagnosis)
-	}
-	for _, known := range []string{"", "1", "2"} {
-		m := testkit.Must(p.Raw().RequestMsgWithContext(timeoutContext(t), &nats.Msg{
-			Subject: "api.v1.status", Header: nats.Header{"Reprosign-Codes": {known}}, Data: []byte(`{"release":"` + digestOf("x").String() + `"}`),
-		}))
-		if strings.Contains(string(m.Data), "diagnosis") {
-			t.Errorf("a version with the codes %q got %s", known, m.Data)
-		}
 	}
 }

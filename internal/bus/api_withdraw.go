@@ -96,14 +96,13 @@ func (c *Conn) SubmitApproval(ctx context.Context, approval *attest.Envelope) er
 }
 
 // Withdrawable returns the releases and withdrawals that concern the digest about, which
-// identifies a file, a release or a withdrawal. Older coordinators refuse with
-// [KindInvalid].
+// identifies a file, a release or a withdrawal.
 func (c *Conn) Withdrawable(ctx context.Context, about attest.Digest) (*Withdrawable, error) {
 	return c.callAbout(ctx, WithdrawRequest{About: about})
 }
 
 // Exemption returns the period of a file's newest exemption, even if it has ended, or nil
-// if there is none. Older coordinators refuse with [KindInvalid].
+// if there is none.
 func (c *Conn) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
 	about, err := c.callAbout(ctx, WithdrawRequest{About: file, Exemption: true})
 	if err != nil {

@@ -125,10 +125,10 @@ func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout ti
 		// All reply types have the same error member, so decode only that.
 		var p errorReply
 		if err := json.Unmarshal(m.Data, &p); err == nil && p.Error != nil {
-			return reply, c.classify(ctx, p.Error, "asking %s", subject)
+			return reply, c.classify(ctx, explainRefusal(p.Error, m.Header, subject), "asking %s", subject)
 		}
 	}
-	if err := decode(m.Data, MaxMessage, &reply); err != nil {
+	if err := decodeReply(m.Data, &reply); err != nil {
 		return reply, c.classify(ctx, err, "reading the answer of %s", subject)
 	}
 	return reply, nil

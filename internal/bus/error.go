@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/go-json-experiment/json"
-
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
@@ -112,48 +109,3 @@ const (
 	CodeTooFewOperators Code = "too-few-operators" // too few operators rebuild the architecture
 	CodeWrongKey        Code = "wrong-key"         // the publisher's key in the policy did not sign the request
 )
-
-// codesHeader asks for the codes in a reply. Released programs refuse members that they do not
-// know, both in requests and in replies, but they ignore headers. So its value says which members of a
-// code the sender knows, and a further member requires a further value.
-const codesHeader = "Reprosign-Codes"
-
-// The values of codesHeader.
-const (
-	firstCodes  = "1"
-	secondCodes = "2" // adds WithdrawnFile and Unclaimed to the code of a release
-	allCodes    = "3" // adds the diagnosis of a release
-)
-
-// codeOptions returns the options that leave out of a reply what the sender of a codesHeader would refuse.
-func codeOptions(asked string) []json.Options {
-	switch asked {
-	case "":
-		return []json.Options{withoutCodes}
-	case firstCodes:
-		return []json.Options{withFirstCodes}
-	case secondCodes:
-		return []json.Options{json.WithMarshalers(omitDiagnosis)}
-	}
-	return nil
-}
-
-// omitDiagnosis encodes a diagnosis as null, so that omitempty leaves its member out.
-var omitDiagnosis = json.MarshalFunc(func(Diagnosis) ([]byte, error) { return []byte("null"), nil })
-
-// withFirstCodes leaves out the members that later values of codesHeader have added.
-var withFirstCodes = json.WithMarshalers(json.JoinMarshalers(
-	omitDiagnosis,
-	json.MarshalFunc(func(code policy.ReasonCode) ([]byte, error) {
-		code.WithdrawnFile = ""
-		code.Unclaimed = false
-		return json.Marshal(code)
-	}),
-))
-
-// withoutCodes encodes every code as null, so that omitempty leaves its member out.
-var withoutCodes = json.WithMarshalers(json.JoinMarshalers(
-	omitDiagnosis,
-	json.MarshalFunc(func(Code) ([]byte, error) { return []byte("null"), nil }),
-	json.MarshalFunc(func(policy.ReasonCode) ([]byte, error) { return []byte("null"), nil }),
-))

@@ -52,7 +52,6 @@ func Answerable(asker Role, reply string) bool {
 	return (&endpoint{callerRole: asker}).mayReplyTo(reply)
 }
 
-// Encode and Decode serialize and parse a message, as for a party that does not request
-// codes.
-func Encode(m any) ([]byte, error)    { return encode(m, MaxMessage, withoutCodes) }
+// Encode and Decode serialize and parse a message.
+func Encode(m any) ([]byte, error)    { return encode(m, MaxMessage) }
 func Decode(data []byte, m any) error { return decode(data, MaxMessage, m) }

@@ -88,7 +88,7 @@ func (naming) Exemption(_ context.Context, d attest.Digest) (*attest.Period, *bu
 	return nil, named("Exemption", d)
 }
 
-func (naming) WantedFiles(_ context.Context, r string, _ []attest.Digest, _ bool) ([]bus.BuildFile, *bus.Error) {
+func (naming) WantedFiles(_ context.Context, r string, _ []attest.Digest) ([]bus.BuildFile, *bus.Error) {
 	return nil, named("WantedFiles", r)
 }
 
@@ -255,9 +255,6 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		if call.got == nil || !strings.HasSuffix(call.got.Error(), call.want.Message) {
 			t.Errorf("got %v, want %v", call.got, call.want)
 		}
-	}
-	if err := signer.ProbeFileWithdrawals(ctx); err != nil {
-		t.Errorf("this signer knows withdrawals of files: %v", err)
 	}
 }
 

@@ -41,14 +41,13 @@ type Event struct {
 // signer has them from the log.
 type DecideRequest struct {
 	Cases []DecideCase `json:"cases"`
-	// FileWithdrawals, without cases, asks whether the signer knows withdrawals of files.
-	// One that does not refuses the member.
+	// FileWithdrawals has no effect. Protocol 3 allows it.
 	FileWithdrawals bool `json:"fileWithdrawals,omitzero"`
-	// Health, without cases, asks what is wrong with the signer. Older ones refuse the member.
+	// Health, without cases, asks what is wrong with the signer.
 	Health bool `json:"health,omitzero"`
-	// Revocations, without cases, asks for those in the signer's files. Older ones refuse the member.
+	// Revocations, without cases, asks for those in the signer's files.
 	Revocations bool `json:"revocations,omitzero"`
-	// Certificate, without cases, asks for the one with this fingerprint. Older ones refuse the member.
+	// Certificate, without cases, asks for the one with this fingerprint.
 	Certificate string `json:"certificate,omitzero"`
 }
 
@@ -142,7 +141,7 @@ type SubmitRequest struct {
 	Policy *attest.Envelope `json:"policy,omitzero"`
 	Index  *IndexSubmission `json:"index,omitzero"`
 	Piece  *Piece           `json:"piece,omitzero"`
-	// Urgent, with Request, has it opened at once and built first. Older coordinators refuse it, as [KindInvalid].
+	// Urgent, with Request, has it opened at once and built first.
 	Urgent bool `json:"urgent,omitzero"`
 	// Deliver and Download are each alone too, see [DeliveryAPI].
 	Deliver  *DeliveryRequest `json:"deliver,omitzero"`
@@ -195,44 +194,40 @@ type StatusRequest struct {
 	Items *ItemsRequest `json:"items,omitzero"`
 	// Listed asks instead about the files of a repository; see [ListedAPI].
 	Listed *ListedRequest `json:"listed,omitzero"`
-	// Health asks about the installation instead. Older coordinators refuse it, as [KindInvalid].
+	// Health asks about the installation instead.
 	Health *HealthRequest `json:"health,omitzero"`
-	// Proof asks instead for the proof that the entry at this index of the log came before the next
-	// policy. The reply has it in Evidence. Older coordinators refuse it, as [KindInvalid].
+	// Proof asks instead for the proof that the entry at this index of the log came before
+	// the next policy. The reply has it in Evidence.
 	Proof *int64 `json:"proof,omitzero"`
-	// Requested asks instead for the releases whose artifacts a publisher waits for. Older
-	// coordinators refuse it, as [KindInvalid].
+	// Requested asks instead for the releases whose artifacts a publisher waits for.
 	Requested bool `json:"requested,omitzero"`
-	// UrgentFor asks instead for the urgent releases that this rebuilder has not begun. Older
-	// coordinators refuse it, as [KindInvalid].
+	// UrgentFor asks instead for the urgent releases that this rebuilder has not begun.
 	UrgentFor string `json:"urgentFor,omitzero"`
-	// ExemptName asks instead for the newest exemption of this package name in each suite, even if it
-	// has ended. Older coordinators refuse it, as [KindInvalid].
+	// ExemptName asks instead for the newest exemption of this package name in each suite,
+	// even if it has ended.
 	ExemptName string `json:"exemptName,omitzero"`
 	// Rollbacks asks instead for the permissions of an index to go back; see [Conn.Rollbacks].
 	Rollbacks *IndexName `json:"rollbacks,omitzero"`
-	// Contradicted asks instead for the newest release in which the file with this SHA-256 was claimed, and no
-	// rebuilder built it. Older coordinators refuse it, as [KindInvalid].
+	// Contradicted asks instead for the newest release in which the file with this SHA-256
+	// was claimed, and no rebuilder built it.
 	Contradicted attest.Digest `json:"contradicted,omitzero"`
-	// LastIndex asks instead for the last signed version of an index. Older coordinators refuse it, as [KindInvalid].
+	// LastIndex asks instead for the last signed version of an index.
 	LastIndex *IndexName `json:"lastIndex,omitzero"`
 	// Revocations asks instead for the revocations of all signing keys; see [Conn.Revocations].
 	Revocations bool `json:"revocations,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
-	// Task asks for the envelopes that the release was opened with. Older
-	// coordinators refuse a request with this member, as [KindInvalid].
+	// Task asks for the envelopes that the release was opened with.
 	Task bool `json:"task,omitzero"`
 	// Differences asks why the builds of the release differ, if its embargo is over.
-	// Older coordinators refuse it in the same way.
 	Differences bool `json:"differences,omitzero"`
-	// Details asks for the newer members of Differences too. Use [Conn.Differences].
+	// Details has no effect. Protocol 3 requires it together with Differences; use [Conn.Differences].
 	Details bool `json:"details,omitzero"`
-	// Dashboard asks for the URL of the dashboard too. Older coordinators refuse it in the same way.
+	// Dashboard asks for the URL of the dashboard too.
 	Dashboard bool `json:"dashboard,omitzero"`
-	// Work asks for [VoteStatus].Now too. Older coordinators refuse it in the same way.
+	// Work asks for [VoteStatus].Now too.
 	Work bool `json:"work,omitzero"`
-	// Revoked asks for the revoked certificates that have signed the release. Older coordinators refuse it in the same way.
+	// Revoked asks for the revoked certificates that have signed the release.
 	Revoked bool `json:"revoked,omitzero"`
 	// WaitFor and WaitSeconds let the answer wait, for at most MaxWait, until
 	// the release has reached the state or can no longer reach it.
@@ -299,10 +294,10 @@ type ReleaseStatus struct {
 	Version      string            `json:"version"`
 	Architecture string            `json:"architecture"`
 	State        string            `json:"state"`
-	Final        bool              `json:"final"`                        // no later state and no further attempt will come
-	Reason       string            `json:"reason"`                       // one sentence: why it is in this state
-	Code         policy.ReasonCode `json:"code,omitzero,omitempty"`      // see codesHeader
-	Diagnosis    Diagnosis         `json:"diagnosis,omitzero,omitempty"` // see codesHeader
+	Final        bool              `json:"final"`  // no later state and no further attempt will come
+	Reason       string            `json:"reason"` // one sentence: why it is in this state
+	Code         policy.ReasonCode `json:"code,omitzero,omitempty"`
+	Diagnosis    Diagnosis         `json:"diagnosis,omitzero,omitempty"`
 	PolicySerial uint64            `json:"policySerial"`
 	Policy       attest.Digest     `json:"policy"`
 	Threshold    int               `json:"threshold"`
@@ -392,9 +387,7 @@ type WithdrawReply struct {
 	Release attest.Digest `json:"release,omitzero"`
 	About   *Withdrawable `json:"about,omitzero"` // only if it was asked for
 	Lost    *attest.Lost  `json:"lost,omitzero"`  // only if it was asked for
-	// Warning says that the signer may ignore the withdrawal of a file, which is stored.
-	Warning string `json:"warning,omitzero"`
-	Error   *Error `json:"error,omitzero"`
+	Error   *Error        `json:"error,omitzero"`
 }
 
 // ComplainRequest delivers a sealed complaint with its proof: the receipt that

@@ -112,15 +112,12 @@ func (r *fileReader) Close() error {
 	return nil
 }
 
-// awaitPiece downloads p. It retries errors of [KindUnavailable] and [KindInvalid] until
-// ctx ends.
+// awaitPiece downloads p. It retries errors of [KindUnavailable] until ctx ends.
 func (c *Conn) awaitPiece(ctx context.Context, p PieceOf) ([]byte, error) {
 	pauses := newPauses()
 	for {
 		data, err := c.DownloadPiece(ctx, p)
-		// During an upgrade, an older coordinator may refuse the request as invalid.
-		kind := KindOf(err)
-		if kind != KindUnavailable && kind != KindInvalid || pauses.Wait(ctx) != nil {
+		if KindOf(err) != KindUnavailable || pauses.Wait(ctx) != nil {
 			return data, err
 		}
 	}

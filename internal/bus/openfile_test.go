@@ -49,8 +49,8 @@ func (k *keeper) DownloadPiece(_ context.Context, p bus.PieceOf) ([]byte, *bus.E
 func TestAgentsReadWholeFilesOfTheCoordinators(t *testing.T) {
 	t.Parallel()
 	h := startTestBus(t)
-	// The first answers come from a coordinator that stops, and from a coordinator that is too old.
-	k := &keeper{file: make([]byte, 9*bus.MaxPiece+7), forged: -1, refuses: []bus.Kind{bus.KindUnavailable, bus.KindInvalid}}
+	// The first answer comes from a coordinator that stops.
+	k := &keeper{file: make([]byte, 9*bus.MaxPiece+7), forged: -1, refuses: []bus.Kind{bus.KindUnavailable}}
 	_, _ = rand.Read(k.file)
 	c, agent := h.Connect(t, one), h.Connect(t, alpha)
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, k) })

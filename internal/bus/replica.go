@@ -15,8 +15,8 @@ import (
 // A replica is one of several coordinator or signer processes that serve the same subjects.
 // NATS delivers each request to a random replica, healthy or not, and replicas are not
 // permitted to talk to each other. So the client finds a healthy ("able") replica itself,
-// using these headers, which older programs ignore. This file implements the replica's
-// side, and [exchange] implements the client's side.
+// using these headers. This file implements the replica's side, and [exchange] implements
+// the client's side.
 const (
 	requestHeader = "Reprosign-Request" // a random name that identifies the request
 	forHeader     = "Reprosign-For"     // the addressee: a replica's name or anyAble; if absent, even an unhealthy replica handles the request
@@ -84,7 +84,7 @@ func (r *replica) stateReply(header nats.Header) *nats.Msg {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	// The request has no addressee: it is from an older client, or a client's last resort.
+	// The request has no addressee: it is a client's last resort.
 	case probe == "" && to == "":
 		return nil
 	case r.unable != nil:

@@ -161,7 +161,7 @@ func (x *exchange) send(addressee string) error {
 		return errors.New("the request or its answer keeps getting lost; see the log of the NATS server")
 	}
 	x.attempt = attempt{number: x.attempt.number + 1, to: addressee}
-	header := nats.Header{codesHeader: {allCodes}, requestHeader: {x.name}}
+	header := nats.Header{protocolHeader: {strconv.Itoa(protocol)}, requestHeader: {x.name}}
 	if addressee != "" {
 		header.Set(forHeader, addressee)
 	}
@@ -226,7 +226,7 @@ func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 	// The remaining cases are about the reply to the request itself.
 	case noResponders(m):
 		return nil, nats.ErrNoResponders
-	case responder == "", x.attempt.to == "": // from an older replica, or the reply to the final attempt without an addressee
+	case x.attempt.to == "": // the reply to the final attempt without an addressee
 		return m, nil
 	case unavailable:
 		x.failed = append(x.failed, responder)
@@ -268,7 +268,7 @@ func (x *exchange) handleWatchReply(responder, state string) error {
 		return nil
 	}
 	x.unableReason = ""
-	if state != stateFree { // this replica has the request, or is too old to report a state and so may have it
+	if state != stateFree { // this replica has the request
 		// Keep watching the same attempt, but reset its counters.
 		x.attempt = attempt{number: x.attempt.number, to: x.attempt.to}
 		x.probeAfter(slowProbe)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -62,7 +63,6 @@ type service struct {
 type request struct {
 	subject, reply string
 	reconnects     uint64 // the connection's number of reconnects when the request arrived
-	codes          string // the value of codesHeader, which says which reply fields the client understands
 }
 
 // begin runs do in a new goroutine. It returns false instead if the service has ended.
@@ -97,13 +97,17 @@ func (s *service) newReceiver(e endpoint) func(subject, reply string, header nat
 		if !e.mayReplyTo(reply) {
 			return
 		}
-		r := request{subject, reply, s.conn.nc.Stats().Reconnects, header.Get(codesHeader)}
+		r := request{subject, reply, s.conn.nc.Stats().Reconnects}
 		// Reply at once to a probe, or to a request that this replica declines.
 		if state := s.conn.replica.stateReply(header); state != nil {
 			s.publish(r, state)
 			return
 		}
 		s.conn.metrics.count(received, subject, len(data))
+		if refusal := checkProtocol(header, e.caller(reply), s.conn.Identity().Role); refusal != "" {
+			s.refuse(r, refusal)
+			return
+		}
 		untrack := s.conn.replica.track(header.Get(requestHeader))
 		// Handle the request in a goroutine, which may have to wait for a slot. A request
 		// from outside HOUSE counts as a guest's only if the endpoint has a limit for
@@ -177,6 +181,14 @@ func (e *endpoint) mayReplyTo(reply string) bool {
 	return strings.HasPrefix(reply, inbox) || fromOutside(reply)
 }
 
+// caller names the sender of a request in a message that the sender itself will print.
+func (e *endpoint) caller(reply string) string {
+	if e.callerRole == "" || fromOutside(reply) {
+		return "this program"
+	}
+	return "the " + string(e.callerRole)
+}
+
 // fromOutside reports whether a request came from another account. The server replaces the
 // reply subject of such a request with one of its own.
 func fromOutside(reply string) bool { return strings.HasPrefix(reply, "_R_.") }
@@ -185,7 +197,7 @@ func (s *service) handleRequest(e endpoint, r request, data []byte) {
 	ctx, cancel := context.WithTimeout(context.WithValue(s.ctx, replyKey{}, r.reply), e.timeout)
 	defer cancel()
 	value, problem := s.callRecovering(ctx, e, r.subject, data)
-	answer, err := encode(value, MaxMessage, codeOptions(r.codes)...)
+	answer, err := encode(value, MaxMessage)
 	if err != nil {
 		problem = Errorf(KindInternal, "internal error in the service; see its log")
 		// encode returns an oversized message together with its error.
@@ -199,7 +211,7 @@ func (s *service) handleRequest(e endpoint, r request, data []byte) {
 }
 
 func (s *service) send(r request, answer []byte, problem *Error) {
-	m := &nats.Msg{Header: nats.Header{}, Data: answer}
+	m := &nats.Msg{Header: nats.Header{protocolHeader: {strconv.Itoa(protocol)}}, Data: answer}
 	if problem != nil {
 		m.Header.Set(micro.ErrorCodeHeader, string(problem.Kind))
 		m.Header.Set(micro.ErrorHeader, headerText(problem.Message))

@@ -46,22 +46,12 @@ func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
 	}
 	return c.serveQueue(ctx, signerQueue, []endpoint{
 		serve("decide", subjectDecide, typedHandler(MaxMessage,
-			func(ctx context.Context, _ string, q DecideRequest) DecideReply { return decide(ctx, signer, q) },
+			func(ctx context.Context, _ string, q DecideRequest) DecideReply { return signer.Decide(ctx, q) },
 			func(DecideReply) *Error { return nil })),
 		serve("sign", subjectSign, typedHandler(MaxMessage,
 			func(ctx context.Context, _ string, q SignRequest) SignReply { return q.Dispatch(ctx, signer) },
 			func(r SignReply) *Error { return r.Error })),
 	})
-}
-
-// decide answers the probe of [SignerClient.ProbeFileWithdrawals] itself, and passes other
-// requests to signer.
-func decide(ctx context.Context, signer Signer, q DecideRequest) DecideReply {
-	if q.FileWithdrawals && len(q.Cases) == 0 {
-		// An older signer fails to decode the probe, so an empty reply proves the support.
-		return DecideReply{}
-	}
-	return signer.Decide(ctx, q)
 }
 
 // Dispatch calls the method of signer that matches q.
@@ -104,14 +94,6 @@ type SignerConn interface {
 // with Decide and Sign.
 type SignerClient struct{ Conn SignerConn }
 
-// ProbeFileWithdrawals checks that the signer supports withdrawals of single files. A
-// signer that is too old refuses with [KindInvalid]. If there are several signers, the
-// probe reaches only one of them.
-func (c SignerClient) ProbeFileWithdrawals(ctx context.Context) error {
-	_, err := c.Conn.Decide(ctx, DecideRequest{FileWithdrawals: true})
-	return err
-}
-
 // CheckIndex asks for the verdict on a requested index. Nothing is decided or signed.
 func (c SignerClient) CheckIndex(ctx context.Context, request *attest.Envelope) (SignReply, error) {
 	return c.Conn.Sign(ctx, SignRequest{Index: &IndexTask{Request: request, Check: true}})
@@ -128,7 +110,6 @@ func (c SignerClient) SignIndex(ctx context.Context, request *attest.Envelope, d
 }
 
 // SignerRevocations returns the OpenPGP revocations in a signer's files. It does not retry.
-// Older signers refuse with [KindInvalid].
 func (c *Conn) SignerRevocations(ctx context.Context) ([][]byte, error) {
 	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Revocations: true})
 	return r.Revocations, err

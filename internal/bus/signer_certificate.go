@@ -3,8 +3,7 @@ package bus
 import "context"
 
 // SignerCertificate asks a signer for its certificate with the given fingerprint. The
-// result is empty if the signer that replies does not have it. It does not retry. Older
-// signers refuse with [KindInvalid].
+// result is empty if the signer that replies does not have it. It does not retry.
 //
 // The query travels as a [DecideRequest] that has no cases (releases to decide).
 func (c *Conn) SignerCertificate(ctx context.Context, fingerprint string) ([]byte, error) {

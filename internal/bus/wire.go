@@ -13,8 +13,8 @@ var (
 
 // encode marshals v as deterministic JSON, the format of the messages on the NATS bus. If
 // the result exceeds limit bytes, it is returned together with an error.
-func encode(v any, limit int, options ...json.Options) ([]byte, error) {
-	data, err := json.Marshal(v, append(options, deterministic)...)
+func encode(v any, limit int) ([]byte, error) {
+	data, err := json.Marshal(v, deterministic)
 	if err != nil {
 		return nil, wrapf(err, KindInvalid, "encoding a message")
 	}
@@ -30,11 +30,17 @@ func checkSize(data []byte, limit int) error {
 
 // decode reads a message of at most limit bytes into v. Unknown and repeated members,
 // wrong case, invalid UTF-8 and trailing data are errors.
-func decode(data []byte, limit int, v any) error {
+func decode(data []byte, limit int, v any) error { return unmarshal(data, limit, v, noUnknown) }
+
+// decodeReply is like [decode], but ignores unknown members, so that a reply can gain
+// members without a new protocol number.
+func decodeReply(data []byte, v any) error { return unmarshal(data, MaxMessage, v) }
+
+func unmarshal(data []byte, limit int, v any, options ...json.Options) error {
 	if err := checkSize(data, limit); err != nil {
 		return err
 	}
-	if err := json.Unmarshal(data, v, noUnknown); err != nil {
+	if err := json.Unmarshal(data, v, options...); err != nil {
 		return wrapf(err, KindInvalid, "message is malformed")
 	}
 	return nil

@@ -190,9 +190,6 @@ func (c *Client) awaitRebuilt(ctx context.Context, release *query.Release) ([]bu
 	until := time.Now().Add(min(query.ComparisonWait, time.Until(c.Deadline)))
 	for {
 		files, err := c.Conn.RebuiltFiles(ctx, c.Name, release.Release)
-		if bus.KindOf(err) == bus.KindInvalid {
-			return nil, errors.New("the coordinators are too old to hand out the rebuilt files")
-		}
 		pending := slices.ContainsFunc(files, func(f bus.RebuiltFile) bool { return f.Pending })
 		if err != nil || !pending || time.Now().After(until) {
 			return files, err

@@ -67,9 +67,8 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 		return nil, err
 	}
 	// A request without names only checks for withdrawals. Withdrawn files must not get
-	// their signatures, even if nothing has to be downloaded. Coordinators that are too old
-	// for this request reply with KindInvalid, which is ignored.
-	if _, err := c.requestArtifacts(ctx, out, nil); err != nil && bus.KindOf(err) != bus.KindInvalid {
+	// their signatures, even if nothing has to be downloaded.
+	if _, err := c.requestArtifacts(ctx, out, nil); err != nil {
 		return nil, err
 	}
 	var remote []attest.Artifact
@@ -143,7 +142,7 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 func (c *Client) reportStall(out *outDir, d bus.Delivery, deadline time.Time) error {
 	reason := "the upload of the files is making no progress"
 	if len(d.Asked) > 0 {
-		reason = fmt.Sprintf("no process of %s uploads the files; the processes that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
+		reason = fmt.Sprintf("no process of %s uploads the files; the processes that built them are stopped or have lost them", strings.Join(d.Asked, ", "))
 	}
 	if time.Now().Before(deadline) {
 		c.Progress.WaitOn(out.report.Release.String(), reason+"; if no rebuilder has them any more, "+out.ownCopyAdvice())
@@ -151,7 +150,7 @@ func (c *Client) reportStall(out *outDir, d bus.Delivery, deadline time.Time) er
 	}
 	// Not Pendingf: its advice to run the command again does not help if the files are lost.
 	err := failure.Advise(fmt.Errorf("%w: %s", ErrPending, reason), "if no rebuilder has the files any more, as after a restore, %s", out.ownCopyAdvice())
-	return failure.Advise(err, "if a rebuilder still has the files, its operator must start or upgrade it; --timeout sets how long this command waits")
+	return failure.Advise(err, "if a rebuilder still has the files, its operator must start it; --timeout sets how long this command waits")
 }
 
 // downloadStored downloads the artifacts whose names are in stored, and returns the
@@ -194,8 +193,6 @@ func (c *Client) requestArtifacts(ctx context.Context, out *outDir, artifacts []
 	switch bus.KindOf(err) {
 	case bus.KindConflict:
 		err = failure.Advise(failure.New(failure.Refused, err), "do not publish its files; reprosign status %v says why", q.Release)
-	case bus.KindInvalid:
-		err = failure.Advise(fmt.Errorf("the coordinators are too old to deliver files: %w", err), "ask their operator to upgrade them; or %s", out.ownCopyAdvice())
 	case bus.KindNotFound, bus.KindDenied:
 		err = failure.Advise(err, "the files cannot be downloaded; %s", out.ownCopyAdvice())
 	default:

@@ -145,8 +145,7 @@ func refuseKeyring(err error) error {
 
 // signingKeys returns the fingerprints of the certificates that any known policy has named,
 // and the revocations. It requests policies and revocations from the coordinator, and
-// verifies the policies against c.Trust. If the coordinator is too old to return
-// revocations, it warns and returns none.
+// verifies the policies against c.Trust.
 func (c *Client) signingKeys(ctx context.Context) (keyringdir.Installation, error) {
 	in := keyringdir.Installation{Named: map[string]bool{}}
 	trust, err := c.followPolicies(ctx)
@@ -165,10 +164,6 @@ func (c *Client) signingKeys(ctx context.Context) (keyringdir.Installation, erro
 		}
 	}
 	in.Revocations, err = c.Conn.Revocations(ctx)
-	if bus.KindOf(err) == bus.KindInvalid {
-		c.Progress.Warnf("keyring/ is not checked for revoked keys, because the coordinator is older than this program")
-		return in, nil
-	}
 	return in, err
 }
 

@@ -3,7 +3,6 @@ package publisher
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -17,10 +16,6 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
-
-// ErrIndexUnavailable means that the coordinator is too old to return the last signed
-// index.
-var ErrIndexUnavailable = errors.New("the coordinator is too old to say what the last signed index lists")
 
 // SignedIndex is the last signed version of an index, as downloaded from the coordinator.
 // It is not verified, which is good enough for messages. Call [Client.VerifySigned] before
@@ -47,9 +42,6 @@ func (c *Client) LastSigned(ctx context.Context, t IndexTarget) (*SignedIndex, e
 // lastStatus returns the status of the last signed version of an index, or nil if none was signed.
 func (c *Client) lastStatus(ctx context.Context, n IndexName) (*bus.IndexStatus, error) {
 	last, err := c.Conn.LastIndex(ctx, bus.IndexName{Suite: n.Suite, Index: n.Index})
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, ErrIndexUnavailable
-	}
 	return last, AdviseRetry(err)
 }
 
@@ -59,9 +51,6 @@ func (c *Client) downloadSigned(ctx context.Context, t IndexTarget, request atte
 	err := c.downloadIndexFile(ctx, x)
 	if err == nil {
 		err = c.readPackages(ctx, x, t)
-	}
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, ErrIndexUnavailable
 	}
 	if err != nil && c.isReplaced(ctx, x) {
 		return nil, failure.Advise(errOvertaken(x.name), "run the command again")

@@ -3,7 +3,6 @@ package publisher
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -38,9 +37,6 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 		return nil
 	}
 	newFindings, err := q.selectNew(ctx, findings)
-	if errors.Is(err, ErrIndexUnavailable) {
-		return failure.Advise(q.refuseUnreadable(findings), "%v, so every entry counts as new", err)
-	}
 	if err != nil {
 		return err
 	}
@@ -87,9 +83,6 @@ func (q *indexRequest) findSignedFaults(ctx context.Context) ([]readable.Finding
 	err = q.downloadIndexFile(ctx, signed)
 	if err == nil {
 		report, err = inspectIndex(q.index.format, signed.content, q.listOpener(ctx, signed))
-	}
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, ErrIndexUnavailable
 	}
 	if err != nil {
 		return nil, AdviseRetry(fmt.Errorf("downloading the last signed %v: %w", q.indexName, err))

@@ -60,14 +60,13 @@ func (n *NewestTrust) preferred(r *evidence.Report) []string {
 // trust file requires it, AddProof adds a proof that the decision was logged before its
 // policy ended.
 //
-// If no proof can help, as after a key theft, or the coordinator is too old to supply one,
-// it sends a warning that names subject, and returns data unchanged. That is not an error,
-// because only the caller's own trust file decides whether evidence is accepted.
+// If no proof can help, as after a key theft, it sends a warning that names subject, and
+// returns data unchanged. That is not an error, because only the caller's own trust file
+// decides whether evidence is accepted.
 func (n *NewestTrust) AddProof(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	c := n.client
 	proven, err := c.prover(c.Deadline).WithProof(ctx, data, n.checkWithBothTrusts)
-	coordinatorTooOld := bus.KindOf(err) == bus.KindInvalid
-	if coordinatorTooOld || errors.Is(err, evidence.ErrNotVerified) {
+	if errors.Is(err, evidence.ErrNotVerified) {
 		c.Progress.Warnf("users with the newest trust file cannot verify %s, so ask the admins before you publish it: %v", subject, err)
 		return data, nil
 	}

@@ -35,8 +35,7 @@ type base struct {
 	path      string // path of the index file, which does not exist in a new repository
 
 	// accepted identifies the last signed index that the run has agreed to follow. Its
-	// Request is zero if no index was ever signed. accepted is nil before the first check,
-	// and if the coordinator is too old to report the last signed index.
+	// Request is zero if no index was ever signed. accepted is nil before the first check.
 	accepted *bus.IndexBase
 	// last is the last signed index, or nil if the run has not needed to download it.
 	last *SignedIndex
@@ -117,13 +116,9 @@ func (b *base) lastIfDirectoryHasNoIndex() *SignedIndex {
 
 // check returns [ErrStale] if the run would undo the changes of the last signed index, and
 // otherwise records that index in b.accepted. If supersede is true, check records the index
-// instead of returning ErrStale, and reports in superseded that it did so. If the
-// coordinator is too old to report the last signed index, nothing is checked.
+// instead of returning ErrStale, and reports in superseded that it did so.
 func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err error) {
 	last, err := b.lastStatus(ctx, b.indexName)
-	if errors.Is(err, ErrIndexUnavailable) {
-		return false, nil
-	}
 	if err != nil {
 		return false, err
 	}
@@ -314,19 +309,7 @@ func (q *indexRequest) submit(ctx context.Context) error {
 }
 
 // submitContinuing calls [bus.Conn.SubmitIndex] with the index that the request continues.
-// If the coordinator is too old to accept that field, it submits without it and warns.
 func (q *indexRequest) submitContinuing(ctx context.Context, publisher string, s bus.IndexSubmission) (bus.IndexSubmitted, error) {
-	if q.base.accepted != nil {
-		s.Continues = q.base.accepted
-		reply, err := q.Conn.SubmitIndex(ctx, publisher, s)
-		if bus.KindOf(err) != bus.KindInvalid {
-			return reply, err
-		}
-	}
-	s.Continues = nil
-	reply, err := q.Conn.SubmitIndex(ctx, publisher, s)
-	if err == nil && len(reply.Missing) == 0 {
-		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.publication.place())
-	}
-	return reply, err
+	s.Continues = q.base.accepted
+	return q.Conn.SubmitIndex(ctx, publisher, s)
 }

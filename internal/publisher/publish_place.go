@@ -53,9 +53,6 @@ func (b *base) wrongPlacef(format string, args ...any) error {
 // signed packages to compare with.
 func (b *base) checkSameRepository(ctx context.Context, listed []repoindex.Entry) error {
 	last, err := b.LastSigned(ctx, b.target)
-	if errors.Is(err, ErrIndexUnavailable) {
-		return nil
-	}
 	if err != nil || last == nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package publisher
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,7 +49,7 @@ func (c *Client) checkProducts(ctx context.Context, p Publication, results []*In
 			continue
 		}
 		indexes, err := c.readProductIndexes(ctx, suite)
-		if err != nil && !errors.Is(err, ErrIndexUnavailable) {
+		if err != nil {
 			c.Progress.Warnf("%s", indexhealth.OfUnlisted(suite.Name, err).Summary())
 		}
 		if err := c.checkNoFormatIsDropped(ctx, p, indexes); err != nil {

@@ -78,7 +78,7 @@ func (b *base) findRestorePoint(ctx context.Context) error {
 func (b *base) fetchRestorePoint(ctx context.Context) error {
 	last, err := b.lastStatus(ctx, b.indexName)
 	if err != nil {
-		return adviseUpgrade(err)
+		return err
 	}
 	hasIndex := osfile.Exists(b.path)
 	if last == nil && !hasIndex {
@@ -100,7 +100,7 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 		b.isWrongPlace = errors.Is(err, ErrWrongPlace)
 	}
 	if err := b.downloadLast(ctx, last); err != nil {
-		return adviseUpgrade(err)
+		return err
 	}
 	decision, err := b.VerifySigned(ctx, b.last)
 	if err != nil {
@@ -122,15 +122,6 @@ func (b *base) adviseUnrestorable(err error, adviceIfNoIndex string) error {
 		return adviseRightPlace(err, b.request.Remote)
 	}
 	return failure.Advise(err, "to ignore the last signed index, and continue the index in %s, pass --supersede in place of --restore", b.request.place())
-}
-
-// adviseUpgrade adds advice to err if the coordinator is too old to provide the last signed
-// index. It returns any other err, including nil, unchanged.
-func adviseUpgrade(err error) error {
-	if !errors.Is(err, ErrIndexUnavailable) {
-		return err
-	}
-	return failure.Advise(err, "have the coordinators upgraded, and repeat this command; or %s", withoutRestoreAdvice)
 }
 
 // checkNotNewerThan returns an error if the evidence beside the directory's index has a

@@ -94,7 +94,7 @@ func (run *publishRun) reviewRestore(ctx context.Context) (*restoreReview, error
 	}}
 	last, err := run.lastStatus(ctx, run.target.Name())
 	if err != nil || last == nil {
-		return r, adviseUpgrade(err)
+		return r, err
 	}
 	path, pending, err := r.readServed(ctx)
 	if err != nil {

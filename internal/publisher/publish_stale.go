@@ -2,7 +2,6 @@ package publisher
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -20,11 +19,7 @@ import (
 // adds or replaces each package that the last signed index lists. A withdrawn package may
 // be left out, because no index can list it any more.
 func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
-	err := b.downloadLast(ctx, last)
-	if errors.Is(err, ErrIndexUnavailable) {
-		return b.checkKeepsCount(last)
-	}
-	if err != nil {
+	if err := b.downloadLast(ctx, last); err != nil {
 		return err
 	}
 	inherited, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
@@ -44,16 +39,6 @@ func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 		return nil
 	}
 	return b.wrongPlacef("%s, and a new repository would take %s out of %v: %s", b.describeMissing(), words.Count(len(dropped), "package"), b.indexName, summarizePackages(dropped))
-}
-
-// checkKeepsCount is the fallback of [base.checkKeepsAll] for an old coordinator, which
-// reports only the number of listed packages.
-func (b *base) checkKeepsCount(last *bus.IndexStatus) error {
-	if last.Verdict == nil || last.Verdict.Packages <= len(b.request.Add) {
-		return nil
-	}
-	return b.wrongPlacef("%s, and this run would replace the %s of %v with %d; %v",
-		b.describeMissing(), words.Count(last.Verdict.Packages, "package"), b.indexName, len(b.request.Add), ErrIndexUnavailable)
 }
 
 func (b *base) describeMissing() string {

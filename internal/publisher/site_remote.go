@@ -89,9 +89,6 @@ func (s *Site) readLastSigned(ctx context.Context) error {
 	s.lastSigned = map[IndexName]attest.Digest{}
 	for _, t := range targets {
 		last, err := s.client.lastStatus(ctx, t.Name())
-		if errors.Is(err, ErrIndexUnavailable) {
-			return failure.Advise(err, "have the coordinators upgraded, or publish in a directory and upload it with object-store")
-		}
 		if err != nil {
 			return err
 		}

@@ -66,24 +66,7 @@ func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 	if err := c.addDerivations(&r); err != nil {
 		return Submitted{}, err
 	}
-	s, err := c.submit(ctx, r)
-	_, derives := r.Statement.Recipe.Parameters[attest.DeriveParameter]
-	// Return unless a partial claim was rejected as invalid, and the fallback below
-	// applies.
-	if bus.KindOf(err) != bus.KindInvalid || derives || r.Claim == nil || r.Claim.Files == nil {
-		return s, err
-	}
-	// An older coordinator rejects a partial claim, which has Files and lets the rebuilders
-	// build further files. Fall back to a claim on all files. That is not done for a recipe
-	// that asks for derived values, because the claim would lack them.
-	if r.Claim, err = claimOf(c.Key, r.Statement, *r.Claim.Files, false); err != nil {
-		return Submitted{}, err
-	}
-	s, err = c.submit(ctx, r)
-	if err == nil {
-		c.Progress.Warnf("an older coordinator accepts only claims about all files: if the rebuilders build further files, the release ends in conflict")
-	}
-	return s, err
+	return c.submit(ctx, r)
 }
 
 func (c *Client) submit(ctx context.Context, r Request) (Submitted, error) {
@@ -135,20 +118,10 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 	return Submitted{Statement: statement, Request: sealed.Digest(), Release: reply.Release, Attempt: reply.Attempt}, nil
 }
 
-// send submits q, marked as urgent if c.Urgent is set. If the coordinator is too old to
-// accept that flag, send submits q without it and warns.
+// send submits q, marked as urgent if c.Urgent is set.
 func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply, error) {
 	q.Urgent = c.Urgent
-	reply, err := c.Conn.Submit(ctx, c.Name, q)
-	if !q.Urgent || bus.KindOf(err) != bus.KindInvalid {
-		return reply, err
-	}
-	q.Urgent = false
-	reply, err = c.Conn.Submit(ctx, c.Name, q)
-	if err == nil && len(reply.Missing) == 0 {
-		c.Progress.Warnf("the request is not marked as urgent, because the coordinator is older than this program")
-	}
-	return reply, err
+	return c.Conn.Submit(ctx, c.Name, q)
 }
 
 const leftOutAdvice = "nothing was opened; the admins can allow it: reprosign suite add %s --publisher %s"

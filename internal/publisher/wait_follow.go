@@ -203,10 +203,6 @@ func (f *follower) describeEnding(ctx context.Context) string {
 func (f *follower) refresh(ctx context.Context, q bus.StatusRequest) error {
 	q.Work = f.withWork
 	reply, err := f.client.Conn.Status(ctx, q)
-	if q.Work && bus.KindOf(err) == bus.KindInvalid { // An older coordinator rejects the field Work.
-		f.withWork = false
-		return f.refresh(ctx, q)
-	}
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
@@ -105,10 +104,6 @@ func fetchRevocations(ctx context.Context, o Options) (openpgp.Revocations, erro
 	revocations, err := o.Revocations(ctx)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
-	}
-	// An older coordinator refuses the request as invalid.
-	if bus.KindOf(err) == bus.KindInvalid {
-		err = errors.New("it runs an earlier version of reprosign")
 	}
 	if err != nil {
 		o.Warn("the export may lack a revocation, because the coordinator did not send its revocations: %v; "+

@@ -379,9 +379,6 @@ func TestAnExportWarnsIfTheCoordinatorDoesNotListRevocations(t *testing.T) {
 	refusing := a.withRevocations(nil, bus.Errorf(bus.KindInvalid, "unknown member"))
 	_, err := a.tryExport(refusing)
 	testkit.Check(t, err)
-	if !strings.Contains(a.warnings, "it runs an earlier version") {
-		t.Errorf("the warning does not name the cause: %s", a.warnings)
-	}
 	if !strings.Contains(a.warnings, "pass its revoked certificate with --certificate") {
 		t.Errorf("warnings: %s", a.warnings)
 	}

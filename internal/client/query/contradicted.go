@@ -11,10 +11,10 @@ import (
 // findContradicting returns the newest release whose claim (the digests of the publisher's
 // own build) contains file, although no rebuilder built that file. The coordinator searches
 // only releases whose builds are known to differ and whose digests are public. The result
-// is nil if there is no such release, or if the coordinator is too old for the request.
+// is nil if there is no such release.
 func findContradicting(ctx context.Context, conn *bus.Conn, file attest.Digest) (*bus.ReleaseStatus, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Contradicted: file})
-	if kind := bus.KindOf(err); kind == bus.KindNotFound || kind == bus.KindInvalid {
+	if bus.KindOf(err) == bus.KindNotFound {
 		return nil, nil
 	}
 	return reply.Release, err

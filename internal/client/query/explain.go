@@ -122,8 +122,6 @@ func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Tar
 	switch {
 	case bus.KindOf(err) == bus.KindNotFound:
 		return nil
-	case bus.KindOf(err) == bus.KindInvalid:
-		return failure.Advise(err, "the coordinator is older than this program; use reprosign status")
 	case err != nil:
 		return err
 	}

@@ -38,7 +38,7 @@ func (x *Explanation) findFileExemption(ctx context.Context, conn *bus.Conn, t T
 	period, err := conn.Exemption(ctx, t.Digest)
 	// The file has no exemption, or the request has failed.
 	if period == nil {
-		return ignoreUnknown(err)
+		return ignoreNotFound(err)
 	}
 	e := x.addExemption("", period.Until)
 	if e.Ended {
@@ -57,7 +57,7 @@ func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, na
 	}
 	reply, err := conn.Status(ctx, bus.StatusRequest{ExemptName: name})
 	if err != nil {
-		return ignoreUnknown(err)
+		return ignoreNotFound(err)
 	}
 	for _, in := range reply.ExemptIn {
 		e := x.addExemption(in.Suite, in.Until)
@@ -72,11 +72,10 @@ func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, na
 	return nil
 }
 
-// ignoreUnknown returns nil if err means that the coordinator has found nothing or is too
-// old for the request. Otherwise it returns err.
-func ignoreUnknown(err error) error {
-	kind := bus.KindOf(err)
-	if kind == bus.KindInvalid || kind == bus.KindNotFound {
+// ignoreNotFound returns nil if err means that the coordinator has found nothing. Otherwise
+// it returns err.
+func ignoreNotFound(err error) error {
+	if bus.KindOf(err) == bus.KindNotFound {
 		return nil
 	}
 	return err

@@ -23,15 +23,14 @@ const healthPause = 5 * time.Second
 // poll once more.
 //
 // WatchHealth calls notify once for each distinct text, never concurrently. It ignores
-// errors: older coordinators refuse the request, and the command itself reports an
-// unavailable coordinator.
+// errors, because the command itself reports an unavailable coordinator.
 func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding)) (stop func()) {
 	reported := map[string]bool{}
 	poll := func(ctx context.Context) (answered bool) {
 		h, err := conn.Health(ctx, bus.HealthRequest{})
-		// An older coordinator's refusal is conclusive. A reply with health.Checking is
-		// not, because the coordinator's first checks have not finished.
-		answered = err == nil || bus.KindOf(err) == bus.KindInvalid
+		// A reply with health.Checking is not conclusive, because the coordinator's first
+		// checks have not finished.
+		answered = err == nil
 		for _, f := range h.Findings {
 			answered = answered && f != health.Checking
 			if f.ForEverybody() && !reported[f.Text] {
@@ -100,7 +99,7 @@ func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.Release
 	if time.Since(m.queriedAt) >= agentsPause {
 		ctx, cancel := context.WithTimeout(ctx, agentsTimeout)
 		defer cancel()
-		h, _ := conn.Health(ctx, bus.HealthRequest{}) // older coordinators refuse the request
+		h, _ := conn.Health(ctx, bus.HealthRequest{}) // the command itself reports an unavailable coordinator
 		m.queriedAt = time.Now()
 		m.findings = h.Findings
 	}

@@ -16,12 +16,9 @@ import (
 // Items returns the items that text names. An item ([bus.Item]) is a release, an index, an
 // approval or a similar record of the coordinator. text is the start of an id or of a
 // file's SHA-256, or SOURCE=TAG. A release is not found by its files. Items returns none
-// for a dashboard or an older coordinator.
+// for a dashboard.
 func Items(ctx context.Context, s Searcher, text string) ([]bus.Item, error) {
 	found, err := s.Items(ctx, bus.ItemsRequest{Named: text})
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, nil
-	}
 	return found.List, err
 }
 
@@ -121,7 +118,7 @@ func isKnownFile(ctx context.Context, s Searcher, sha256 attest.Digest) (bool, e
 		return false, err
 	}
 	found, err := s.Search(ctx, sha256.String())
-	if err != nil && bus.KindOf(err) != bus.KindInvalid {
+	if err != nil {
 		return false, err
 	}
 	return slices.ContainsFunc(items, func(item bus.Item) bool { return item.Kind != bus.ItemLift }) ||

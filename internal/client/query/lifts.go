@@ -43,8 +43,7 @@ func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envel
 			continue
 		}
 		// For the digest of a lift, Withdrawable returns the withdrawals that it has
-		// canceled. An older coordinator, which could not log a renewal either, returns
-		// none.
+		// canceled.
 		lifted, err := c.Withdrawable(ctx, e.Digest())
 		if err != nil {
 			return nil, err

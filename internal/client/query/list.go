@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -53,9 +52,6 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 	insecure := map[attest.Digest]bool{} // by policy
 	return f.collect(func() (page []Listed, more bool, err error) {
 		releases, err := conn.ListReleases(ctx, q)
-		if bus.KindOf(err) == bus.KindInvalid {
-			err = failure.Advise(err, "a coordinator that is older than this program cannot list releases; set dashboard to the URL of the dashboard")
-		}
 		if err != nil {
 			return nil, false, err
 		}

@@ -134,7 +134,7 @@ func (q Inquiry) Link(ctx context.Context, releases []*Release) error {
 // status of a release, so any known release id is needed.
 func (q Inquiry) dashboardURL(ctx context.Context, release attest.Digest) (string, error) {
 	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: release, Dashboard: true})
-	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the request
+	if err != nil {
 		return "", err
 	}
 	return strings.TrimSuffix(cmp.Or(q.Dashboard, words.Plain(reply.Dashboard)), "/"), nil

@@ -261,8 +261,6 @@ func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatu
 	d.Insecure = rules != nil && rules.Insecure
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: status.Release, Task: true})
 	switch {
-	case bus.KindOf(err) == bus.KindInvalid: // an older coordinator does not know the request
-		return d, nil
 	case err != nil:
 		return nil, err
 	case reply.Task == nil || reply.Task.Request == nil:

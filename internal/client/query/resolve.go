@@ -161,10 +161,6 @@ func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothBu
 // release matches.
 func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothBuilds bool, note func(format string, args ...any)) ([]Target, error) {
 	found, err := s.Search(ctx, t.query.String())
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
-			"pass the whole id, which reprosign list prints, or upgrade the coordinator")
-	}
 	if err != nil {
 		return nil, err
 	}

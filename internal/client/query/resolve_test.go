@@ -85,7 +85,6 @@ func TestAMatchThatIsNotCertainIsRefused(t *testing.T) {
 		{release.String()[:11], finds(byID), query.ToChange, "requires 12 digits"},
 		{release.String()[:7], finds(byID), query.ToShow, "at least 8 digits"},
 		{artifact.Short(), finds(byID), query.ToShow, "answered with another digest"},
-		{release.Short(), answer{err: bus.Errorf(bus.KindInvalid, "unknown member")}, query.ToShow, "older than this program"},
 	} {
 		if got, err := resolve(t, c.given, c.answer, c.purpose); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %+v, %v; want …%s…", c.given, got, err, c.want)

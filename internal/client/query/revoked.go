@@ -14,17 +14,13 @@ import (
 
 // RevocationWarnings returns a warning for each OpenPGP certificate that has signed d and
 // whose revocation invalidates these signatures. Evidence contains no revocations, so it
-// queries the coordinator. If the query fails, it returns a warning about that, unless the
-// coordinator is too old for the query.
+// queries the coordinator. If the query fails, it returns a warning about that.
 func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnings []string) {
 	if !slices.ContainsFunc(d.Artifacts, func(a Artifact) bool { return len(a.Signatures) > 0 }) {
 		return nil
 	}
 	const unknown = "cannot tell whether a key that signed this release is revoked: %v"
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release, Revoked: true})
-	if bus.KindOf(err) == bus.KindInvalid { // The coordinator is of an earlier version.
-		return nil
-	}
 	if err != nil {
 		return []string{fmt.Sprintf(unknown, err)}
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
@@ -92,25 +91,4 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 		err = failure.Mark(err, ErrNotAdmin)
 	}
 	return key, err
-}
-
-// fetchWithdrawable queries the coordinator for the releases that contain t and the
-// withdrawals that cover it. t identifies a file, a release or a withdrawal. If t is a
-// logged approval that lifts withdrawals, the result has these withdrawals.
-func fetchWithdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Withdrawable, error) {
-	found, err := t.Withdrawable(ctx, conn)
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, failure.Advise(err, "a coordinator that is older than this program does not support this request; withdraw by the release id")
-	}
-	return found, err
-}
-
-// fetchExemption returns the period of the newest exemption of file. It returns nil if
-// there is none, or if the coordinator is too old to support the query.
-func fetchExemption(ctx context.Context, conn *bus.Conn, file attest.Digest) (*attest.Period, error) {
-	period, err := conn.Exemption(ctx, file)
-	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, nil
-	}
-	return period, err
 }

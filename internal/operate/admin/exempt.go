@@ -54,7 +54,7 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 	a.Effect = "exempt"
 	for _, file := range a.Digests {
 		name := cmp.Or(names[file], "the file with SHA-256 "+file.String())
-		found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: file})
+		found, err := query.Target{Digest: file}.Withdrawable(ctx, conn)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -82,7 +82,7 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 // exemptions of a file, the newest counts. So if a is still unsigned, supersede also moves
 // a.At after the time of the earlier exemption.
 func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file attest.Digest, name string) error {
-	earlier, err := fetchExemption(ctx, conn, file)
+	earlier, err := conn.Exemption(ctx, file)
 	if earlier == nil { // There is no earlier exemption, or the query has failed.
 		return err
 	}

@@ -77,7 +77,7 @@ func lookUpNames(ctx context.Context, conn *bus.Conn, files []attest.Digest, nam
 // lookUpName describes file by the name under which it was rebuilt, or else by the name
 // under which an index listed it. It returns "" for an unknown file.
 func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string, error) {
-	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: file})
+	found, err := query.Target{Digest: file}.Withdrawable(ctx, conn)
 	if err != nil {
 		return "", err
 	}

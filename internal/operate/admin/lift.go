@@ -186,7 +186,7 @@ func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, 
 // withdrawalsOf returns the withdrawals that cover t or the files in named, up to the
 // number that one approval can lift.
 func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named affectedFiles) ([]*attest.Envelope, error) {
-	found, err := fetchWithdrawable(ctx, conn, t)
+	found, err := t.Withdrawable(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.V
 		}
 	}
 	for _, d := range statements {
-		found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: d})
+		found, err := query.Target{Digest: d}.Withdrawable(ctx, conn)
 		if err != nil {
 			return nil, err
 		}

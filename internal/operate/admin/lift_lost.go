@@ -74,7 +74,7 @@ func (c Client) withLostStatements(ctx context.Context, conn *bus.Conn, l *lift,
 // statement: it is not in force as a logged withdrawal, and l lifts every lost item that
 // refers to it.
 func (l *lift) endsWithdrawal(ctx context.Context, conn *bus.Conn, statement attest.Digest) (bool, error) {
-	logged, err := fetchWithdrawable(ctx, conn, query.Target{Digest: statement})
+	logged, err := query.Target{Digest: statement}.Withdrawable(ctx, conn)
 	if err != nil || len(logged.Withdrawals) > 0 {
 		return false, err
 	}
@@ -297,15 +297,10 @@ func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Ta
 }
 
 // fetchLost queries the coordinator for the lost names and withdrawals that concern digest.
-// The result is empty if digest is zero, or if the coordinator is too old to have logged
-// lost items.
+// The result is empty if digest is zero.
 func fetchLost(ctx context.Context, conn *bus.Conn, digest attest.Digest) (attest.Lost, error) {
 	if digest.IsZero() {
 		return attest.Lost{}, nil
 	}
-	lost, err := conn.LostAbout(ctx, digest)
-	if bus.KindOf(err) == bus.KindInvalid {
-		return attest.Lost{}, nil
-	}
-	return lost, err
+	return conn.LostAbout(ctx, digest)
 }

@@ -67,7 +67,7 @@ func (c Client) showRenewed(outdated *query.OutdatedLift) error {
 // the admins of an earlier policy have signed it. Otherwise it returns nil. It also
 // returns the logged approvals that it has searched.
 func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest) (*query.OutdatedLift, []*attest.Envelope, error) {
-	inForce, err := fetchWithdrawable(ctx, conn, query.Target{Digest: withdrawal})
+	inForce, err := query.Target{Digest: withdrawal}.Withdrawable(ctx, conn)
 	// A withdrawal that is still in force has no lift to renew.
 	if err != nil || len(inForce.Withdrawals) > 0 || len(newest.Suites) == 0 {
 		return nil, nil, err
@@ -99,15 +99,11 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 }
 
 // fetchApprovals returns the approvals among the notices of suite, which are the logged
-// withdrawals, lifts and exemptions that affect what its indexes may list. It returns none
-// if the coordinator is too old to serve notices.
+// withdrawals, lifts and exemptions that affect what its indexes may list.
 func fetchApprovals(ctx context.Context, conn *bus.Conn, suite string) ([]*attest.Envelope, error) {
 	var approvals []*attest.Envelope
 	for after := int64(0); ; {
 		page, err := conn.Notices(ctx, []string{suite}, after)
-		if errors.Is(err, bus.ErrNoListedAPI) {
-			return nil, nil
-		}
 		if err != nil || len(page) == 0 {
 			return approvals, err
 		}

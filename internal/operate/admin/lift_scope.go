@@ -92,7 +92,7 @@ func namedFiles(ctx context.Context, conn *bus.Conn, target attest.Digest) (file
 
 // fileWithDerived returns a file and its derived values. The digest can identify any of them.
 func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) (files affectedFiles, err error) {
-	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: sha256})
+	found, err := query.Target{Digest: sha256}.Withdrawable(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
@@ -245,41 +245,9 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 		if err != nil {
 			return err
 		}
-		if err := submitFileWithdrawal(ctx, conn, sealed); err != nil {
-			return err
+		if _, err := conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed}); err != nil {
+			return failure.Advise(err, "nothing is lifted; run the command again")
 		}
-		// Verify that it was stored. Older coordinators accept such a withdrawal but drop
-		// it, because the withdrawal of the release already covers the file.
-		current, err := fetchWithdrawable(ctx, conn, query.Target{Digest: f.sha256})
-		if err != nil {
-			return err
-		}
-		if fileWithdrawalAmong(current.Withdrawals) == nil {
-			return failure.Advise(fmt.Errorf("the coordinator is too old to keep %s withdrawn by itself", f.title()),
-				"nothing is lifted; upgrade the signers and the coordinators, or lift the whole release")
-		}
-	}
-	// If the command is repeated, the files have their withdrawals already, and are in
-	// e.stillCovered. Resubmit one such withdrawal, because the response reveals whether the
-	// signer obeys the withdrawals of files.
-	for _, f := range e.stillCovered {
-		if stored := fileWithdrawalAmong(f.Withdrawals); stored != nil && !hasStatement(lifted, stored) {
-			return submitFileWithdrawal(ctx, conn, stored)
-		}
-	}
-	return nil
-}
-
-// submitFileWithdrawal submits the withdrawal of a file. It fails if the coordinator warns
-// that the signer may ignore it.
-func submitFileWithdrawal(ctx context.Context, conn *bus.Conn, withdrawal *attest.Envelope) error {
-	reply, err := conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: withdrawal})
-	if err != nil {
-		return failure.Advise(err, "nothing is lifted; run the command again")
-	}
-	if reply.Warning != "" {
-		return failure.Advise(fmt.Errorf("keeping the other files withdrawn: %s", reply.Warning),
-			"nothing is lifted; start or upgrade the signer, and run the command again")
 	}
 	return nil
 }

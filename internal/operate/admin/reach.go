@@ -64,7 +64,7 @@ func (r *affectedFiles) add(ctx context.Context, conn *bus.Conn, name string, sh
 	if r.lists(name, sha256) {
 		return nil
 	}
-	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: sha256})
+	found, err := query.Target{Digest: sha256}.Withdrawable(ctx, conn)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 )
@@ -62,7 +61,7 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	}
 	if err != nil { // only warn, so that the admin can already withdraw the rest
 		c.Warn("the list is incomplete: it lacks the files without a decision that these keys brought into an index: %v; "+
-			"upgrade the coordinator if it is older than this program, and run the command again", err)
+			"run the command again", err)
 	}
 
 	var dependent []bus.Item
@@ -89,17 +88,6 @@ func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys
 	var found []bus.Item
 	for _, kind := range bus.ItemKinds() {
 		items, err := allPages(ctx, conn, bus.ItemsRequest{Keys: &keys, Kind: kind})
-		// A coordinator that is too old for a query rejects it with KindInvalid.
-		if kind == bus.ItemRollback && bus.KindOf(err) == bus.KindInvalid {
-			continue // an older coordinator cannot have any rollback permissions
-		}
-		if kind == bus.ItemWithdrawal && bus.KindOf(err) == bus.KindInvalid {
-			c.Warn("the list lacks the withdrawals that these keys have signed, because the coordinator is older than this program; upgrade it, and run the command again")
-			continue
-		}
-		if bus.KindOf(err) == bus.KindInvalid {
-			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what depends on a key; upgrade it")
-		}
 		if err != nil {
 			return nil, err
 		}

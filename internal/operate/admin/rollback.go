@@ -132,7 +132,7 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	if err := r.check(ctx); err != nil {
 		return err
 	}
-	signing, err := r.prepareSigning(ctx, statements)
+	signing, err := r.prepareSigning(statements)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,10 +39,9 @@ type rollbackFacts struct {
 	listed []offer.Span // the entries of the last signed index, which is verified
 	twin   string       // an apt component that lists the same packages as main, or ""
 
-	isSigned    bool                            // the index has been signed at least once
-	sources     []string                        // the names for which the history is complete
-	isOldServer bool                            // the server supports neither the record nor rollback permissions
-	releases    map[string][]*bus.ReleaseStatus // by source; only releases with packages for the index
+	isSigned bool                            // the index has been signed at least once
+	sources  []string                        // the names for which the history is complete
+	releases map[string][]*bus.ReleaseStatus // by source; only releases with packages for the index
 }
 
 // newRollbackFacts returns facts that have yet to be read. last is nil if the index was never signed.
@@ -99,8 +97,7 @@ func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.
 }
 
 // readSpans sets f.Spans to the coordinator's record for names and for the packages of the
-// known releases. If the server is too old to keep a record, it uses the entries of the
-// last signed index instead.
+// known releases.
 func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err error) {
 	q := bus.IndexRecordQuery{Index: f.index, Names: names}
 	for _, release := range f.allReleases() {
@@ -109,17 +106,8 @@ func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err erro
 		}
 	}
 	f.Spans, err = f.conn.IndexRecord(ctx, q)
-	if !errors.Is(err, bus.ErrNoRecord) {
-		f.Spans = mergeIntoMain(f.Spans, f.twin)
-		return publisher.AdviseRetry(err)
-	}
-	f.isOldServer = true
-	for _, s := range f.listed {
-		if slices.Contains(names, s.Name) || slices.Contains(names, s.Source) || slices.Contains(q.Files, s.SHA256) {
-			f.Spans = append(f.Spans, s)
-		}
-	}
-	return nil
+	f.Spans = mergeIntoMain(f.Spans, f.twin)
+	return publisher.AdviseRetry(err)
 }
 
 // checkListedSpans checks that each file that the record shows as listed is in the verified
@@ -244,7 +232,7 @@ type fileState struct {
 }
 
 func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fileState, error) {
-	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: file})
+	found, err := query.Target{Digest: file}.Withdrawable(ctx, conn)
 	if err != nil {
 		return fileState{}, err
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
 // warnOfOtherIndexes warns about the indexes outside the rollback that still list a bad
@@ -92,7 +91,7 @@ func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexT
 	if len(q.Files) == 0 {
 		return nil, nil
 	}
-	spans, err := r.readOtherIndex(ctx, other, q)
+	spans, err := r.conn.IndexRecord(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -104,18 +103,4 @@ func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexT
 		}
 	}
 	return listed, nil
-}
-
-// readOtherIndex returns the spans of the index other that match q. A span is a period
-// during which the index listed a file. If the server is too old to record spans, it
-// returns all entries of the last signed index instead.
-func (r *rollback) readOtherIndex(ctx context.Context, other publisher.IndexTarget, q bus.IndexRecordQuery) ([]offer.Span, error) {
-	if !r.indexes[0].facts.isOldServer {
-		return r.conn.IndexRecord(ctx, q)
-	}
-	last, err := r.publisher.LastSigned(ctx, other)
-	if err != nil || last == nil {
-		return nil, err
-	}
-	return offer.SpansOf(last.Packages), nil
 }

@@ -31,7 +31,7 @@ func lastsFor(until attest.Time, d time.Duration) bool { return until > attest.A
 // because neither an exemption nor a logged permission covers them.
 func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, error) {
 	files, err := x.findUnexempted(ctx)
-	if err != nil || len(files) == 0 || x.facts.isOldServer {
+	if err != nil || len(files) == 0 {
 		return files, err
 	}
 	logged, err := x.conn.Rollbacks(ctx, x.facts.index)
@@ -75,7 +75,7 @@ func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error
 	}
 	var unexempted []offer.File
 	for _, f := range files {
-		exemption, err := fetchExemption(ctx, x.conn, f.SHA256)
+		exemption, err := x.conn.Exemption(ctx, f.SHA256)
 		if err != nil {
 			return nil, err
 		}
@@ -90,14 +90,8 @@ func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error
 	return unexempted, nil
 }
 
-// draftApprovals returns the unsigned statements that let the index go back to some files.
-func (x *indexRollback) draftApprovals(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
-	if len(files) == 0 {
-		return nil, nil
-	}
-	if x.facts.isOldServer {
-		return x.draftExemptions(ctx, files, reason)
-	}
+// draftPermission returns the unsigned statement that lets the index go back to some files.
+func (x *indexRollback) draftPermission(files []offer.File, reason string) (*Approval, error) {
 	permission := x.facts.Permission(x.plan, files)
 	permission.At = attest.At(time.Now())
 	permission.Until = permission.At.Add(attest.MaxRollback)
@@ -109,33 +103,7 @@ func (x *indexRollback) draftApprovals(ctx context.Context, files []offer.File, 
 	if err != nil {
 		return nil, failure.Advise(err, "roll back fewer packages at once, or exempt the old files with reprosign index exempt and repeat this command")
 	}
-	return []*Approval{a}, nil
-}
-
-// draftExemptions is like [indexRollback.draftApprovals] for a server that does not support
-// rollback permissions. It returns exemptions instead.
-func (x *indexRollback) draftExemptions(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
-	earlier, err := queryEach(ctx, x.conn, digestsOf(files), fetchExemption)
-	if err != nil {
-		return nil, err
-	}
-	// Of several exemptions of a file, the newest counts, so date this exemption after the
-	// earlier ones.
-	at := attest.At(time.Now())
-	for _, period := range earlier {
-		if period != nil {
-			at = max(at, period.At.Add(time.Second))
-		}
-	}
-	var approvals []*Approval
-	for digests := range slices.Chunk(digestsOf(files), attest.MaxApproved) {
-		a, err := newApproval(attest.Approval{Kind: attest.ApprovalListing, Digests: digests, Reason: reason, At: at, Until: at.Add(x.exemptionTime())})
-		if err != nil {
-			return nil, err
-		}
-		approvals = append(approvals, a)
-	}
-	return approvals, nil
+	return a, nil
 }
 
 // exemptionTime returns how long an exemption of an old file should last.
@@ -150,14 +118,8 @@ func (x *indexRollback) exemptionTime() time.Duration {
 // next. The user has seen only next, so a must name the same files, and must not end
 // later. It must also remain valid for publishingTime.
 func (a *Approval) canStandInFor(next *Approval) bool {
-	if a.Kind != next.Kind || a.Until > next.Until {
+	if a.Rollback == nil || a.Until > next.Until {
 		return false
-	}
-	if next.Rollback == nil {
-		// Both are exemptions. If a is more than MaxRollback older than next, it is the
-		// exemption that next is meant to renew, and so cannot replace next.
-		isRecent := a.At.Add(attest.MaxRollback) > next.At
-		return isRecent && slices.Equal(a.Digests, next.Digests) && lastsFor(a.Until, publishingTime)
 	}
 	earlier, wanted := *a.Rollback, *next.Rollback
 	isSameIndex := earlier.Log == wanted.Log && earlier.Suite == wanted.Suite && earlier.Index == wanted.Index
@@ -168,10 +130,9 @@ func (a *Approval) canStandInFor(next *Approval) bool {
 // checkReturningAreAllowed returns an error if a file that is to be listed again was never
 // rebuilt and is not exempt. A rollback permission does not replace a rebuild, so the
 // admins must deliberately exempt such files. The check is skipped under the rule
-// [attest.IndexReport], which requires no rebuilds, and on an old server, for which the
-// rollback signs exemptions anyway.
+// [attest.IndexReport], which requires no rebuilds.
 func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
-	if x.index.Index.Rule == attest.IndexReport || x.facts.isOldServer {
+	if x.index.Index.Rule == attest.IndexReport {
 		return nil
 	}
 	var refused []offer.File
@@ -235,7 +196,7 @@ func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bo
 // isExempt reports whether f has an unexpired exemption, either by its digest or, if the
 // index allows that, by its package name.
 func (x *indexRollback) isExempt(ctx context.Context, f offer.File) (bool, error) {
-	exemption, err := fetchExemption(ctx, x.conn, f.SHA256)
+	exemption, err := x.conn.Exemption(ctx, f.SHA256)
 	if err != nil {
 		return false, err
 	}

@@ -150,20 +150,10 @@ func (x *indexRollback) sortedOffers() []offer.Change {
 	})
 }
 
-// showPermission prints that the admins will permit the index to go back to files. An old
-// server does not support such permissions, so the files are exempted from the index's
-// rules instead.
+// showPermission prints that the admins will permit the index to go back to files.
 func (x *indexRollback) showPermission(files []offer.File) {
 	admins := words.Count(x.publisher.Policy.Admins.Threshold, "admin")
-	if !x.facts.isOldServer {
-		x.Note("this permits index %s to go back to %s, which requires %s", x.index.Index.Name, listFiles(files), admins)
-		return
-	}
-	x.Note("this exempts %s for %d days, which requires %s", listFiles(files), int(x.exemptionTime().Hours()/24), admins)
-	x.Warn("the server is too old to permit only this rollback; the exemption lets every index list these files without votes, so upgrade the server")
-	if !x.index.Index.KeepExempted {
-		x.Warn("the index lacks keep_exempted, so before the exemption ends, publish a higher version, or pass the old files to reprosign rollback")
-	}
+	x.Note("this permits index %s to go back to %s, which requires %s", x.index.Index.Name, listFiles(files), admins)
 }
 
 // describeSlots names the package that slots have in common. It adds their architectures if

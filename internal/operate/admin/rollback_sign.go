@@ -32,7 +32,7 @@ type savedApproval struct {
 }
 
 // prepareSigning loads the admin's key, and drafts the approvals. It needs no key if s is empty.
-func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*rollbackSigning, error) {
+func (r *rollback) prepareSigning(s *rollbackStatements) (*rollbackSigning, error) {
 	signing := &rollbackSigning{rollback: r, statements: s, reason: r.publicReason()}
 	if s.isEmpty() {
 		return signing, nil
@@ -55,13 +55,14 @@ func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*
 	}
 	for _, x := range r.indexes {
 		files := s.toPermit[x.index.Name()]
-		approvals, err := x.draftApprovals(ctx, files, signing.reason)
+		if len(files) == 0 {
+			continue
+		}
+		a, err := x.draftPermission(files, signing.reason)
 		if err != nil {
 			return nil, err
 		}
-		for _, a := range approvals {
-			signing.approvals = append(signing.approvals, savedApproval{a, x.approvalFile(files[0])})
-		}
+		signing.approvals = append(signing.approvals, savedApproval{a, x.approvalFile(files[0])})
 	}
 	return signing, nil
 }

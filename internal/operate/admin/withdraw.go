@@ -194,7 +194,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	}
 
 	// Try it as a file of a release.
-	found, err := fetchWithdrawable(ctx, d.conn, t)
+	found, err := t.Withdrawable(ctx, d.conn)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	}
 
 	// Withdraw the file by itself.
-	exemption, err := fetchExemption(ctx, d.conn, t.Digest)
+	exemption, err := d.conn.Exemption(ctx, t.Digest)
 	if err != nil {
 		return err
 	}
@@ -304,7 +304,7 @@ func (d *withdrawalDraft) result() *Withdrawn {
 	}
 	// A release was withdrawn.
 	if r.File.IsZero() {
-		if r.Stopped == nil { // an older coordinator lists no items
+		if r.Stopped == nil {
 			r.Stopped = []string{"release " + r.Release.Short()}
 		}
 		for _, other := range d.others {
@@ -394,13 +394,7 @@ func (d *withdrawalDraft) withdrawFile(ctx context.Context, found *bus.Withdrawa
 	}
 	d.statement.Release = attest.Digest{}
 	d.statement.File = d.target.Digest
-	reply, err := d.submit(ctx)
-	if bus.KindOf(err) == bus.KindInvalid {
-		return failure.Advise(err, "nothing was withdrawn: a coordinator that is older than this program withdraws only releases; upgrade the signer, then the coordinator")
-	}
-	if reply.Warning != "" {
-		d.Warn("%s", reply.Warning)
-	}
+	_, err := d.submit(ctx)
 	return failure.Advise(err, "nothing was withdrawn")
 }
 

@@ -75,11 +75,8 @@ type request struct {
 func (q *request) precheck(ctx context.Context) error {
 	// The wait of 0 returns the status at once.
 	_, err := q.Conn.ApprovedStatus(ctx, q.id, 0)
-	switch kind := bus.KindOf(err); {
-	case kind == bus.KindInvalid:
-		return failure.Advise(err, "the coordinator is older than this program; upgrade the signer, then the coordinator")
 	// err is nil if the coordinator knows the approval, and precheck then returns nil.
-	case kind != bus.KindNotFound:
+	if bus.KindOf(err) != bus.KindNotFound {
 		return publisher.AdviseRetry(err)
 	}
 	_, err = q.Policy.Approve(q.approval.Envelope, attest.At(time.Now()))

@@ -85,14 +85,9 @@ func queryCoordinator(ctx context.Context, connect connector) []health.Finding {
 	if conn.Identity().Role == bus.RoleMonitor { // a monitor may not send requests
 		return []health.Finding{{Level: health.OK, Topic: health.Bus, Text: "the bus answers"}}
 	}
-	// A coordinator that does not know this request rejects it as invalid.
 	h, err := conn.Health(ctx, bus.HealthRequest{})
 	f := health.Finding{Level: health.OK, Topic: health.Coordinator, Text: "the coordinator answers"}
-	switch {
-	case bus.KindOf(err) == bus.KindInvalid:
-		f.Level = health.Note
-		f.Text = "the coordinator is an older version, which does not report its health"
-	case err != nil:
+	if err != nil {
 		f.Level = health.Stopped
 		f.Text = "no coordinator answers"
 		f.Detail = err.Error()

@@ -175,9 +175,6 @@ func (u *update) isLostAndInForce(ctx context.Context, statement attest.Digest, 
 	isSame := func(item attest.LostWithdrawal) bool { return item.Statement == statement }
 	for _, file := range files {
 		items, err := u.Conn.LostAbout(ctx, file)
-		if bus.KindOf(err) == bus.KindInvalid {
-			return false, nil // an older coordinator logs no lost items
-		}
 		if err != nil {
 			return false, err
 		}

@@ -184,8 +184,7 @@ func (w *Writer) RepairModes(suite string, files []attest.Digest) {
 }
 
 // change locks dir, loads the newest policy, writes the notices, and calls do. It then
-// saves the inventory, even if do has failed. After a success it repairs file modes. A
-// coordinator that is too old to answer the queries causes only a warning.
+// saves the inventory, even if do has failed. After a success it repairs file modes.
 func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) error) error {
 	defer w.Progress.Idle()
 	lock, err := w.lock(ctx, dir.path())
@@ -206,10 +205,6 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 	err = u.writeNotices(ctx)
 	if err == nil {
 		err = do(u)
-	}
-	if errors.Is(err, bus.ErrNoListedAPI) {
-		w.warnf("the coordinator is too old to fill %s, so machines with reprosign-verify refuse this index; upgrade all coordinators, and publish again", dir.path())
-		err = nil
 	}
 	if err := errors.Join(err, u.save()); err != nil {
 		return fmt.Errorf("updating the evidence in %s: %w", dir.path(), err)

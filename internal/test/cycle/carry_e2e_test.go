@@ -174,12 +174,12 @@ func TestE2EAVoteKeepsItsOutputsIfTheAnswerToItsDepositIsLost(t *testing.T) {
 	s.wantBuilds(t, 1)
 }
 
-func TestE2EACoordinatorWithoutDepositsGetsTheVote(t *testing.T) {
+func TestE2EACoordinatorThatTakesNoDepositForAReleaseGetsTheVote(t *testing.T) {
 	t.Parallel()
 	s := newScheduledRebuilder(t, harness.Options{})
 	s.startPermanent(t, func(r *onceRun) {
 		r.deposit = func(bus.Deposit, func() (bus.Deposited, error)) (bus.Deposited, error) {
-			return bus.Deposited{}, bus.Errorf(bus.KindInvalid, "unknown member deposit")
+			return bus.Deposited{}, bus.Errorf(bus.KindNotFound, "no such release")
 		}
 	})
 	s.awaitVote(t, s.Submit(t, s.Request(t, "1.0", nil)), false)

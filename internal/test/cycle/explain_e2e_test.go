@@ -4,11 +4,11 @@ package cycle_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,12 +25,12 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// wantedFiles asks which files of a release a rebuilder is to bring.
+// wantedFiles returns the files that rebuilder is to upload, apart from its .buildinfo.
 func wantedFiles(t *testing.T, h *harness.Installation, rebuilder string, release attest.Digest) []bus.BuildFile {
 	t.Helper()
 	reply, err := h.Agents[rebuilder].Explain(t.Context(), rebuilder, bus.ExplainRequest{Releases: []attest.Digest{release}})
 	testkit.Check(t, err)
-	return reply.Wanted
+	return slices.DeleteFunc(reply.Wanted, func(f bus.BuildFile) bool { return f.Kind == bus.FileBuildInfo })
 }
 
 // uploadFile brings a file as a rebuilder.
@@ -255,7 +255,6 @@ func TestE2EAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testi
 	}
 	output, download := file(bus.FileOutput, "hello.deb", rebuilt.Files[0]), file(bus.FilePublished, "hello.deb", published.Files[0])
 
-	wantWanted(t, "an earlier agent", wantedFiles(t, h, first.Rebuilder, release), output)
 	asks(first, output, download, info(first))
 	says("Waiting for a rebuilder to upload", true)
 	must(uploadFile(t, h, first.Rebuilder, output, rebuilt.Files[0]))
@@ -288,16 +287,6 @@ func TestE2EAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testi
 		must(err)
 		if got, err := io.ReadAll(io.NewSectionReader(content, 0, f.Size+1)); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s %s: %d bytes, %v; want %d", f.Kind, f.Name, len(got), err, len(want))
-		}
-	}
-
-	status, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Differences: true})
-	must(err)
-	earlier, err := json.Marshal(status.Differences)
-	must(err)
-	for _, member := range []string{"cause", "advice", "retryUseless", "buildInfo", "stored"} {
-		if bytes.Contains(earlier, []byte(`"`+member+`":`)) {
-			t.Errorf("an earlier publisher gets the member %s, and refuses the answer", member)
 		}
 	}
 }

@@ -226,20 +226,21 @@ func TestE2EFilesThatNobodyHasEndTheDownload(t *testing.T) {
 	d.run(t, 0, "verify", "--dir", "dist")
 }
 
-// beforeDeliveries refuses a request for artifacts, as an older coordinator does.
-type beforeDeliveries struct{ coordinator.Store }
+// invalidDeliveries refuses every request for artifacts as invalid.
+type invalidDeliveries struct{ coordinator.Store }
 
-func (beforeDeliveries) RequestArtifacts(context.Context, bus.DeliveryRequest, int64) (coordinator.DeliveryState, error) {
+func (invalidDeliveries) RequestArtifacts(context.Context, bus.DeliveryRequest, int64) (coordinator.DeliveryState, error) {
 	return coordinator.DeliveryState{}, bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
-func TestE2EAnOlderCoordinatorCompletesOnlyFilesThatAreThere(t *testing.T) {
+func TestE2EFetchWritesNoSignatureIfItsCheckForWithdrawalsIsRefused(t *testing.T) {
 	t.Parallel()
-	d := newFixture(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return beforeDeliveries{s} }})
+	d := newFixture(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return invalidDeliveries{s} }})
 	file := output{"file", 10}
 	release := d.release(t, "1.0", file)
-	harness.Expect(t, d.get(t, failure.Failed, release, "dist"), "too old to deliver files", "upgrade them")
 	file.writeTo(t, filepath.Join(d.work, "dist", file.name))
-	d.get(t, 0, release, "dist")
-	d.run(t, 0, "verify", "--dir", "dist")
+	harness.Expect(t, d.get(t, failure.Failed, release, "dist"), "unknown member")
+	if written, err := filepath.Glob(filepath.Join(d.work, "dist", "[^.]*")); err != nil || len(written) != 1 {
+		t.Errorf("the directory has %q, %v; want only the file that was there", written, err)
+	}
 }

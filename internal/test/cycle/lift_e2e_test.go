@@ -150,38 +150,6 @@ func TestE2ETheSecondAdminKeepsWithdrawnWhatTheFirstDidNotName(t *testing.T) {
 	s.wantIndexWithBadPackage(t, 0, bus.IndexRefused)
 }
 
-// dropsFileWithdrawals is the store of an earlier coordinator, for files that are covered already.
-type dropsFileWithdrawals struct{ coordinator.Store }
-
-func (dropsFileWithdrawals) WithdrawFile(context.Context, attest.Withdrawal, *attest.Envelope, coordinator.Entry) error {
-	return coordinator.ErrExists
-}
-
-func TestE2ENoFileIsLiftedWhileTheOthersCannotStayWithdrawn(t *testing.T) {
-	t.Parallel()
-	wantRefusal := func(t *testing.T, s *sharedLicense, why string) {
-		t.Helper()
-		_, err := s.admins.Lift(t.Context(), s.license.String(), "only a license", s.admins.keys)
-		if err == nil || !strings.Contains(err.Error(), why) {
-			t.Errorf("got %v, want %q", err, why)
-		}
-	}
-	t.Run("an earlier coordinator", func(t *testing.T) {
-		t.Parallel()
-		s := newSharedLicense(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return dropsFileWithdrawals{s} }})
-		s.withdrawBad(t)
-		wantRefusal(t, s, "the coordinator is too old")
-	})
-	t.Run("an earlier signer", func(t *testing.T) {
-		t.Parallel()
-		s := newSharedLicense(t, harness.Options{})
-		s.withdrawBad(t)
-		s.Tap.OldSigner.Store(true)
-		wantRefusal(t, s, "the signer is too old")
-		wantRefusal(t, s, "the signer is too old") // now the file's withdrawal is stored
-	})
-}
-
 func TestE2EAnAdminWhoDeclinesHasWithdrawnNothing(t *testing.T) {
 	t.Parallel()
 	s := newSharedLicense(t, harness.Options{})

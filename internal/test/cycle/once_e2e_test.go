@@ -549,28 +549,3 @@ func TestE2EOnceTrustsNoDepositButItsOwnAndPrefersItsSpool(t *testing.T) {
 	r.want(t, r.summary, "(hello 1.0 amd64): built in an earlier run")
 	s.wantStatements(t, 1)
 }
-
-// apiWithoutDeposits rejects the Deposit and Schedule requests of scheduled rebuilders, as
-// an older coordinator does.
-type apiWithoutDeposits struct{ bus.API }
-
-func (apiWithoutDeposits) Deposit(context.Context, string, bus.Deposit) (bus.Deposited, *bus.Error) {
-	return bus.Deposited{}, bus.Errorf(bus.KindInvalid, "unknown member")
-}
-
-func (apiWithoutDeposits) Schedule(context.Context, string, time.Duration) *bus.Error {
-	return bus.Errorf(bus.KindInvalid, "unknown member")
-}
-
-func TestE2EOnceBuildsNothingForAnOlderCoordinator(t *testing.T) {
-	t.Parallel()
-	s := newScheduledRebuilder(t, harness.Options{})
-	s.open(t, "1.0")
-	s.StopCoordinator()
-	c, _, conn := s.NewCoordinator(t)
-	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, apiWithoutDeposits{c.API()}) })
-	if r := s.run(t); r.err == nil || !strings.Contains(r.err.Error(), "too old") || s.backlog(t).New != 1 {
-		t.Errorf("run ended with %v, and left %+v", r.err, s.backlog(t))
-	}
-	s.wantStatements(t, 0)
-}

@@ -47,9 +47,7 @@ func TestAnExemptFileIsInNoIndexWhileOneAdminHasWithdrawnIt(t *testing.T) {
 	wantRefused(t, a.Installation, fileWithdrawal(t, file, a.Publisher), bus.KindDenied, "publisher")
 	wantRefused(t, a.Installation, fileWithdrawal(t, a.Submit(t, a.Request(t, "1.0", nil)), a.Admins[0]), bus.KindConflict, "is the id of a release")
 	q := fileWithdrawal(t, file, a.Admins[0])
-	if reply := withdrawAndSettle(t, a.Installation, q); strings.Contains(reply.Warning, "too old") {
-		t.Errorf("warning: %s", reply.Warning)
-	}
+	withdrawAndSettle(t, a.Installation, q)
 	if s := a.AwaitIndex(t, a.RequestIndex(t, harness.WriteIndex(1, firmware)), bus.IndexRefused); !strings.Contains(s.Reason, "withdrawn by admin-1") {
 		t.Errorf("refused because of %q", s.Reason)
 	}
@@ -81,14 +79,5 @@ func TestAShorterExemptionCountsAndTheLongerOneCannotReturn(t *testing.T) {
 	reply, err := a.PublisherConn.Withdraw(t.Context(), bus.WithdrawRequest{About: file, Exemption: true})
 	if err != nil || reply.About.Exemption == nil || reply.About.Exemption.Until != now-40 {
 		t.Errorf("the exemption is told as %+v, %v", reply.About, err)
-	}
-}
-
-func TestWhoeverWithdrawsAFileIsToldOfASignerThatIsTooOld(t *testing.T) {
-	t.Parallel()
-	h := harness.Start(t, harness.Options{})
-	h.Tap.OldSigner.Store(true)
-	if reply := withdrawAndSettle(t, h, fileWithdrawal(t, attest.Digest{1}, h.Admins[0])); !strings.Contains(reply.Warning, "the signer is too old") {
-		t.Errorf("warning: %q", reply.Warning)
 	}
 }

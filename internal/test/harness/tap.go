@@ -17,17 +17,13 @@ type Tap struct {
 
 	// handle holds the coordinator's vote handler. [Installation.Deliver] takes it out
 	// while it uses it, and so waits until the coordinator has started.
-	handle    chan func(context.Context, []bus.Message) error
-	Signs     atomic.Pointer[bus.SignRequest] // the last request passed to Sign
-	Omits     atomic.Pointer[attest.Digest]   // a vote that Decide withholds from the signer
-	OldSigner atomic.Bool                     // Decide rejects FileWithdrawals, as an older signer does
+	handle chan func(context.Context, []bus.Message) error
+	Signs  atomic.Pointer[bus.SignRequest] // the last request passed to Sign
+	Omits  atomic.Pointer[attest.Digest]   // a vote that Decide withholds from the signer
 }
 
-// Decide forwards q to the signer, after applying Omits and OldSigner.
+// Decide forwards q to the signer, after applying Omits.
 func (b *Tap) Decide(ctx context.Context, q bus.DecideRequest) (bus.DecideReply, error) {
-	if q.FileWithdrawals && b.OldSigner.Load() {
-		return bus.DecideReply{}, bus.Errorf(bus.KindInvalid, "unknown member")
-	}
 	for i := range q.Cases {
 		q.Cases[i].Votes = Without(q.Cases[i].Votes, b.Omits.Load())
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/repohook"
@@ -171,23 +172,21 @@ func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 	}
 }
 
-// beforeIndexOrder refuses requests about the last signed index, as an older coordinator does.
-type beforeIndexOrder struct{ coordinator.Store }
+// invalidContinuation refuses as invalid every request that names the index that it continues.
+type invalidContinuation struct{ coordinator.Store }
 
-func (beforeIndexOrder) LastSignedIndex(context.Context, string, string) (attest.Digest, error) {
-	return attest.Digest{}, bus.Errorf(bus.KindInvalid, "unknown member")
-}
-
-func (beforeIndexOrder) ContinueIndex(context.Context, coordinator.NewIndex, attest.Digest) ([]attest.Digest, attest.Digest, error) {
+func (invalidContinuation) ContinueIndex(context.Context, coordinator.NewIndex, attest.Digest) ([]attest.Digest, attest.Digest, error) {
 	return nil, attest.Digest{}, bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
-func TestE2EPublishWorksWithACoordinatorThatCannotCheckTheCopy(t *testing.T) {
+func TestE2EPublishFailsIfTheCoordinatorDoesNotCheckTheCopy(t *testing.T) {
 	t.Parallel()
-	older := func(s coordinator.Store) coordinator.Store { return beforeIndexOrder{s} }
-	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: older}))
-	p.publish(t, nil, buildDeb(t, "hello", "1"))
-	harness.Expect(t, fmt.Sprint(p.warnings), "does not check that")
+	refusing := func(s coordinator.Store) coordinator.Store { return invalidContinuation{s} }
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: refusing}))
+	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "1")}})
+	if bus.KindOf(err) != bus.KindInvalid || osfile.Exists(p.releaseFile()) {
+		t.Errorf("got %v, want the refusal and no index", err)
+	}
 }
 
 func TestE2ERepoSignTellsWhatLeavesTheDatabase(t *testing.T) {

@@ -4,7 +4,6 @@ package repositories_test
 
 import (
 	"bytes"
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -174,18 +173,4 @@ func TestLongARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *te
 		p.dir = place.Dir + place.Remote
 		wantListed(t, p.releaseFile(), "hello 1", "world 1")
 	}
-}
-
-func TestLongACoordinatorThatCannotGiveOutTheIndexStillProtectsIt(t *testing.T) {
-	t.Parallel()
-	p, store := newMisledPublishing(t)
-	hello, world := buildDeb(t, "hello", "1"), buildDeb(t, "world", "1")
-	p.publish(t, nil, hello, world)
-	older := func([]byte, error) ([]byte, error) { return nil, bus.Errorf(bus.KindInvalid, "unknown member") }
-	store.pieces.Store(&older)
-
-	err := p.restoreError(t, t.TempDir())
-	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "the coordinator is too old", "upgraded")
-	p.dir = t.TempDir()
-	p.wantStaleWith(t, wrongDirectory, hello)
 }

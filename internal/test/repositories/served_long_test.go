@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -94,55 +95,18 @@ func TestLongEvidenceOfAnotherSuiteIsServedOnlyUnderAlso(t *testing.T) {
 	s.wantRelease("bb", other)
 }
 
-// beforeLookups refuses to look up the files of a repository, as an older coordinator does.
-type beforeLookups struct{ coordinator.Store }
+// invalidLookups refuses as invalid every request for the files that have changed.
+type invalidLookups struct{ coordinator.Store }
 
-func (beforeLookups) FileDecisions(context.Context, []string, []attest.Digest) ([]bus.FileDecision, error) {
-	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
-}
-
-func (beforeLookups) ChangedFiles(context.Context, []string, int64) (bus.Changes, error) {
+func (invalidLookups) ChangedFiles(context.Context, []string, int64) (bus.Changes, error) {
 	return bus.Changes{}, bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
-func (beforeLookups) Notices(context.Context, []string, int64) ([]bus.Notice, error) {
-	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
-}
-
-func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
+func TestLongPublishFailsIfItCannotLookUpTheEvidence(t *testing.T) {
 	t.Parallel()
-	upgraded := false
-	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store {
-		if upgraded {
-			return s
-		}
-		return beforeLookups{s}
-	}})
-	index := s.publish(t, nil, buildDeb(t, "hello", "1")).SHA256
-	if !strings.Contains(strings.Join(s.warnings, "\n"), "coordinator is too old") {
-		t.Errorf("warnings: %q", s.warnings)
-	}
-	s.StopCoordinator()
-	upgraded = true
-	s.StartCoordinator(t)
-	if s.publish(t, nil) != nil {
-		t.Error("another index was signed")
-	}
-	s.verified(index)
-}
-
-// partlyUpgraded answers as a new coordinator does, and then as an old one.
-type partlyUpgraded struct{ coordinator.Store }
-
-func (partlyUpgraded) ChangedFiles(context.Context, []string, int64) (bus.Changes, error) {
-	return bus.Changes{}, bus.Errorf(bus.KindInvalid, "unknown member")
-}
-
-func TestLongPublishOnlyWarnsWhileSomeCoordinatorsAreOld(t *testing.T) {
-	t.Parallel()
-	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return partlyUpgraded{s} }})
-	s.publish(t, nil, buildDeb(t, "hello", "1"))
-	if !strings.Contains(strings.Join(s.warnings, "\n"), "upgrade all coordinators") {
-		t.Errorf("warnings: %q", s.warnings)
+	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return invalidLookups{s} }})
+	_, err := s.client.Publish(t.Context(), publisher.Publication{Dir: s.dir, Add: []string{buildDeb(t, "hello", "1")}})
+	if bus.KindOf(err) != bus.KindInvalid {
+		t.Errorf("got %v, want the refusal", err)
 	}
 }

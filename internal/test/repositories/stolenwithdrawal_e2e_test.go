@@ -3,7 +3,6 @@
 package repositories_test
 
 import (
-	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -14,10 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/search"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -81,22 +78,4 @@ func TestE2ETheWithdrawalOfAFileIsListedForItsAdminAndCanBeLifted(t *testing.T) 
 	harness.Expect(t, out, "withdrawal of a file")
 	v.shell(failure.OK, strings.Replace(v.hintedCommand(out, "the admins lift"), " --key KEY", bothAdmins, 1))
 	v.shell(failure.OK, "reprosign publish www 1.0/*.deb")
-}
-
-// storeWithoutWithdrawalItems answers as a coordinator does that does not know the kind.
-type storeWithoutWithdrawalItems struct{ coordinator.Store }
-
-func (s storeWithoutWithdrawalItems) ItemsAfter(ctx context.Context, kind bus.ItemKind, position []byte, limit int) ([]search.ItemRow, error) {
-	if kind == bus.ItemWithdrawal {
-		return nil, bus.Errorf(bus.KindInvalid, "expected one of the kinds")
-	}
-	return s.Store.ItemsAfter(ctx, kind, position, limit)
-}
-
-func TestE2EAnOlderCoordinatorListsAllButTheWithdrawalsOfAKey(t *testing.T) {
-	t.Parallel()
-	h := harness.StartRepository(t, attest.IndexAll, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return storeWithoutWithdrawalItems{s} }})
-	releases, _ := h.SubmitSeveral(t, 1)
-	out := h.NewWorkspace(t).Run(t, failure.OK, "reprosign", "list", "--rests-on", "publisher:publisher")
-	harness.Expect(t, out, releases[0].String(), "the list lacks the withdrawals")
 }
