@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -108,7 +107,7 @@ func parseCounts(data []byte) (counts, error) {
 	c := counts{made: map[string]int64{}, keys: map[string]string{}, recorded: r.byKey(deviceRecorded), unseen: r.sum(deviceRepeated), started: r.sum(signerStarted)}
 	for _, m := range families[deviceCount].GetMetric() {
 		certificate := r.certificate(m)
-		c.keys[certificate] = cmp.Or(label(m, "key"), certificate) // earlier signers do not name the key
+		c.keys[certificate] = label(m, "key")
 		c.made[certificate] = r.count(m)
 	}
 	for _, m := range families[deviceUncounted].GetMetric() {

@@ -373,13 +373,6 @@ var causeTexts = map[attest.Cause]string{
 	attest.CauseRestart:       "the rebuilder was stopped during the build",
 }
 
-// gitRemedies maps the remedies that older rebuilders suggest for a release from Git to
-// more accurate texts.
-var gitRemedies = map[string]string{
-	// No rebuilder setting is named after this back-end.
-	"configure the back-end git": "upgrade the rebuilder to a version with the back-end git, and let it install build environments (packages.dir)",
-}
-
 // describeFailure returns the text and the reason code for a failure report. The text
 // states why the build failed and, if the report has them, the suggested fix and the time
 // of the rebuilder's retry.
@@ -403,8 +396,8 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 	requested, found := report.Environment[attest.EnvironmentRequested], report.Environment[attest.EnvironmentFound]
 	remedy := report.Environment[attest.EnvironmentRemedy]
 	fromGit := t.c.Request.Recipe.Backend == attest.GitBackend
-	if fromGit {
-		remedy = cmp.Or(gitRemedies[remedy], remedy)
+	if fromGit && remedy == "configure the back-end git" { // No setting is named after this back-end.
+		remedy = "let the rebuilder install build environments (packages.dir)"
 	}
 	// A report that blames the source after the build has run may name a built file, or
 	// quote the build's log. Problems with a tag or a source tree are not secret.

@@ -235,7 +235,7 @@ func TestAReleaseFromGitSaysWhyAnAgentDidNotBuild(t *testing.T) {
 	c.Votes = []policy.Vote{faultReport("alpha", attest.InfraError, attest.CauseConfiguration, "configure the back-end git", 0), refusal}
 	c.Votes = append(c.Votes, faultReport("gamma", attest.InfraError, attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version", 0))
 	got := policy.Evaluate(c, c.Opening.Opened+1).Progress
-	for _, want := range []string{"alpha could not build: the rebuilder is not set up for it (fix: upgrade the rebuilder", "beta failed to build: tag v1 is not signed", "gamma could not build"} {
+	for _, want := range []string{"alpha could not build: the rebuilder is not set up for it (fix: let the rebuilder install", "beta failed to build: tag v1 is not signed", "gamma could not build"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in: %s", want, got)
 		}

@@ -39,13 +39,13 @@ func exportOf(t *testing.T, packages ...string) string {
 	return out.String()
 }
 
-// serveExport serves an export as the only answer of a dashboard.
+// serveExport serves a dashboard that has an export, and no approvals.
 func serveExport(t *testing.T, export string) (url string, asked *[]string) {
 	t.Helper()
 	asked = &[]string{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/api/v1/approvals" { // as a dashboard from before signatures by approval
-			http.NotFound(w, r)
+		if r.URL.Path == "/api/v1/approvals" {
+			fmt.Fprint(w, `{"approvals":[]}`)
 			return
 		}
 		*asked = append(*asked, r.URL.String())
@@ -200,12 +200,16 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		return path
 	}
 	status, export := file("status", statusFile), file("export", exportOf(t, "deb other 1 amd64 equal signed"))
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
 	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer busy.Close()
 	empty := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/api/v1/export" && r.URL.Path != "/api/v1/suites/stable" {
+		switch r.URL.Path {
+		case "/api/v1/export", "/api/v1/suites/stable":
+		case "/api/v1/approvals":
+			fmt.Fprint(w, `{"approvals":[]}`)
+		default:
 			http.NotFound(w, r)
 		}
 	}))
@@ -228,8 +232,8 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		"unknown suite":       {[]string{"--dpkg-status", status, "--dashboard", empty.URL, "--suite", "nope", "bash"}, failure.Usage, `has no suite "nope"`},
 		"empty suite":         {[]string{"--dpkg-status", status, "--dashboard", empty.URL, "--suite", "stable", "bash"}, failure.OK, ""},
 		"suite not exported":  {[]string{"--dpkg-status", status, "--export", export, "--suite", "nope"}, failure.Usage, `no package of suite "nope", only of stable`},
-		"no scheme":           {[]string{"--dpkg-status", status, "--dashboard", old.Listener.Addr().String()}, failure.Usage, "begin it with https:// or http://"},
-		"older dashboard":     {[]string{"--dpkg-status", status, "--dashboard", old.URL}, failure.Failed, "If so, it may be too old to export packages"},
+		"no scheme":           {[]string{"--dpkg-status", status, "--dashboard", other.Listener.Addr().String()}, failure.Usage, "begin it with https:// or http://"},
+		"another server":      {[]string{"--dpkg-status", status, "--dashboard", other.URL}, failure.Failed, "the URL of a dashboard?"},
 		"dashboard with rest": {[]string{"--dpkg-status", status, "--dashboard", busy.URL}, failure.Unavailable, "pass the file with --export"},
 	} {
 		if code, _, errs := runInstalled(t, c.args...); code != c.code || !strings.Contains(errs, c.want) {

@@ -151,12 +151,12 @@ func (a *app) hintAtSuites(suite string) {
 }
 
 // hintAtQueue prints how many matching requests wait in the queue for their release to be
-// opened. Older servers have no queue, so it ignores errors and results in other states.
+// opened. It ignores errors, because the list is complete without this hint.
 func (a *app) hintAtQueue(ctx context.Context, list query.Lister, filter query.Filter) {
 	filter.State = bus.StateQueued
 	filter.Limit = bus.MaxList
 	queued, err := list(ctx, filter)
-	if err != nil || len(queued) == 0 || queued[0].State != bus.StateQueued {
+	if err != nil || len(queued) == 0 {
 		return
 	}
 	count := words.Count(len(queued), "request")

@@ -93,7 +93,7 @@ type exportEntry struct {
 	Newest   bool `json:"newest"`
 	Insecure bool `json:"insecure"`
 
-	Comparison standing.Comparison `json:"comparison"` // older dashboards have none
+	Comparison standing.Comparison `json:"comparison"`
 }
 
 func (e exportEntry) status() Status {

@@ -69,8 +69,7 @@ type Package struct {
 	Insecure     bool          `json:"insecure,omitzero"` // the release's or approval's policy is marked insecure
 	Release      attest.Digest `json:"release,omitzero"`  // the release behind Status, if any, also for NotRebuilt
 	URL          string        `json:"url,omitzero"`      // of the page of the release, or else of the approval
-	// Comparison tells whether two builds agree. It comes from a signed or decided release,
-	// and is empty with older dashboards.
+	// Comparison tells whether two builds agree. It comes from a signed or decided release.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
 	// Approval is the id of an approval of a file of this version, regardless of Status.
 	// Ground describes that approval, such as "approved by 2 of 3, not rebuilt".

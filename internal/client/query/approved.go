@@ -2,12 +2,10 @@ package query
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/monitor"
 )
 
 // [Dashboard.ApprovedFiles] reads at most maxApprovedPages pages of approvedPageSize
@@ -28,7 +26,7 @@ type ApprovedFile struct {
 }
 
 // ApprovedFiles returns the approved files of suite, or of all suites if that is "", newest
-// first. It returns nil if the dashboard is too old to list approvals.
+// first.
 func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []ApprovedFile, _ error) {
 	next := "?" + url.Values{"kind": {string(attest.ApprovedFile)}, "suite": {suite}, "limit": {approvedPageSize}}.Encode()
 	for range maxApprovedPages {
@@ -36,12 +34,7 @@ func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []Appro
 			Approvals []ApprovedFile `json:"approvals"`
 			Next      string         `json:"next"`
 		}
-		err := d.get(ctx, "api/v1/approvals"+next, maxPage, &page)
-		// A dashboard that lacks this route predates approvals.
-		if errors.Is(err, monitor.ErrMissing) && all == nil {
-			return nil, nil
-		}
-		if err != nil {
+		if err := d.get(ctx, "api/v1/approvals"+next, maxPage, &page); err != nil {
 			return nil, err
 		}
 		for _, f := range page.Approvals {

@@ -66,7 +66,7 @@ func (d Dashboard) Export(ctx context.Context, suite, name string) ([]byte, erro
 	}
 	data, err := d.source.Get(ctx, "api/v1/export?"+filter.Encode(), MaxExport)
 	if errors.Is(err, monitor.ErrMissing) {
-		return nil, failure.Advise(err, "is %s the URL of a dashboard? If so, it may be too old to export packages", d)
+		return nil, failure.Advise(err, "is %s the URL of a dashboard?", d)
 	}
 	if err == nil && len(data) == 0 && suite != "" { // the export of an unknown suite is empty too
 		if _, err := d.source.Get(ctx, "api/v1/suites/"+url.PathEscape(suite), maxPage); errors.Is(err, monitor.ErrMissing) {
@@ -105,7 +105,7 @@ func (d Dashboard) Search(ctx context.Context, text string) (bus.Found, error) {
 	var found bus.Found
 	err := d.get(ctx, "api/v1/search?"+url.Values{"q": {text}}.Encode(), maxPage, &found)
 	if errors.Is(err, monitor.ErrMissing) {
-		err = failure.Advise(err, "a dashboard that is older than this program knows only ids of 64 digits; pass the whole id, which reprosign list prints")
+		err = failure.Advise(err, "is %s the URL of a dashboard?", d)
 	}
 	return found, err
 }
@@ -119,7 +119,7 @@ func (d Dashboard) ReleasesWith(ctx context.Context, file attest.Digest512, suit
 	}
 	err := d.get(ctx, fmt.Sprintf("api/v1/sha512/%v?suite=%s", file, url.QueryEscape(suite)), maxPage, &found)
 	if errors.Is(err, monitor.ErrMissing) {
-		return nil, failure.Advise(err, "a dashboard that is older than this program cannot find files by SHA-512; upgrade it")
+		return nil, failure.Advise(err, "is %s the URL of a dashboard?", d)
 	}
 	for i := range found.Releases {
 		found.Releases[i].clean()
@@ -159,7 +159,7 @@ func (d Dashboard) Policies(ctx context.Context) ([]*attest.Envelope, error) {
 	err := d.get(ctx, "api/v1/policies", evidence.MaxBundle, &all)
 	switch {
 	case errors.Is(err, monitor.ErrMissing):
-		return nil, failure.Advise(err, "is %s the URL of a dashboard? If so, it may be too old to list its policies", d)
+		return nil, failure.Advise(err, "is %s the URL of a dashboard?", d)
 	case err != nil:
 		return nil, err
 	case slices.Contains(all.Policies, nil):

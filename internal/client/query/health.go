@@ -59,7 +59,7 @@ func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding
 
 // Findings returns those notices of the dashboard's home page that come with advice, such
 // as problems that stop signing and upcoming expiries. Callers should rely only on Text and
-// Advice. It returns nil if the dashboard is too old or unavailable.
+// Advice. It returns nil if the dashboard is unavailable.
 func (d Dashboard) Findings(ctx context.Context) []health.Finding {
 	var home struct {
 		Attention []health.Finding `json:"attention"`

@@ -3,13 +3,11 @@ package query
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/url"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/monitor"
 )
 
 // Filter selects releases. A zero field does not restrict the selection.
@@ -112,9 +110,6 @@ func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
 		endedFilter.Limit = f.Limit
 	}
 	ended, err := list(ctx, endedFilter)
-	if errors.Is(err, monitor.ErrMissing) { // an older dashboard knows no queue
-		return all, nil
-	}
 	if err != nil {
 		return nil, err
 	}

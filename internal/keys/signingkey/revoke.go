@@ -98,8 +98,7 @@ func (y Ceremony) reportRevocationStatus(c Certificate) {
 	entry, logged := y.findRevocation(c)
 	switch {
 	case logged:
-		y.notef("The revocation is in the log, at entry %d. Every signer reads it before its next signature. "+
-			"Signers of earlier versions ignore it: give them the revoked certificate.", entry)
+		y.notef("The revocation is in the log, at entry %d. Every signer reads it before its next signature.", entry)
 	case !c.Revoked():
 	case y.State == "":
 		y.notef("warning: the signer's state is not here; to see whether the log has the revocation, run this on the signer's machine")

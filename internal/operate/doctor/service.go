@@ -76,7 +76,7 @@ func (a answer) findings() []health.Finding {
 		f.Level = health.Problem
 		f.Text = "process " + a.name + " cannot be examined"
 		f.Detail = a.err.Error()
-		f.Advice = "restart it if it was upgraded; otherwise check which program listens at " + a.address
+		f.Advice = "check which program listens at " + a.address
 	case errors.Is(a.err, context.DeadlineExceeded):
 		f.Text = "process " + a.name + " does not answer at " + a.address
 		f.Advice = "it is overloaded, suspended or hangs; if this continues, restart it"

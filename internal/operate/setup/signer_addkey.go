@@ -113,7 +113,7 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 	case errors.Is(err, syscall.ECONNREFUSED):
 		i.Note("the signer is not running; it reads the certificate when it starts")
 	case err != nil && ctx.Err() == nil:
-		i.Warn("the signer has not loaded the certificate (%v); its log says why, and an older version needs a restart", err)
+		i.Warn("the signer has not loaded the certificate (%v); its log says why", err)
 	}
 	return ctx.Err()
 }

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Mark is the prefix of the line that describes an insecure policy. It must not change,
-	// because scripts search for it in the output of released programs.
+	// Mark is the prefix of the line that describes an insecure policy. The manual shows it,
+	// so scripts may search for it.
 	Mark = "insecure policy: "
 
 	unisolated = "DO NOT RELY ON IT: builds without isolation count, and can read the rebuilder's key"

@@ -95,7 +95,7 @@ func (rs Reports) OfReplicas(role Role, names []string) []Finding {
 		if len(reports) == 0 && !rs.Unknown {
 			findings = append(findings, rs.Excuse(Finding{
 				Level: Warning, Topic: Topic(role), Name: name, Role: role, Party: name, Text: fmt.Sprintf("%s %s has never reported", role, name),
-				Advice: "start it, or upgrade it if it runs; " + retireAdvice(role, name),
+				Advice: "start it, or read its log if it runs; " + retireAdvice(role, name),
 			}))
 		}
 		for _, r := range reports {

@@ -59,7 +59,7 @@ func FetchState(ctx context.Context, address string) (State, error) {
 }
 
 // ErrNoState means that a server responded, but not with a valid [State].
-var ErrNoState = errors.New("an older version or another program answers")
+var ErrNoState = errors.New("another program answers")
 
 var (
 	findingsMetric = prometheus.NewDesc("reprosign_findings",

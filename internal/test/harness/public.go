@@ -51,7 +51,7 @@ func (h *Installation) Page(t *testing.T, path string) string {
 func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monitor, evidence.Trust) {
 	t.Helper()
 	count := func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, "reprosign_hsm_signatures{certificate=%q} %d\n", h.Certificate.Fingerprint(), h.Device.Made.Load())
+		fmt.Fprintf(w, "reprosign_hsm_signatures{certificate=%q,key=\"stable\"} %d\n", h.Certificate.Fingerprint(), h.Device.Made.Load())
 	}
 	// sources[0] serves the dashboard, and sources[1] the signer's metrics.
 	var sources []monitor.Source
