@@ -69,8 +69,6 @@ type Client struct {
 	WatchWork bool
 	// Agents, if not nil, warns of missing rebuilders that a release waits for.
 	Agents *query.MissingAgents
-
-	signedRPMs *SignedIndex // the rpm index that [Client.lastSignedRPMs] has cached
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -28,10 +29,10 @@ const offerTimeout = 2 * time.Second
 // the results in place, by setting Files or Err. A release that occurs in several results
 // is saved once, and only the first of them gets Files.
 func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOptions) {
-	local := slices.Clone(o.Local)
+	options := Options{Dir: o.OutDir, BinarySignatures: o.BinarySignatures, Local: slices.Clone(o.Local)}
 	for _, r := range results {
 		if r.Target.File != "" {
-			local = append(local, r.Target.File)
+			options.Local = append(options.Local, r.Target.File)
 		}
 	}
 	saved := map[attest.Digest]*WaitResult{} // several targets may name one release
@@ -43,7 +44,7 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 			r.Err = saved[r.Report.Release].Err
 		default:
 			saved[r.Report.Release] = r
-			r.Files, r.Err = c.saveRelease(ctx, r, o, local)
+			r.Files, r.Err = c.saveRelease(ctx, Verified{Report: r.Report, Bundle: r.bundle, Preferred: r.preferred}, options)
 			if ctx.Err() != nil && r.Err != nil {
 				r.Err = failure.Advise(failure.Newf(failure.Interrupted, "interrupted"), "run the command again to continue")
 			} else if r.Err != nil {
@@ -53,12 +54,26 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 	}
 }
 
-// saveRelease writes the artifacts, signatures and evidence of r's release to o.OutDir, and
-// returns the paths of the artifacts. It copies an artifact from one of the files in local
+// Verified is a release whose evidence has been verified.
+type Verified struct {
+	Report    *evidence.Report
+	Bundle    []byte   // the encoded evidence
+	Preferred []string // the certificates whose signatures go beside the files, best first
+}
+
+// Options say where and how the files of a release are written.
+type Options struct {
+	Dir              string   // is created if needed
+	BinarySignatures bool     // also write NAME.sig for each artifact
+	Local            []string // files that may have the content of an artifact
+}
+
+// saveRelease writes the artifacts, signatures and evidence of the release r to o.Dir, and
+// returns the paths of the artifacts. It copies an artifact from one of the files in o.Local
 // if it can, and downloads it otherwise. The evidence is written last, so its presence
 // shows that the release is complete.
-func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, local []string) ([]string, error) {
-	out, err := openOutDir(o, r.Report, r.bundle, r.preferred, c.Progress)
+func (c *Client) saveRelease(ctx context.Context, r Verified, o Options) ([]string, error) {
+	out, err := openOutDir(o, r, c.Progress)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +88,7 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 	}
 	var remote []attest.Artifact
 	for _, a := range missing {
-		copied, err := out.copyFrom(ctx, a, local)
+		copied, err := out.copyFrom(ctx, a, o.Local)
 		if err != nil {
 			return nil, err
 		}
@@ -88,8 +103,8 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 	if err != nil {
 		return nil, err
 	}
-	c.Progress.Activityf("checking %s", o.OutDir)
-	if err := verify.Written(o.OutDir, r.Report.Release, paths, c.Trust); err != nil {
+	c.Progress.Activityf("checking %s", o.Dir)
+	if err := verify.Written(o.Dir, r.Report.Release, paths, c.Trust); err != nil {
 		return nil, err
 	}
 	return paths, nil

@@ -39,17 +39,15 @@ type outDir struct {
 	temporary bool // the directory is not the user's, so advice must not tell them to put files there
 }
 
-// openOutDir prepares to write a verified release to options.OutDir. It creates the
-// directory, and removes the partial files of interrupted commands. data is the release's
-// evidence bundle, and preferred lists the certificates whose signatures to use, best
-// first.
-func openOutDir(options WaitOptions, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
-	bundle, err := evidence.Parse(data)
+// openOutDir prepares to write the release r to options.Dir. It creates the directory, and
+// removes the partial files of interrupted commands.
+func openOutDir(options Options, r Verified, progress Progress) (*outDir, error) {
+	bundle, err := evidence.Parse(r.Bundle)
 	if err != nil {
 		return nil, err
 	}
-	o := &outDir{path: options.OutDir, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
-	if o.sidecars, err = signatureFiles(bundle, preferred, options.BinarySignatures); err != nil {
+	o := &outDir{path: options.Dir, report: r.Report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
+	if o.sidecars, err = signatureFiles(bundle, r.Preferred, options.BinarySignatures); err != nil {
 		return nil, err
 	}
 	evidenceFile, err := evidenceFileOf(bundle)

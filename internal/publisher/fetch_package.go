@@ -98,7 +98,7 @@ func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, relea
 	if err != nil {
 		return "", err
 	}
-	out, err := openOutDir(WaitOptions{OutDir: dir}, report, bundle, newest.preferred(report), c.Progress)
+	out, err := openOutDir(Options{Dir: dir}, Verified{Report: report, Bundle: bundle, Preferred: newest.preferred(report)}, c.Progress)
 	if err != nil {
 		return "", err
 	}

@@ -109,7 +109,7 @@ func (x *Index) findList(f repoindex.File, checkedPath string) (string, error) {
 	mismatch := ""
 	for _, ending := range []string{".new", ""} {
 		path := filepath.Join(filepath.Dir(x.path), filepath.FromSlash(f.Name)) + ending
-		if sameFile(checkedPath, path) {
+		if osfile.Same(checkedPath, path) {
 			return path, nil
 		}
 		same, err := fileMatches(path, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})

@@ -21,13 +21,13 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if err != nil {
 		return nil, refusedf("%v is refused: %w", q.indexName, err)
 	}
-	signed, err := q.lastSignedRPMs(ctx, IndexTarget{suite, rules})
+	signed, err := q.Cache.LastSigned(ctx, q.Client, IndexTarget{suite, rules})
 	if err != nil {
 		return nil, err
 	}
 	// e.Text is a hash of the entry's text, so an entry that has changed in any way is new.
-	isSigned := make(map[repoindex.TextID]bool, len(signed))
-	for _, e := range signed {
+	isSigned := make(map[repoindex.TextID]bool, len(signed.Packages))
+	for _, e := range signed.Packages {
 		isSigned[e.Text] = true
 	}
 	entries, err := q.index.entries()
@@ -47,30 +47,36 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 		err := refusedf("%v is refused: it has %d packages that the last signed index lacks, and the signer cannot read so many at once", q.indexName, len(packages))
 		return nil, failure.Advise(err, "pass the packages to reprosign publish for a new directory, which adds them in several rounds")
 	}
-	if q.publication == nil {
+	if !q.publication.isRemote() {
 		return packages, nil
 	}
 	// Download the new packages that are only on the repository's host. A package can be
 	// there and yet be new: an earlier run had an index without the package signed, but
 	// never uploaded that index, and this run continues the older index on the host.
-	return packages, q.publication.site.fetch(ctx, paths)
+	return packages, q.publication.Fetch(ctx, paths)
 }
 
-// lastSignedRPMs returns the entries of the last signed version of the rpm index t. It
-// caches the last download in c, because a publication calls it several times.
+// Cache keeps the last download of a signed rpm index, which a publication needs several
+// times. The zero value is empty.
+type Cache struct {
+	Last *SignedIndex // nil before the first download
+}
+
+// LastSigned returns the last signed version of the rpm index t. If none was signed, it
+// returns an index without packages.
 //
 // The index is not verified. A wrong response can only cause the signer to lack a package.
-// To choose a file by its entry, call [publishRun.verifiedRPMs].
-func (c *Client) lastSignedRPMs(ctx context.Context, t IndexTarget) ([]repoindex.Entry, error) {
+// To choose a file by its entry, call [Client.VerifySigned] first.
+func (cache *Cache) LastSigned(ctx context.Context, c *Client, t IndexTarget) (*SignedIndex, error) {
 	last, err := c.lastStatus(ctx, t.Name())
-	if err != nil || last == nil {
+	if err != nil {
 		return nil, err
 	}
-	if c.signedRPMs == nil || c.signedRPMs.request != last.Request {
-		c.signedRPMs, err = c.downloadSigned(ctx, t, last.Request)
-		if err != nil {
-			return nil, err
-		}
+	if last == nil {
+		return &SignedIndex{name: t.Name()}, nil
 	}
-	return c.signedRPMs.Packages, nil
+	if cache.Last == nil || cache.Last.request != last.Request {
+		cache.Last, err = c.downloadSigned(ctx, t, last.Request)
+	}
+	return cache.Last, err
 }

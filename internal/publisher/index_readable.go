@@ -152,7 +152,7 @@ func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) 
 func (q *indexRequest) describeRemoval(f readable.Finding) string {
 	x := q.index
 	if p := q.publication; p != nil {
-		args := slices.Concat(p.commandStart(), []string{"--remove", path.Base(f.File)}, p.Name.Flags())
+		args := slices.Concat(p.Command, []string{"--remove", path.Base(f.File)}, p.Name.Flags())
 		return fmt.Sprintf("run `%s`", q.Invocation.Here(args...))
 	}
 	// Only pacman has SelfContained.

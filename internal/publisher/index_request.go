@@ -28,21 +28,29 @@ type indexRequest struct {
 	digest     attest.Digest       // identifies the request in status queries
 	submission bus.IndexSubmission // without Files, which withAllFiles adds
 
-	base           *base               // the index that this one must follow; nil if it may follow any index
+	Base           Base                // the index that this one must follow; nil if it may follow any index
 	evidenceWriter *evidencedir.Writer // writes the evidence; nil if the index is only checked
-	publication    *Publication        // nil if another program has written the index
+	publication    *Origin             // nil if another program has written the index
+	Cache          *Cache              // has the last signed index, for rpm
 }
 
+// Base decides which signed index a request may follow.
+type Base interface {
+	// Accept returns the last signed index, or an error if the request must not follow it.
+	Accept(ctx context.Context) (*bus.IndexBase, error)
+}
+
+// newIndexRequest returns the publisher's signed request for x. It sends nothing.
 func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
 	envelope, err := x.request(c.Name, as).Seal(c.Key)
 	if err != nil {
 		return nil, err
 	}
-	return &indexRequest{Client: c, index: x, indexName: as, digest: envelope.Digest(), submission: bus.IndexSubmission{Request: envelope}}, nil
+	return &indexRequest{Client: c, index: x, indexName: as, digest: envelope.Digest(), submission: bus.IndexSubmission{Request: envelope}, Cache: new(Cache)}, nil
 }
 
 // forFile returns the request for another file of the same index and repository. It does
-// not inherit q.base.
+// not inherit q.Base.
 func (q *indexRequest) forFile(x *Index) (*indexRequest, error) {
 	next, err := q.newIndexRequest(x, q.indexName)
 	if err != nil {
@@ -156,7 +164,7 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 // If the deadline passes during these retries, the error wraps both [ErrPending] and
 // [ErrRefused].
 func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
-	// [publishRun.finishEarlier] may have set q.digest to another publisher's request. From
+	// The caller may have set q.digest to another publisher's request. From
 	// here on, follow this publisher's own request.
 	q.digest = q.submission.Request.Digest()
 	began := time.Now()

@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"cmp"
 	"context"
 	"path"
 	"path/filepath"
@@ -114,36 +113,13 @@ func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 	return q.publication != nil && refusesPackages(s) && q.publication.awaitsAllOf(verdict.Parse(s.Verdict).Problems)
 }
 
-// awaitsAllOf reports whether problems is not empty, and each problem objects only to the
-// version of a file in p.Awaited. p.Awaited names the older files to which the admins
-// permit the index to go back.
-func (p *Publication) awaitsAllOf(problems verdict.Problems) bool {
-	for _, problem := range problems {
-		isAboutVersion := problem.Kind == verdict.Older || problem.Kind == verdict.Fallback
-		if !isAboutVersion || !p.awaits(problem.Path) {
-			return false
-		}
-	}
-	return len(problems) > 0
-}
-
-// awaits reports whether the base name of file is in p.Awaited. p may be nil.
-func (p *Publication) awaits(file string) bool {
-	return p != nil && slices.Contains(p.Awaited, path.Base(file))
-}
-
 // findAdded returns the local path, as the user passed it, of the added package with the
 // same base name as file. It returns "" if the publication does not add that package.
 func (q *indexRequest) findAdded(file string) string {
 	if q.publication == nil {
 		return ""
 	}
-	for _, added := range q.publication.Add {
-		if filepath.Base(added) == path.Base(file) {
-			return cmp.Or(q.publication.originals[added], added)
-		}
-	}
-	return ""
+	return q.publication.Added[path.Base(file)]
 }
 
 // findWithdrawnAdded returns the local path of an added package that v refuses as
@@ -188,9 +164,9 @@ func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older 
 			return nil
 		}
 		kind := v.Problems[i].Kind
-		// A withdrawn file that this run adds on top of a published index (q.base) has
+		// A withdrawn file that this run adds on top of a published index (q.Base) has
 		// reached no client, and needs no rollback.
-		if kind == verdict.Withdrawn && (q.base == nil || q.findAdded(e.File) == "") {
+		if kind == verdict.Withdrawn && (q.Base == nil || q.findAdded(e.File) == "") {
 			withdrawn = append(withdrawn, e)
 		}
 		if kind == verdict.Older && !q.publication.awaits(e.File) {
@@ -224,8 +200,7 @@ func (q *indexRequest) nameOlderFile(e repoindex.Entry) string {
 	if q.publication != nil {
 		root = q.publication.Dir
 	}
-	isTemporary := q.publication != nil && q.publication.site.isRemote()
-	if stored := filepath.Join(root, e.File); !isTemporary && osfile.Exists(stored) {
+	if stored := filepath.Join(root, e.File); !q.publication.isRemote() && osfile.Exists(stored) {
 		return stored
 	}
 	return e.Name
@@ -237,8 +212,8 @@ func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	if q.publication != nil && q.publication.IsRollback {
 		return refusal // A rollback is already running, and its caller advises the complete command.
 	}
-	if q.publication != nil && q.publication.site.isRemote() {
-		return refusal // [Site.adviseRollback] advises one command for all indexes.
+	if q.publication.isRemote() {
+		return refusal // The caller advises one command for all indexes.
 	}
 	return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", q.rollbackCommand(packages...))
 }

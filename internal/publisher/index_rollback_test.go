@@ -10,7 +10,7 @@ func TestARollbackWaitsOnlyForTheVersionsOfTheAwaitedFiles(t *testing.T) {
 	t.Parallel()
 	const older = ": its version 1 is lower than 2, which was listed before"
 	const fallback = ": machines would fall back to it from version 2 for x86_64, which was listed before"
-	q := &indexRequest{publication: &Publication{IsRollback: true, Awaited: []string{"a.deb"}}}
+	q := &indexRequest{publication: &Origin{IsRollback: true, Awaited: []string{"a.deb"}}}
 	for _, c := range []struct {
 		problems []string
 		want     bool

@@ -50,6 +50,9 @@ func (c *Client) followPolicies(ctx context.Context) (evidence.Trust, error) {
 	return verify.Follow(evidence.Trust{Policy: c.Trust.Policy, History: c.Trust.History}, reply.Policies)
 }
 
+// Policy returns the newest policy.
+func (n *NewestTrust) Policy() *policy.Version { return n.chain.Newest() }
+
 // preferred returns the fingerprints of the certificates whose signatures are written
 // beside the files of r's release, best first.
 func (n *NewestTrust) preferred(r *evidence.Report) []string {

@@ -64,6 +64,8 @@ type Publication struct {
 	copies []string       // for a restore, the directories that were in Add
 	fields []deb822.Field // parsed from Fields and Keep
 
+	signedRPMs *Cache // shared by the rounds of a run, and by the runs of a [Site]
+
 	otherArguments []string // the files and flags that concern only the repository's other index, for hints
 
 	reviewed attest.Digest // the request of the last signed index that [reviewRestores] has seen

@@ -112,15 +112,15 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 // for a package. It returns none if that index fails verification, as it does once its
 // publisher's key is declared stolen. Each package is then checked against its own evidence.
 func (run *publishRun) verifiedRPMs(ctx context.Context) ([]repoindex.Entry, error) {
-	last, err := run.lastSignedRPMs(ctx, run.target)
-	if err != nil || len(last) == 0 || len(run.request.Add) == 0 {
+	last, err := run.request.signedRPMs.LastSigned(ctx, run.Client, run.target)
+	if err != nil || len(last.Packages) == 0 || len(run.request.Add) == 0 {
 		return nil, err
 	}
-	_, err = run.VerifySigned(ctx, run.signedRPMs)
+	_, err = run.VerifySigned(ctx, last)
 	if errors.Is(err, evidence.ErrNotVerified) {
 		return nil, nil
 	}
-	return last, err
+	return last.Packages, err
 }
 
 // prepare returns the path of the file to add to the repository for the package at

@@ -22,8 +22,8 @@ var ErrStale = errors.New("does not have the last signed index")
 // repository. The methods of base check that this copy has the last signed index, so that
 // the run does not undo the changes of another job.
 //
-// A run calls [base.begin] before it writes the next index. [indexRequest.submit] calls
-// [base.check] again before each submission, and sends the accepted index along. The
+// A run calls [base.begin] before it writes the next index. A request calls
+// [base.Accept] before each submission, and sends the accepted index along. The
 // coordinators then store the request only if that index is still the last signed one, and
 // no other request is waiting.
 //
@@ -85,9 +85,9 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 func (b *base) prefetchListed(migration *migration) (await func() []repoindex.Entry) {
 	path := b.path
 	last := b.lastIfDirectoryHasNoIndex()
-	if b.signedRPMs != nil { // Reuse the cached rpm index if the directory has the same file.
-		if isSame, _ := fileMatches(path, repositoryFile(b.signedRPMs.content)); isSame {
-			last = b.signedRPMs
+	if cached := b.request.signedRPMs.Last; cached != nil { // Reuse the cached rpm index if the directory has the same file.
+		if isSame, _ := fileMatches(path, repositoryFile(cached.content)); isSame {
+			last = cached
 		}
 	}
 	await = sync.OnceValue(func() []repoindex.Entry {
@@ -205,6 +205,7 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	if err != nil {
 		return err
 	}
+	q.Cache = b.request.signedRPMs
 	verdict, err := q.check(ctx)
 	switch {
 	case verdict != nil:
@@ -270,20 +271,30 @@ func filesDatabaseOf(x *Index) *Index {
 	return files
 }
 
+// Accept implements [Base].
+func (b *base) Accept(ctx context.Context) (*bus.IndexBase, error) {
+	_, err := b.check(ctx, false)
+	return b.accepted, err
+}
+
 // submit sends the request to the coordinators, which store it. If q has a base, they
 // refuse to store it while another request for the index is ahead of it. submit then waits
 // for the other request to end, since the signer may still refuse that one, checks the
 // base, and tries again.
 func (q *indexRequest) submit(ctx context.Context) error {
-	if q.base == nil {
+	if q.Base == nil {
 		_, err := q.send(ctx, q.Conn.SubmitIndex)
 		return err
 	}
 	for hasWaited := false; ; hasWaited = true {
-		if _, err := q.base.check(ctx, false); err != nil {
+		accepted, err := q.Base.Accept(ctx)
+		if err != nil {
 			return err
 		}
-		reply, err := q.send(ctx, q.submitContinuing)
+		reply, err := q.send(ctx, func(ctx context.Context, name string, s bus.IndexSubmission) (bus.IndexSubmitted, error) {
+			s.Continues = accepted
+			return q.Conn.SubmitIndex(ctx, name, s)
+		})
 		if err != nil || reply.Ahead.IsZero() {
 			return err
 		}
@@ -306,10 +317,4 @@ func (q *indexRequest) submit(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// submitContinuing calls [bus.Conn.SubmitIndex] with the index that the request continues.
-func (q *indexRequest) submitContinuing(ctx context.Context, publisher string, s bus.IndexSubmission) (bus.IndexSubmitted, error) {
-	s.Continues = q.base.accepted
-	return q.Conn.SubmitIndex(ctx, publisher, s)
 }

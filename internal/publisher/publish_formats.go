@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -110,6 +111,7 @@ func (c *Client) newRun(p Publication, t IndexTarget) (*publishRun, error) {
 	if !p.IsRollback {
 		p.Add = c.chooseVariants(p.Add)
 	}
+	p.signedRPMs = cmp.Or(p.signedRPMs, new(Cache))
 	return &publishRun{Client: c, request: p, target: t, format: format}, nil
 }
 

@@ -202,16 +202,16 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	// Finish the pending index as a separate run without changes. It has none of this run's
 	// changes, so they must not count when the index that it continues (its [base]) is
 	// checked.
-	earlier := &publishRun{Client: run.Client, request: Publication{Dir: run.request.Dir}, target: run.target, format: run.format, evidenceWriter: run.evidenceWriter}
+	earlier := &publishRun{Client: run.Client, request: Publication{Dir: run.request.Dir, signedRPMs: run.request.signedRPMs}, target: run.target, format: run.format, evidenceWriter: run.evidenceWriter}
 	q, err := earlier.newRequest(x, indexNameOf(request))
 	if err != nil {
 		return nil, err
 	}
 	q.digest = attest.SHA256(pending.Note) // Another publisher may have made the request.
-	q.base = &base{publishRun: earlier, indexName: q.indexName, path: r.Base()}
+	q.Base = &base{publishRun: earlier, indexName: q.indexName, path: r.Base()}
 	before, _ := readEntries(r.Base()) // A new repository has no index.
 	awaitDifference := run.compareAhead(before, x)
-	result, err := q.finish(ctx, r, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
+	result, err := earlier.finish(ctx, q, r, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
 	switch {
 	case errors.Is(err, ErrRefused):
 		run.Progress.Warnf("the index of an interrupted run is not published: %v", err)

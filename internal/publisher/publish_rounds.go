@@ -52,9 +52,9 @@ func (run *publishRun) newRound(i int, files []string) *publishRun {
 		// applied only once.
 		round.continuation = run.continuation
 	}
-	if i == 0 && run.signedRPMs != nil {
+	if cached := run.request.signedRPMs.Last; i == 0 && cached != nil {
 		// Reuse the parsed packages of the last signed rpm index.
-		round.cache = run.signedRPMs.cache
+		round.cache = cached.cache
 	}
 	return round
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -315,8 +316,8 @@ func (run *publishRun) signAndPublish(ctx context.Context, q *indexRequest, runB
 	if err := run.repo.Keep(q.submission.Request.Payload); err != nil {
 		return nil, err
 	}
-	q.base = runBase
-	return q.finish(ctx, run.repo, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, run.AwaitPackages) })
+	q.Base = runBase
+	return run.finish(ctx, q, run.repo, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, run.AwaitPackages) })
 }
 
 // readWritten is like [ReadIndex], for an index that r has written. It uses r to locate the
@@ -340,8 +341,21 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 		return nil, err
 	}
 	q.evidenceWriter = run.evidenceWriter
-	q.publication = &run.request
+	q.publication = run.request.origin()
+	q.Cache = run.request.signedRPMs
 	return q, nil
+}
+
+// origin describes p for the request of its index.
+func (p Publication) origin() *Origin {
+	o := &Origin{Dir: p.Dir, Name: p.Name, Command: p.commandStart(), Added: map[string]string{}, IsRollback: p.IsRollback, Awaited: p.Awaited}
+	for _, added := range slices.Backward(p.Add) { // Of two files with one name, the first counts.
+		o.Added[filepath.Base(added)] = cmp.Or(p.originals[added], added)
+	}
+	if p.site.isRemote() {
+		o.Fetch = p.site.fetch
+	}
+	return o
 }
 
 // newReadableRequest returns the request for the written index x, or a refusal if the
@@ -380,7 +394,7 @@ func refuseUnreadableIndex(err error) error {
 // index is the one that was written and stored with Keep, but is not published yet. If the
 // index is refused, finish discards it. After any other error the index stays pending, for
 // the next run to finish.
-func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
+func (run *publishRun) finish(ctx context.Context, q *indexRequest, r *repository.Repository, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	var preparing sync.WaitGroup // These steps examine every package and list, so they run while the signer works.
 	preparing.Go(func() {
 		r.RepairModes(q.Progress.Warnf)
@@ -396,7 +410,7 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	})
 	preparing.Wait()
 	if err == nil {
-		result.Written = []string{q.publication.place()}
+		result.Written = []string{run.request.place()}
 		return result, r.Publish()
 	}
 	if result != nil {

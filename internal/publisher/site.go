@@ -25,7 +25,8 @@ type Site struct {
 	// Remote is the address of the remote, or "" for a directory.
 	Remote string
 
-	client *Client
+	client     *Client
+	signedRPMs Cache
 
 	// The remaining fields matter only for a remote.
 	address remote.Address
@@ -79,6 +80,7 @@ func (s *Site) bind(p Publication) Publication {
 	p.Dir = s.Dir
 	p.Remote = s.Remote
 	p.site = s
+	p.signedRPMs = &s.signedRPMs
 	return p
 }
 

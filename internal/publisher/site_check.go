@@ -155,7 +155,7 @@ func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, is
 	if err != nil {
 		return nil, err
 	}
-	q.base = start.base
+	q.Base = start.base
 	result, err := q.preview(ctx)
 	if run.lacksOnlyAdmins(result, err) {
 		return nil, run.checkNotRevoked(ctx, x)
@@ -165,5 +165,5 @@ func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, is
 
 // lacksOnlyAdmins reports whether the signer has refused nothing but the versions that the admins are about to allow.
 func (run *publishRun) lacksOnlyAdmins(result *IndexResult, err error) bool {
-	return errors.Is(err, ErrRefused) && result != nil && result.Verdict != nil && run.request.awaitsAllOf(result.Verdict.Problems)
+	return errors.Is(err, ErrRefused) && result != nil && result.Verdict != nil && run.request.origin().awaitsAllOf(result.Verdict.Problems)
 }

@@ -59,7 +59,7 @@ type WaitOptions struct {
 func (o WaitOptions) sidecarDir(file string) string {
 	for _, dir := range o.Directories {
 		below, err := filepath.Rel(dir, file)
-		if file != "" && err == nil && filepath.IsLocal(below) && (sameFile(dir, o.EvidenceDir) || sameFile(dir, o.OutDir)) {
+		if file != "" && err == nil && filepath.IsLocal(below) && (osfile.Same(dir, o.EvidenceDir) || osfile.Same(dir, o.OutDir)) {
 			return dir
 		}
 	}
@@ -112,7 +112,7 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 		}
 		r.Err = r.saveSignature(o)
 		if r.Err == nil && o.EvidenceDir != "" {
-			r.Err = r.saveEvidence(o.EvidenceDir)
+			r.Err = saveEvidence(o.EvidenceDir, r.bundle)
 		}
 		// Check what was written as reprosign verify would check that directory.
 		if dir := o.sidecarDir(r.Target.File); dir != "" && r.Err == nil {
@@ -140,7 +140,7 @@ func (c *Client) prepareForUsers(ctx context.Context, results []WaitResult) {
 			continue
 		}
 		r.preferred = newest.preferred(r.Report)
-		if r.Report.Policy.Digest == newest.chain.Newest().Digest {
+		if r.Report.Policy.Digest == newest.Policy().Digest {
 			continue // Only evidence of an ended policy can need a proof.
 		}
 		release := r.Report.Release
@@ -244,17 +244,11 @@ func (r WaitResult) saveSignature(o WaitOptions) error {
 	return userfile.Write(path, armored, true) // true replaces the existing file.
 }
 
-func sameFile(a, b string) bool {
-	x, errX := os.Stat(a)
-	y, errY := os.Stat(b)
-	return errX == nil && errY == nil && os.SameFile(x, y)
-}
-
-// saveEvidence writes the evidence of r's release to dir, which it creates if needed. It
+// saveEvidence writes the encoded evidence of a release to dir, which it creates if needed. It
 // keeps an existing file that equals the evidence, or that only adds a proof to it (see
-// [Client.prepareForUsers]). It replaces a file that differs only in its proof, or in
+// [NewestTrust.AddProof]). It replaces a file that differs only in its proof, or in
 // being reduced, and does not overwrite any other file.
-func (r WaitResult) saveEvidence(dir string) error {
+func saveEvidence(dir string, encoded []byte) error {
 	const dirMode = 0o755
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return fmt.Errorf("creating the directory for evidence: %w", err)
@@ -264,7 +258,7 @@ func (r WaitResult) saveEvidence(dir string) error {
 		return fmt.Errorf("opening the directory for evidence: %w", err)
 	}
 	defer root.Close()
-	bundle, err := evidence.Parse(r.bundle)
+	bundle, err := evidence.Parse(encoded)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package publisher
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -66,7 +67,7 @@ func TestWaitTakesNoFileThatSaysItIsSomethingElse(t *testing.T) {
 		return deb
 	}}).Release(t, 1)
 	for i, a := range r.Artifacts {
-		write(t, filepath.Join(dir, a.Name), r.Files[i])
+		testkit.Check(t, os.WriteFile(filepath.Join(dir, a.Name), r.Files[i], 0o644))
 	}
 	report, err := evidence.Verify(r.Bundle(t), evidence.Trust{Policy: r.World.Envelope})
 	testkit.Check(t, err)

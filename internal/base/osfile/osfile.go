@@ -61,3 +61,10 @@ func ReadOSRelease(path string) (map[string]string, error) {
 	}
 	return fields, err
 }
+
+// Same reports whether a and b both exist and are the same file.
+func Same(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}

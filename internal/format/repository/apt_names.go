@@ -186,7 +186,7 @@ func (r *Repository) warnIfSecondNameIsStale() {
 		return
 	}
 	dir := r.distribution(name)
-	if !sameFile(dir, r.servedDir()) && isSameDistribution(dir, r.servedDir()) {
+	if !osfile.Same(dir, r.servedDir()) && isSameDistribution(dir, r.servedDir()) {
 		r.warnf("clients that use the name %s get no updates, because %s has another index; move it elsewhere, and publish again", name, dir)
 	}
 }

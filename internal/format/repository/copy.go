@@ -93,17 +93,11 @@ func (r *Repository) copiedLinks() ([]string, error) {
 		target, err := os.Readlink(path)
 		if err != nil {
 			copied = append(copied, link)
-		} else if target != r.linkTarget(file) && !sameFile(path, r.inIndexes(currentLink, file)) {
+		} else if target != r.linkTarget(file) && !osfile.Same(path, r.inIndexes(currentLink, file)) {
 			return nil, r.foreignPathError(link)
 		}
 	}
 	return copied, nil
-}
-
-func sameFile(a, b string) bool {
-	first, errA := os.Stat(a)
-	second, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
 // foreignPathError returns the error for the path link, which this program needs but did

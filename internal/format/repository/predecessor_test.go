@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -53,7 +54,7 @@ func TestTheNextRunFinishesAnInterruptedMove(t *testing.T) {
 			testkit.Check(t, r.Publish())
 		}
 		for _, name := range []string{"stable", "bookworm"} {
-			if !sameFile(r.distribution(name), r.inIndexes(currentLink)) {
+			if !osfile.Same(r.distribution(name), r.inIndexes(currentLink)) {
 				t.Errorf("after %d steps, clients of %s do not get the new index", done, name)
 			}
 		}

@@ -264,12 +264,6 @@ func isRegular(file string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-func isSameFile(a, b string) bool {
-	first, firstErr := os.Stat(a)
-	second, secondErr := os.Stat(b)
-	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
-}
-
 func isDir(file string) bool {
 	info, err := os.Stat(file)
 	return err == nil && info.IsDir()

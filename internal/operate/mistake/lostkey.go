@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -85,7 +86,7 @@ func (c Command) unusedAdminKey() string {
 	if _, err := policyedit.LoadKeyOf(file, p.Admins.Keys); err != nil {
 		return ""
 	}
-	if slices.ContainsFunc(c.splitLine(), func(word string) bool { return isSameFile(word, file) }) {
+	if slices.ContainsFunc(c.splitLine(), func(word string) bool { return osfile.Same(word, file) }) {
 		return ""
 	}
 	return file

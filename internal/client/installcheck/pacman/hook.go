@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
@@ -79,7 +80,7 @@ func (Manager) CheckHooks(ctx context.Context, _ []string) error {
 	if err != nil {
 		return failure.Advise(fmt.Errorf("looking for a file that overrides the hook: %w", err), "run this command as root")
 	}
-	if path == hookPath || isSameFile(path, hookPath) {
+	if path == hookPath || osfile.Same(path, hookPath) {
 		return nil
 	}
 	return failure.Advise(fmt.Errorf("%s overrides the hook %s, so packages may not be checked", path, hookPath), "run %s", words.Shell("rm", path))
@@ -100,12 +101,6 @@ func (c *config) effectiveHook() (string, error) {
 		}
 	}
 	return hookPath, nil
-}
-
-func isSameFile(pathA, pathB string) bool {
-	a, errA := os.Stat(pathA)
-	b, errB := os.Stat(pathB)
-	return errA == nil && errB == nil && os.SameFile(a, b)
 }
 
 // isolatesHooks reports whether the libalpm in dir knows the option NetworkAccess. Such a
