@@ -96,8 +96,7 @@ func Judge(log History, q Question, now, before *Listing) Result {
 
 // evaluation is the state of one call of [Judge].
 type evaluation struct {
-	log       fullHistory
-	isPartial bool // log is a [partialHistory]
+	log       History
 	stops     Stops
 	q         Question
 	suites    []string            // suites whose decisions count, beginning with the index's own

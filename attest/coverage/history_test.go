@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// judgeWith returns the result for the next index, as a program with its own History gets it.
+// judgeWith returns the result for the next index with log as its history.
 func (r *repository) judgeWith(t *testing.T, log coverage.History, packages ...evidencetest.Package) coverage.Result {
 	t.Helper()
 	_, now := buildListing(t, packages...)
@@ -18,9 +18,6 @@ func (r *repository) judgeWith(t *testing.T, log coverage.History, packages ...e
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now, Previous: newest.Statement}
 	return coverage.Judge(log, q, now, r.lastDecided)
 }
-
-// onlyHistory hides all other methods of a follower.
-type onlyHistory struct{ coverage.History }
 
 func TestALogThatKnowsNoStopsCountsNoDecisionThatAThiefMayHaveMade(t *testing.T) {
 	t.Parallel()
@@ -37,31 +34,5 @@ func TestALogThatKnowsNoStopsCountsNoDecisionThatAThiefMayHaveMade(t *testing.T)
 	}
 	if !strings.Contains(got.Problems[0].Why, "stolen key") {
 		t.Errorf("the reason is %q", got.Problems[0].Why)
-	}
-}
-
-func TestAHistoryThatIsNoFollowerAllowsUpgrades(t *testing.T) {
-	t.Parallel()
-	r := newRepository(t, attest.IndexAll)
-	r.decide(t, hello("1"), hello("2"))
-	r.wantSigned(t, hello("1"))
-	if got := r.judgeWith(t, onlyHistory{r.follower}, hello("2")); got.Refused != 0 {
-		t.Errorf("got %v", got.Problems)
-	}
-}
-
-func TestAHistoryThatIsNoFollowerAllowsNoLowerVersion(t *testing.T) {
-	t.Parallel()
-	for _, rule := range attest.IndexRules() {
-		for way, between := range map[string][]evidencetest.Package{"removed": nil, "displaced": {driverAsHello("0")}} {
-			r := newRepository(t, rule)
-			r.decide(t, hello("1"), hello("2"))
-			r.exempt(t, firmware)
-			r.wantSigned(t, hello("2"))
-			r.wantSigned(t, between...)
-			if got := r.judgeWith(t, onlyHistory{r.follower}, hello("1")); got.Refused != 1 {
-				t.Errorf("rule %s, after version 2 was %s: %+v", rule, way, got)
-			}
-		}
 	}
 }

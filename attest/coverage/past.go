@@ -93,13 +93,8 @@ func (pf *packageFloors) readPast(architecture string) past {
 			result.highest = level{version: version, withdrawn: version == versions[file] && pf.withdrawnByAnybody[file]}
 		}
 	}
-	// A [partialHistory] cannot tell which decided files an exempt file has replaced, so
-	// add a placeholder for an unknown version.
-	if pf.isPartial && pf.hasUnconfirmed {
-		result.unknown = append(result.unknown, attest.Key{})
-	}
 	// Unknown versions block nothing if the publisher may list any file anyway.
-	if !pf.isPartial && pf.publisherChoosesFiles() {
+	if pf.publisherChoosesFiles() {
 		result.unknown = nil
 	}
 	return result

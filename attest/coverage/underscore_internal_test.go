@@ -10,12 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // oneTag is a log in which a tag has produced every file that it is asked about.
 type oneTag struct {
-	partialHistory
+	*translog.Follower
 
 	source, version string
 }
@@ -132,7 +133,7 @@ func TestAFileWithAnUnderscoreInItsNamePassesForNoOtherPackage(t *testing.T) {
 			if slices.Contains(usual, b.layout) && !likeVersion.MatchString(b.name) {
 				want = []reading{{b.name, version, "amd64"}}
 			}
-			if got := (oneTag{source: b.source, version: version}).coveredReadings(t, file); !slices.Equal(got, want) {
+			if got := (oneTag{translog.NewFollower(nil), b.source, version}).coveredReadings(t, file); !slices.Equal(got, want) {
 				t.Errorf("%s of the source %s is covered as %v, want %v", file, b.source, got, want)
 			}
 		}

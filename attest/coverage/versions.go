@@ -40,10 +40,8 @@ type rank struct {
 // account.
 func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
 	// The first index has no floor. q.MayStay lists the packages of the last signed
-	// index, and q.Previous is the decision about the previous index. A [partialHistory]
-	// may know earlier indexes although Previous is zero, so it is checked anyway.
-	isFirst := e.q.Previous.IsZero() && e.q.MayStay.Len() == 0
-	if isFirst && !e.isPartial {
+	// index, and q.Previous is the decision about the previous index.
+	if e.q.Previous.IsZero() && e.q.MayStay.Len() == 0 {
 		return nil
 	}
 	floors := e.newFloors()
