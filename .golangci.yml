@@ -216,8 +216,6 @@ linters:
       - {path: '^internal/test/testkit/privilege\.go$', linters: [forbidigo], text: 'testkit\.Require'}
       # Error strings: see staticcheck ST1005.
       - {linters: [revive], text: 'error-strings'}
-      # What is deprecated uses and tests what is deprecated with it.
-      - {path: '(^|/)deprecated(_test)?\.go$', linters: [staticcheck], text: '^SA1019:'}
       # Tests write scripts and modes, use weak vectors and fixed keys on purpose.
       - {path: '_test\.go$', linters: [gosec], text: '^G(101|104|107|110|112|114|301|302|303|306|401|402|404|501|505|702|703|704|705):'}
       # A deferred close loses nothing: what is written is closed with a check first.

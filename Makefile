@@ -76,7 +76,7 @@ sign-image: ## As root: check and sign that system: make sign-image ROOT_HASH=HA
 	@.ci/image sign image
 
 .PHONY: check
-check: ## Check formatting, lint, and look for dead code and changed exported names
+check: ## Check formatting, lint, and look for dead code and changes of the Go API
 	@.ci/setup check
 	@out=$$($(TOOL) gofumpt -l .); test -z "$$out" || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
 	@# Any output of go fix counts as a finding, so the modules must be downloaded before it runs.
