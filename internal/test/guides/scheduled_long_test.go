@@ -4,7 +4,6 @@ package guides_test
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -127,22 +126,10 @@ func TestLongAPartnerVotesFromTheReadyJobsWithOneSecret(t *testing.T) {
 func TestLongAPartnerVotesFromTheRebuilderJobsOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
 	p := newScheduledPartner(t)
+	p.Run(t, "reprosign ci-secret --config delta/rebuilder.toml >secret.txt")
+	p.secrets["rebuilder/REBUILDER_SECRET"] = strings.TrimSpace(p.Run(t, "cat secret.txt"))
 	p.admit(t)
 	released := t.TempDir()
-	harness.Succeed(t, released, nil, "tar", "-xzf", testkit.Path("internal/test/testdata/released/bdad4b2e/source.tar.gz"), "deploy/ci")
-
-	// These jobs take each value separately, and read two committed files.
-	setting := func(name string) string {
-		return strings.TrimSpace(p.Run(t, `sed -n "s/^`+name+` = '\(.*\)'/\1/p" delta/rebuilder.toml`))
-	}
-	maps.Copy(p.settings, map[string]string{"NATS_URL": setting("url"), "REBUILDER": "delta"})
-	p.secrets["rebuilder/ATTESTATION_KEY"] = strings.TrimSpace(p.Run(t, "cat "+setting("key")))
-	p.secrets["rebuilder/NATS_SEED"] = strings.TrimSpace(p.Run(t, "cat "+setting("seed")))
-	p.Run(t, `mkdir -p jobs/.ci/reprosign
-cp delta/policy.json jobs/.ci/reprosign
-cp `+setting("ca")+` jobs/.ci/reprosign/nats-ca.pem
-git -C jobs add .
-git -C jobs commit -q -m Trust`)
-
+	harness.Succeed(t, released, nil, "tar", "-xzf", testkit.Path("internal/test/testdata/released", upgradedCommit, "source.tar.gz"), "deploy/ci")
 	p.releaseWithBothJobs(t, testkit.Must(filepath.Rel(testkit.Path("deploy/ci"), filepath.Join(released, "deploy/ci"))))
 }

@@ -41,7 +41,7 @@ const (
 	releaseWithScript = `"$SCRIPT" download "$REMOTE" repo; reprosign publish repo "$1" --prune 7d; "$SCRIPT" upload repo "$REMOTE"`
 )
 
-// The same release goes into a small and a large repository, with publish --remote and with the released script.
+// The same release goes into a small and a large repository, with publish --remote and with the script object-store.
 func TestBenchAReleaseToARemoteBesideTheScript(t *testing.T) {
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
@@ -99,7 +99,7 @@ type meteredRepository struct {
 func newMeteredRepository(t *testing.T, programs string, megabytes int, serve func(*meteredRepository)) *meteredRepository {
 	r := &meteredRepository{megabytes: megabytes, newest: oldVersions}
 	r.repoFixture = newRepoFixture(t, repoTool{format: policy.IndexApt, start: startPublish}, programs)
-	r.Environ = append(r.Environ, "SCRIPT="+testkit.Path(releasedScript), "DPKG_DEB_COMPRESSOR_LEVEL=0")
+	r.Environ = append(r.Environ, "SCRIPT="+testkit.Path("deploy/hooks/object-store"), "DPKG_DEB_COMPRESSOR_LEVEL=0")
 	serve(r)
 
 	var files []string

@@ -33,7 +33,6 @@ func TestLongJobsPublishThroughAnObjectStore(t *testing.T) {
 		{"a new signature of a package is served at once", pacman, newSignatureIsServed},
 		{"files are uploaded in parts", pacman, filesAreUploadedInParts},
 		{"a replaced list stays", apt, replacedListStays},
-		{"jobs with the earlier recipe take turns", apt, earlierRecipeTakesTurns},
 		{"clients work between any two writes with --remote", both, withRemote(clientsWorkBetweenWrites)},
 		{"only changes are uploaded with --remote", both, withRemote(onlyChangesAreUploaded)},
 		{"the next job with --remote heals an interrupted upload", both, withRemote(nextJobHeals)},
@@ -207,36 +206,6 @@ func replacedListStays(h *bucketFixture) {
 	if !h.stored[byHash] {
 		h.t.Errorf("%s is deleted, although it was replaced just now", byHash)
 	}
-}
-
-// earlierRecipe is the script that released versions of the guide show.
-const earlierRecipe = `set -e
-remote=store:packages/apt
-mkdir -p repo
-rclone sync --checksum "$remote" repo
-reprosign publish repo dist/*.deb --suite stable --field Origin=Example
-
-upload() { rclone --copy-links --checksum --filter '- .*/**' "$@" repo "$remote"; }
-upload copy --filter '+ /dists/*/*/*/by-hash/**' --filter '+ /dists/*/*/*/*/by-hash/**' \
-  --filter '- /dists/**' --filter '- /*.{db,files}' --filter '- /*.{db,files}.*'
-upload copy --filter '+ /dists/*/InRelease' --filter '- *'
-upload sync --delete-after
-`
-
-func earlierRecipeTakesTurns(h *bucketFixture) {
-	h.Environ = append(h.Environ, "RCLONE_S3_NO_HEAD=true") // Otherwise plain rclone needs a second attempt in this bucket.
-	files := []*packageFile{h.packed("afl++", 1), h.packed("second", 1), h.packed("third", 1), h.packed("fourth", 1)}
-	h.runOn(h.newRunner(files[0]), 0, earlierRecipe)
-	h.runOn(h.newRunner(files[1]), 0, earlierRecipe)
-	h.job(files[2])
-	for name := range h.stored {
-		header, _ := fetchObject(h.t, h.origin, name)
-		if header.Get("Cache-Control") == "" {
-			h.t.Errorf("%s has no Cache-Control", name)
-		}
-	}
-	h.runOn(h.newRunner(files[3]), 0, earlierRecipe)
-	h.wantOffered(files...)
 }
 
 // filesAreUploadedInParts has rclone send the requests that it otherwise uses for files above 200 MiB.

@@ -57,26 +57,6 @@ func TestLongObjectStoreScriptRefusesToDamageTheStore(t *testing.T) {
 	}
 }
 
-func TestLongObjectStoreScriptTakesTurnsWithTheReleasedScript(t *testing.T) {
-	for name, remote := range map[string]string{"bucket": "empty", "branch": "$remote"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := smallStore(t)
-			w.Environ = append(w.Environ, "released="+testkit.Path(releasedScript))
-			w.Run(t, 0, "sh", "-exc", withBranch+"remote="+remote+`
-				echo 1 >first/pool/a+b.deb
-				$released upload first "$remote"
-				$released download "$remote" old
-				object-store download "$remote" new
-				diff -r old new
-				for copy in old new; do echo 2 >$copy/dists/stable/InRelease; rm $copy/pool/hello.deb; done
-				object-store upload old "$remote" | grep -Fx "$remote: 1 uploaded, 1 deleted"
-				$released upload new "$remote" | grep -Fx "$remote: 1 uploaded, 1 deleted"
-				diff -r old new`)
-		})
-	}
-}
-
 // watchingRclone runs rclone, and then adds a line to the file arrivals if new files for dnf
 // have appeared in the store.
 const watchingRclone = `#!/bin/sh -e

@@ -21,9 +21,6 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// releasedScript is the last released object-store that did the work itself, in Bash.
-const releasedScript = "internal/test/repositories/testdata/object-store-bdad4b2e"
-
 // findWeed returns the program of SeaweedFS: from PATH, or from where .ci/setup installs it.
 func findWeed() string {
 	if path, err := exec.LookPath("weed"); err == nil {

@@ -5,7 +5,6 @@ package upgrade_test
 import (
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,12 +15,7 @@ func TestE2EEveryCommandAndFlagOfAReleasedVersionIsAccepted(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
 	harness.BuildPrograms(t, bin)
-	var lines []string // most are the same in all versions
-	for _, then := range allReleased(t) {
-		lines = slices.AppendSeq(lines, strings.Lines(string(then.read(t, "cli.txt"))))
-	}
-	slices.Sort(lines)
-	for _, line := range slices.Compact(lines) {
+	for line := range strings.Lines(string(supported.read(t, "cli.txt"))) {
 		command, flag, _ := strings.Cut(strings.TrimSpace(line), " --")
 		flag, value, _ := strings.Cut(flag, " ")
 		// Help comes first, so that no command begins its work. The flag comes

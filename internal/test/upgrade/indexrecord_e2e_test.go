@@ -3,14 +3,11 @@
 package upgrade_test
 
 import (
-	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -25,20 +22,6 @@ func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]indexrecord.S
 	testkit.Check(t, err)
 	defer conn.Close()
 	return conn.IndexRecord(t.Context(), bus.IndexRecordQuery{Index: index, Names: []string{"spare"}})
-}
-
-// wantNoRecordWithoutItsTable checks that today's client recognizes a coordinator that keeps no record.
-func (r *rolling) wantNoRecordWithoutItsTable(t *testing.T) {
-	t.Helper()
-	hasTable, err := r.postgres.Query(t.Context(), harness.ReleasedDatabase, `SELECT to_regclass('reprosign.index_spans') IS NOT NULL`)
-	testkit.Check(t, err)
-	var want error
-	if strings.TrimSpace(hasTable) != "t" {
-		want = bus.ErrNoRecord
-	}
-	if _, err := r.readRecord(t, bus.IndexName{Suite: "stable", Index: "any"}); !errors.Is(err, want) {
-		t.Errorf("asking the released coordinator for the record: %v, want %v", err, want)
-	}
 }
 
 // wantRecordGoesOn removes the listed package "spare" from both repositories, and checks

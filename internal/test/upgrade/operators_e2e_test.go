@@ -33,7 +33,8 @@ func TestE2EAnInstallationOfAReleasedVersionGoesOn(t *testing.T) {
 			u.wantRepositoriesContinued(t)
 			u.wantImportContinued(t)
 		}
-		u.wantFound(t, then, certifiedToday, n)
+		u.wantFound(t, then, n)
+		u.wantMonitorsGoOn(t, then)
 	})
 }
 
@@ -49,9 +50,8 @@ func (r released) certified() int {
 }
 
 // wantFound checks that all is there that a released version stored and that came
-// after it, that it means what it meant, and that each file was signed once. Certified is
-// how often the key next signed when it was made.
-func (u *upgraded) wantFound(t *testing.T, then released, certified int, later ...next) {
+// after it, that it means what it meant, and that each file was signed once.
+func (u *upgraded) wantFound(t *testing.T, then released, later ...next) {
 	t.Helper()
 	signed := map[string]bool{} // the signatures of then: releases with the same bytes have the same
 	for _, r := range then.releases {
@@ -74,7 +74,7 @@ func (u *upgraded) wantFound(t *testing.T, then released, certified int, later .
 		})
 	}
 	u.wantSignatures(t, "stable", uint64(then.certified()+len(signed)))
-	u.wantSignatures(t, "next", uint64(certified+len(later)))
+	u.wantSignatures(t, "next", uint64(certifiedToday+len(later)))
 	path, entries := then.entries(t)
 	if !bytes.Equal(u.get(t, path), entries) {
 		t.Errorf("%s of the log is not what it was", path)
@@ -206,7 +206,7 @@ func (u *upgraded) submitNext(t *testing.T, version int) next {
 		}},
 	})
 	testkit.Check(t, err)
-	// Outside the recipe's directory, the source keeps its file URL. The oldest coordinators take no uploads.
+	// Outside the recipe's directory, the source keeps its file URL.
 	recipeFile := filepath.Join(t.TempDir(), "next.json")
 	testkit.Check(t, os.WriteFile(recipeFile, recipe, 0o644))
 	u.write(t, n.file, content)

@@ -44,11 +44,13 @@ func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
 
 // Scripts for the server of the quick start.
 const (
-	releaseWidget = `git -C widget commit -q --allow-empty -m Next
+	signWidget = `git -C widget commit -q --allow-empty -m Next
 git -C widget tag --sign -m Next "v$version"
 reprosign build "widget@v$version" --once --no-environment --out built
 reprosign submit "widget@v$version" --suite stable --no-environment --claim built --wait --timeout "$timeout" --out "dist/$version"
-reprosign attach --dir "dist/$version"
+reprosign attach --dir "dist/$version"`
+
+	releaseWidget = signWidget + `
 reprosign publish repo "dist/$version"/*.deb "dist/$version"/*.rpm --timeout "$timeout"`
 
 	// The indexes must verify with the extended keys. Versions 1.2.0 and 1.3.0 are withdrawn.

@@ -2,47 +2,81 @@
 package upgrade_test
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
+	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"golang.org/x/mod/zip"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestReleasedVersionsAreSortedFromTheOldestToTheNewest(t *testing.T) {
+// recordings lists the recorded versions, the oldest first, with the installations that each has
+// recorded. Never remove one: its stored data must open in every later version.
+var recordings = []struct {
+	commit        string
+	installations []string
+}{
+	{"39ce7ac", []string{releasesFile, "monitor"}},
+	{"871aa3f", []string{releasesFile, "monitor", "init"}},
+	{"c581744a", []string{releasesFile, "monitor", "init", "suites"}},
+	{"c276df5c", []string{releasesFile, "monitor", "init", "suites", "machines"}},
+	{"db5da784", []string{releasesFile, "monitor", "init", "suites", "machines", "queue"}},
+	{"16f3d68d", []string{"monitor", "rollback"}},
+	{"bdad4b2e", []string{"monitor", "quickstart"}},
+	{"35ac18e54", []string{"monitor", "quickstart"}},
+}
+
+const recordingsDir = "../testdata/released"
+
+// supported is the version whose programs must keep working. Only it has its source and its
+// interfaces recorded.
+var supported = released{dir: filepath.Join(recordingsDir, "35ac18e54")}
+
+func TestEveryRecordingIsListedAndExists(t *testing.T) {
 	t.Parallel()
-	var names []string
-	for _, then := range allReleased(t) {
-		names = append(names, filepath.Base(then.dir))
+	var listed, found []string
+	for _, r := range recordings {
+		for _, name := range r.installations {
+			listed = append(listed, path.Join(r.commit, name))
+		}
 	}
-	// The names of the third and the fourth version sort the other way round.
-	want := []string{"39ce7ac", "871aa3f", "c581744a", "c276df5c"}
-	if !slices.Equal(names[:len(want)], want) {
-		t.Errorf("the versions are %q, want %q first", names, want)
+	// Each installation has a database, or is a monitor's state.
+	for _, pattern := range []string{"*/database.sql.gz", "*/*/database.sql.gz", "*/monitor/state.json"} {
+		for _, file := range testkit.Must(fs.Glob(os.DirFS(recordingsDir), pattern)) {
+			dir := path.Dir(file)
+			if path.Dir(dir) == "." {
+				dir = path.Join(dir, releasesFile)
+			}
+			found = append(found, dir)
+		}
+	}
+	slices.Sort(listed)
+	slices.Sort(found)
+	if diff := cmp.Diff(listed, found); diff != "" {
+		t.Errorf("restore what is missing, and add what is new to recordings (-listed +found):\n%s", diff)
 	}
 }
 
-// The script record reads the commands from the programs' help, and misses them if the help gets another layout.
-func TestEachReleasedVersionHasRecordedAsManyFlagsAsTheVersionBefore(t *testing.T) {
+func TestEveryRecordedInstallationHasATest(t *testing.T) {
 	t.Parallel()
-	before := 0
-	for _, then := range allReleased(t) {
-		lines := bytes.Count(then.read(t, "cli.txt"), []byte("\n"))
-		if lines < before {
-			t.Errorf("%s has %d commands and flags, want at least %d", then.dir, lines, before)
+	var tests string
+	for _, file := range testkit.Must(filepath.Glob("*_test.go")) {
+		tests += string(contentOf(t, ".", file))
+	}
+	for _, r := range recordings {
+		for _, name := range r.installations {
+			if name != releasesFile && !strings.Contains(tests, `With(t, "`+name+`"`) {
+				t.Errorf("no test uses %s of %s; write one with eachWith", name, r.commit)
+			}
 		}
-		before = lines
 	}
 }
 
@@ -60,9 +94,8 @@ func TestUsersOfTheModuleDoNotDownloadTheReleasedVersions(t *testing.T) {
 // released is what an installation of a released version stored: a directory
 // below testdata/released, whose README explains the files.
 type released struct {
-	dir       string
-	committed time.Time
-	releases  []storedRelease
+	dir      string
+	releases []storedRelease
 }
 
 // storedRelease is a line of releases.txt.
@@ -96,10 +129,6 @@ func eachWith(t *testing.T, installation string, test func(t *testing.T, then re
 	})
 }
 
-// has reports whether the recording has a file or directory. A version records only the
-// installations whose stored form it has changed.
-func (r released) has(name string) bool { return osfile.Exists(filepath.Join(r.dir, name)) }
-
 // early reports whether this is one of the first two versions. They had no releases from Git tags,
 // approvals, revocation certificates, backups or signed lists of files for pacman.
 func (r released) early() bool { return r.first() || filepath.Base(r.dir) == "871aa3f" }
@@ -121,12 +150,12 @@ func runOn(t *testing.T, versions []released, test func(t *testing.T, then relea
 	}
 }
 
-// releasedWith returns the versions that have recorded a file or directory, and that the running
+// releasedWith returns the versions that have recorded an installation, and that the running
 // tier tests. Starting an installation is slow, so make test-e2e takes only the first version and
 // the newest recording, however many versions there are.
-func releasedWith(t *testing.T, name string) []released {
+func releasedWith(t *testing.T, installation string) []released {
 	t.Helper()
-	recorded := slices.DeleteFunc(allReleased(t), func(r released) bool { return !r.has(name) })
+	recorded := allWith(t, installation)
 	var tested []released
 	for i, then := range recorded {
 		newest := i == len(recorded)-1
@@ -137,23 +166,20 @@ func releasedWith(t *testing.T, name string) []released {
 	return tested
 }
 
-// allReleased returns all released versions, the oldest first.
-func allReleased(t *testing.T) (all []released) {
+// allWith returns all versions that have recorded an installation, the oldest first. A version
+// records only the installations whose stored form it has changed.
+func allWith(t *testing.T, installation string) (all []released) {
 	t.Helper()
-	sources, err := filepath.Glob("../testdata/released/*/source.tar.gz")
-	testkit.Check(t, err)
-	for _, source := range sources {
-		then := released{dir: filepath.Dir(source)}
-		then.committed = commitTime(t, then.read(t, "source.tar.gz"))
-		if then.has(releasesFile) {
+	for _, r := range recordings {
+		if !slices.Contains(r.installations, installation) {
+			continue
+		}
+		then := released{dir: filepath.Join(recordingsDir, r.commit)}
+		if installation == releasesFile {
 			then.releases = parseReleases(t, then.read(t, releasesFile))
 		}
 		all = append(all, then)
 	}
-	if len(all) == 0 {
-		t.Fatal("no released version")
-	}
-	slices.SortFunc(all, func(a, b released) int { return a.committed.Compare(b.committed) })
 	return all
 }
 
@@ -166,21 +192,6 @@ func parseReleases(t *testing.T, list []byte) (releases []storedRelease) {
 		releases = append(releases, storedRelease{id, words[1], words[2], words[3], words[4:]})
 	}
 	return releases
-}
-
-// commitTime returns the time of the commit that git archive has packed. Git gives that time to every file.
-func commitTime(t *testing.T, archive []byte) time.Time {
-	t.Helper()
-	unzipped, err := gzip.NewReader(bytes.NewReader(archive))
-	testkit.Check(t, err)
-	files := tar.NewReader(unzipped)
-	for {
-		header, err := files.Next()
-		testkit.Check(t, err)
-		if header.Typeflag == tar.TypeReg {
-			return header.ModTime
-		}
-	}
 }
 
 func (r released) read(t *testing.T, name string) []byte {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,28 +27,26 @@ func TestE2EAnInstallationIsUpgradedOneProcessAfterTheOther(t *testing.T) {
 		"reprosign-migrate", "reprosign-coordinator@1", "reprosign-coordinator@2", "reprosign-dashboard", "reprosign")
 }
 
-// upgradeInOrder starts each released version, and replaces the programs of these units.
+// upgradeInOrder starts the supported version, and replaces the programs of these units.
 func upgradeInOrder(t *testing.T, order ...string) {
 	t.Helper()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	runOn(t, releasedWith(t, "source.tar.gz"), func(t *testing.T, version released) {
-		then := version.lastRecorded(t)
-		r := startReleased(t, then, version.build(t), today)
-		r.renew(t, then, attest.IndexAll)
-		r.upgrade(t, then, order)
-	})
+	then := supported.lastRecorded(t)
+	r := startReleased(t, then, buildSupported(t), today)
+	r.renew(t, then, attest.IndexAll)
+	r.upgrade(t, then, order)
 }
 
-// lastRecorded returns the newest version up to this version that has recorded the first installation.
-func (r released) lastRecorded(t *testing.T) (last released) {
+// lastRecorded returns the recording of the first installation that belongs to this version: its
+// own, or else the newest.
+func (r released) lastRecorded(t *testing.T) released {
 	t.Helper()
-	for _, then := range allReleased(t) {
-		if then.has(releasesFile) && !then.committed.After(r.committed) {
-			last = then
-		}
+	recorded := allWith(t, releasesFile)
+	if i := slices.IndexFunc(recorded, func(then released) bool { return then.dir == r.dir }); i >= 0 {
+		return recorded[i]
 	}
-	return last
+	return recorded[len(recorded)-1]
 }
 
 // rolling is the installation of a released version on several machines: with a
@@ -149,25 +148,18 @@ func (r *rolling) upgrade(t *testing.T, then released, order []string) {
 		r.awaitReady(t, name)
 		starts[name] = u.Started()
 	}
-	if !then.first() {
-		r.publish(t, "--remove", "driver 1.0-1") // its exemption has ended
-	}
-	r.wantNoRecordWithoutItsTable(t)
+	r.publish(t, "--remove", "driver 1.0-1") // its exemption has ended
 	var all []next
 	for _, name := range order {
 		n := r.submitNext(t, len(all)+1)
 		r.replace(t, name)
 		r.wantSigned(t, n)
-		if !then.first() {
-			r.publish(t, [][]string{{"spare 1.0-1"}, {"--remove", "spare 1.0-1"}}[len(all)%2]...)
-		}
+		r.publish(t, [][]string{{"spare 1.0-1"}, {"--remove", "spare 1.0-1"}}[len(all)%2]...)
 		r.wantNoAlarm(t)
 		all = append(all, n)
 	}
-	if !then.first() {
-		r.wantRecordGoesOn(t)
-	}
-	r.wantFound(t, then, then.certified(), all...)
+	r.wantRecordGoesOn(t)
+	r.wantFound(t, then, all...)
 	wantKept(t, stored, rows(t, r.postgres, signedTables))
 	for name, u := range r.units {
 		if n := u.Started() - starts[name]; n != 1 {
@@ -206,7 +198,7 @@ func (r *rolling) wantNoAlarm(t *testing.T) {
 		"--hsm-count", "http://"+r.ready["reprosign-signer"], "--patience-hsm", "1ms", r.url)
 }
 
-// awaitCheckpoint is the part of [harness.Settle] that the schemas of all released versions allow.
+// awaitCheckpoint is the part of [harness.Settle] that the released schema allows.
 func (r *rolling) awaitCheckpoint(t *testing.T) {
 	t.Helper()
 	testkit.Eventually(t, "a checkpoint of all entries", func() bool {
@@ -218,14 +210,14 @@ func (r *rolling) awaitCheckpoint(t *testing.T) {
 	})
 }
 
-// build builds the programs of the released version, whose source is kept so that
+// buildSupported builds the programs of the supported version, whose source is kept so that
 // a copy of the tree without its history is enough.
-func (r released) build(t *testing.T) (dir string) {
+func buildSupported(t *testing.T) (dir string) {
 	t.Helper()
 	source := t.TempDir()
-	r.unpack(t, "source.tar.gz", source)
-	dir = testkit.Path("bin/.test-" + filepath.Base(r.dir)) // kept, so that Go need not link them again
-	harness.Succeed(t, source, nil, "flock", testkit.Must(filepath.Abs(r.dir)), "go", "build", "-trimpath", harness.NoDebugger, "-o", dir+"/",
-		"./cmd/reprosign", "./cmd/reprosign-coordinator", "./cmd/reprosign-signer", "./cmd/reprosign-rebuilder", "./cmd/reprosign-dashboard")
+	supported.unpack(t, "source.tar.gz", source)
+	dir = testkit.Path("bin/.test-" + filepath.Base(supported.dir)) // kept, so that Go need not link them again
+	harness.Succeed(t, source, nil, "flock", testkit.Must(filepath.Abs(supported.dir)), "go", "build", "-trimpath", harness.NoDebugger, "-o", dir+"/",
+		"./cmd/reprosign", "./cmd/reprosign-coordinator", "./cmd/reprosign-signer", "./cmd/reprosign-rebuilder", "./cmd/reprosign-dashboard", "./cmd/reprosign-verify")
 	return dir
 }

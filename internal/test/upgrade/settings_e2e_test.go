@@ -19,49 +19,47 @@ func TestE2ESettingsOfAReleasedVersionMeanWhatTheyDid(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
 	harness.BuildPrograms(t, bin)
-	runOn(t, releasedWith(t, "settings"), func(t *testing.T, then released) {
-		for name, command := range map[string]string{
-			"coordinator": "reprosign-coordinator", "dashboard": "reprosign-dashboard", "rebuilder": "reprosign-rebuilder",
-			"signer": "reprosign-signer", "witness": "reprosign witness", "monitor": "reprosign log monitor",
-		} {
-			inForce := settingsPrinter(t, bin, command)
-			printed := settingsIn(t, then.read(t, "settings/"+name+".printed"))
-			wantSettings(t, command+" with a file", printed, inForce(nil, "--config", filepath.Join(then.dir, "settings", name+".toml")))
+	for name, command := range map[string]string{
+		"coordinator": "reprosign-coordinator", "dashboard": "reprosign-dashboard", "rebuilder": "reprosign-rebuilder",
+		"signer": "reprosign-signer", "witness": "reprosign witness", "monitor": "reprosign log monitor",
+	} {
+		inForce := settingsPrinter(t, bin, command)
+		printed := settingsIn(t, supported.read(t, "settings/"+name+".printed"))
+		wantSettings(t, command+" with a file", printed, inForce(nil, "--config", filepath.Join(supported.dir, "settings", name+".toml")))
 
-			given := map[string]string{}
-			var environ, flags []string
-			for key, value := range printed {
-				flag := "--" + strings.NewReplacer(".", "-", "_", "-").Replace(key)
-				if !then.hasFlag(t, command, flag) {
-					continue // a table in a list, or it may hold a secret: it is read from the file alone
-				}
-				given[key] = value
-				environ = append(environ, variable(key)+"="+value)
-				flags = append(flags, flag+"="+value)
+		given := map[string]string{}
+		var environ, flags []string
+		for key, value := range printed {
+			flag := "--" + strings.NewReplacer(".", "-", "_", "-").Replace(key)
+			if !supported.hasFlag(t, command, flag) {
+				continue // a table in a list, or it may hold a secret: it is read from the file alone
 			}
-			wantSettings(t, command+" with variables", given, inForce(environ))
-			wantSettings(t, command+" with flags", given, inForce(nil, flags...))
-		}
-
-		// This one does not print its settings. It says which file of trust it misses.
-		bundles, err := filepath.Glob(filepath.Join(then.lastRecorded(t).dir, "evidence/*"))
-		if err != nil || len(bundles) == 0 {
-			t.Fatalf("no evidence: %v", err)
-		}
-		file := filepath.Join(then.dir, "settings/cli.toml")
-		settings := settingsIn(t, then.read(t, "settings/cli.toml"))
-		var environ []string
-		for key, value := range settings {
+			given[key] = value
 			environ = append(environ, variable(key)+"="+value)
+			flags = append(flags, flag+"="+value)
 		}
-		for _, given := range []struct{ environ, args []string }{{environ: environ}, {args: []string{"--config", file}}} {
-			show := exec.CommandContext(t.Context(), filepath.Join(bin, "reprosign"), append([]string{"evidence", "show", bundles[0]}, given.args...)...)
-			show.Env = append(given.environ, "HOME="+t.TempDir())
-			if out, _ := show.CombinedOutput(); !strings.Contains(string(out), "open "+settings["trust"]) {
-				t.Errorf("%q, variables %q: trust is %s, got %s", show.Args, given.environ, settings["trust"], out)
-			}
+		wantSettings(t, command+" with variables", given, inForce(environ))
+		wantSettings(t, command+" with flags", given, inForce(nil, flags...))
+	}
+
+	// This one does not print its settings. It says which file of trust it misses.
+	bundles, err := filepath.Glob(filepath.Join(supported.lastRecorded(t).dir, "evidence/*"))
+	if err != nil || len(bundles) == 0 {
+		t.Fatalf("no evidence: %v", err)
+	}
+	file := filepath.Join(supported.dir, "settings/cli.toml")
+	settings := settingsIn(t, supported.read(t, "settings/cli.toml"))
+	var environ []string
+	for key, value := range settings {
+		environ = append(environ, variable(key)+"="+value)
+	}
+	for _, given := range []struct{ environ, args []string }{{environ: environ}, {args: []string{"--config", file}}} {
+		show := exec.CommandContext(t.Context(), filepath.Join(bin, "reprosign"), append([]string{"evidence", "show", bundles[0]}, given.args...)...)
+		show.Env = append(given.environ, "HOME="+t.TempDir())
+		if out, _ := show.CombinedOutput(); !strings.Contains(string(out), "open "+settings["trust"]) {
+			t.Errorf("%q, variables %q: trust is %s, got %s", show.Args, given.environ, settings["trust"], out)
 		}
-	})
+	}
 }
 
 // variable returns the environment variable of a setting.

@@ -33,20 +33,16 @@ func TestLongTheReleasedVerifierAcceptsAReleaseWithShortSignatures(t *testing.T)
 	short := v.release(t, "2.0")
 	v.Run(t, 0, "sh", "-ec", "reprosign publish www dist-2.0/*.deb --keep all --key publisher.pem")
 
-	runOn(t, releasedWith(t, "source.tar.gz"), func(t *testing.T, then released) {
-		source := t.TempDir()
-		then.unpack(t, "source.tar.gz", source)
-		verifier := buildVerifier(t, then, source)
-		for _, file := range []string{short.deb, short.rpm, short.tarball} {
-			for _, evidence := range []string{short.evidence, short.fromDashboard, file + ".from-dashboard"} {
-				v.Run(t, 0, slices.Concat(verifier, []string{file, evidence})...)
-			}
+	verifier := []string{filepath.Join(buildSupported(t), "reprosign-verify"), "--trust", "trust.json"}
+	for _, file := range []string{short.deb, short.rpm, short.tarball} {
+		for _, evidence := range []string{short.evidence, short.fromDashboard, file + ".from-dashboard"} {
+			v.Run(t, 0, slices.Concat(verifier, []string{file, evidence})...)
 		}
-		v.Run(t, 0, slices.Concat(verifier, []string{short.deb, short.inRepository})...)
-		v.Run(t, 0, slices.Concat([]string{"sh", "-c", `"$@" dist-2.0/*.deb dist-2.0/*.evidence.json`, "sh"}, verifier)...)
-		v.Run(t, 0, slices.Concat(verifier, []string{short.rpm})...) // It finds the evidence itself.
-		v.wantCheckedInstall(t, verifier[0])
-	})
+	}
+	v.Run(t, 0, slices.Concat(verifier, []string{short.deb, short.inRepository})...)
+	v.Run(t, 0, slices.Concat([]string{"sh", "-c", `"$@" dist-2.0/*.deb dist-2.0/*.evidence.json`, "sh"}, verifier)...)
+	v.Run(t, 0, slices.Concat(verifier, []string{short.rpm})...) // It finds the evidence itself.
+	v.wantCheckedInstall(t, verifier[0])
 }
 
 func TestLongAJobPrintsTheLineThatSeveralSignersWaitFor(t *testing.T) {
@@ -147,14 +143,6 @@ func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
 		v.Write(t, dist+filepath.Base(path)+".from-dashboard", v.Page(t, "/api/v1/artifacts/"+digest.String()+"/evidence"))
 	}
 	return r
-}
-
-// buildVerifier builds the verifier of a released version, and returns the command that verifies a file.
-func buildVerifier(t *testing.T, then released, source string) []string {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), "reprosign-verify")
-	harness.Succeed(t, source, nil, "flock", testkit.Must(filepath.Abs(then.dir)), "go", "build", "-trimpath", harness.NoDebugger, "-o", program, "./cmd/reprosign-verify")
-	return []string{program, "--trust", "trust.json"}
 }
 
 const checkedAptConfig = `Dir "%[1]s/";

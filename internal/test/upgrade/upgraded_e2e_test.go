@@ -77,6 +77,7 @@ func (u *upgraded) prepare(t *testing.T, then released, today string) {
 const (
 	thenHSM     = "127.0.0.1:28443"
 	thenBus     = "127.0.0.1:28422"
+	thenSigner  = "127.0.0.1:28465"
 	thenArchive = "127.0.0.1:28481"
 )
 
@@ -127,7 +128,7 @@ func (u *upgraded) relocate(t *testing.T) (now func(then string) string) {
 		return addresses[then]
 	}
 	for _, name := range u.find(t, "*.toml", "*/*.toml") {
-		// An agent of the first version gives up a build that its drain time cuts off.
+		// With the recorded drain time, a restart would cut builds off.
 		text := strings.NewReplacer("@DIR@", u.dir, "@GO@", goCommand, `drain = "2s"`, `drain = "60s"`).Replace(string(u.read(t, name)))
 		u.write(t, name, []byte(regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(text, now)))
 	}
