@@ -66,7 +66,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 			}, func(added setup.Added) {
 				a.Printf("Users verify the files of suite %s with %s.", args[0], shellPath(added.Certificate.File))
 				if rpm {
-					a.Notef("this suite refuses a release that has other files than rpm packages; docs/guides/rpm.md#older-rebuilders shows how to allow them")
+					a.Notef("this suite refuses a release that has other files than rpm packages; docs/guides/rpm.md#a-suite-only-for-rpm-packages shows how to allow them")
 				}
 				if fromGit && added.State == policyedit.Submitted {
 					a.Hintf("release a tag with %s submit git+URL@TAG --suite %s --wait --out dist", a.commandPrefix(), args[0])

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/pure/readable"
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // ErrMisspelled is wrapped by the error for an rpm with a dependency that rpmbuild would reject.
@@ -54,13 +52,5 @@ func (p *Preview) reviewRPM(path string) {
 	warnings, _ := CheckDependencies(header)
 	for _, warning := range warnings {
 		p.warnf("%s", warning)
-	}
-	// The remaining warnings are about a binary rpm that does not name its source rpm.
-	if _, _, namesSource := rpmname.SplitSource(header.SourceRPM); namesSource || header.Architecture == rpmname.SourceArchitecture {
-		return
-	}
-	p.warnf("%s names no source rpm; older rebuilders take such a file for damaged, so they must upgrade for it (docs/guides/rpm.md#older-rebuilders)", filepath.Base(path))
-	if header.SourceRPM == "" {
-		p.warnf("an older signer or monitor takes an rpm whose field SOURCERPM is empty for a source rpm; upgrade them before you publish it")
 	}
 }

@@ -14,8 +14,6 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-const tagSourceRPM = 1044
-
 // builtRPM is an rpm of widget. It has the usual file name unless fileName is set.
 type builtRPM struct {
 	version, architecture, fileName string
@@ -51,7 +49,6 @@ func TestAPreviewNamesEachRPMThatWouldNotReachCustomersAsMeant(t *testing.T) {
 
 		"build it with armv7hl":           {{version: "1", architecture: "armhfp"}},
 		"`rpm --eval '%{_target_cpu}'`":   {{version: "1", architecture: "x68_64"}},
-		"older rebuilders":                {{version: "1", tags: map[uint32]any{tagSourceRPM: "(none)"}}},
 		`write "lib >= 2.0"`:              {{version: "1", tags: requiring("lib>=2.0", "")}},
 		"its file name lacks the version": {{version: "1", architecture: "x86_64", fileName: "widget_linux_amd64.rpm"}},
 
@@ -74,14 +71,6 @@ func TestAPreviewNamesEachRPMThatWouldNotReachCustomersAsMeant(t *testing.T) {
 		if !strings.Contains(got[0], want) {
 			t.Errorf("got %q, want %q", got[0], want)
 		}
-	}
-}
-
-func TestAPreviewAlsoAsksToUpgradeTheSignerIfAnRPMLacksTheFieldForItsSource(t *testing.T) {
-	t.Parallel()
-	got := previewRPMs(t, []builtRPM{{version: "1", tags: map[uint32]any{tagSourceRPM: nil}}})
-	if !strings.Contains(strings.Join(got, "\n"), "older signer or monitor") {
-		t.Errorf("got %q", got)
 	}
 }
 

@@ -74,11 +74,8 @@ echo installed "$(cat /srv/root/usr/share/hello)"`
 	for i, source := range []any{"(none)", nil} {
 		version := fmt.Sprint("1.", i)
 		v.tag(version, packHello(map[uint32]any{tagSourceRPM: source}, version))
-		v.expect("reprosign build hello --out built-"+version, "names no source rpm")
-		printed := v.expect(fmt.Sprintf("reprosign submit hello --suite rpms --claim built-%s --wait --out dist-%[1]s", version))
-		if n := strings.Count(printed, "older rebuilders take such a file for damaged"); n != 1 {
-			t.Errorf("submit says %d times that rebuilders must upgrade, want once", n)
-		}
+		v.expect("reprosign build hello --out built-" + version)
+		v.expect(fmt.Sprintf("reprosign submit hello --suite rpms --claim built-%s --wait --out dist-%[1]s", version))
 		v.expect(fmt.Sprintf("reprosign publish /srv/rpms dist-%s/*.rpm", version), "1 of 1 package covered")
 		v.expect(install, "installed "+version)
 	}
