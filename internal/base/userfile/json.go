@@ -25,6 +25,12 @@ const (
 	maxValues = 1 << 17
 )
 
+// ErrDamaged is matched by errors about a file that should be JSON, but has invalid syntax.
+var ErrDamaged = errors.New("the JSON is damaged")
+
+// AttachmentAdvice says how to get an intact copy of a file with long lines.
+const AttachmentAdvice = "if the file was pasted into a mail or a chat, get it again as an attachment or a download"
+
 // ReadJSON reads the JSON file at path and returns its canonical form, which must not
 // exceed limit bytes. It accepts UTF-16, other line endings and indentation, because people
 // save files that way. Signed content is inside JSON strings, so canonicalization does not
@@ -55,51 +61,38 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 		return nil, err
 	}
 	if err := value.Canonicalize(); err != nil {
-		return nil, explainSyntax(err, text)
+		return nil, damaged(err)
 	}
 	return value, nil
 }
 
-// explainSyntax turns err, the decoder's error for text, into an error for the user. If
-// text seems damaged by pasting into a mail or a chat, the error says so.
-func explainSyntax(err error, text []byte) error {
-	plain := fmt.Errorf("%w: %s", attest.ErrMalformed, attest.CleanReason(jsonerror.Plain(err).Error()))
-	if errors.Is(err, io.ErrUnexpectedEOF) { // Downloads are cut off too, so the advice about pasting may not fit.
-		return failure.Mark(plain, jsonerror.ErrDamaged)
-	}
-	if damage := jsonerror.CheckPasted(text); damage != nil {
-		return failure.Mark(damage, attest.ErrMalformed)
-	}
-	return plain
+// damaged rewords a syntax error of the decoder. The result quotes no value, because the
+// file may hold a secret.
+func damaged(err error) error {
+	cause := attest.CleanReason(jsonerror.Plain(err).Error())
+	return failure.Mark(fmt.Errorf("%w: %s; %s", attest.ErrMalformed, cause, AttachmentAdvice), ErrDamaged)
 }
 
 // checkComplexity rejects JSON that exceeds maxDepth or maxValues. Such a file may be
 // small, but would take much memory to decode.
 func checkComplexity(data []byte) error {
-	depth := 0
-	values := 0
-	for i := 0; i < len(data); i++ {
-		switch data[i] {
-		case '"': // skip the string, in which brackets and commas mean nothing
-			for i++; i < len(data) && data[i] != '"'; i++ {
-				if data[i] == '\\' {
-					i++
-				}
-			}
-		case '{', '[':
-			depth++
-			values++
-		case ',':
-			values++
-		case '}', ']':
-			depth--
-		}
-		if depth > maxDepth {
+	// Canonicalize finds duplicate names.
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true))
+	for values := 0; values <= maxValues; {
+		parent, tokens := decoder.StackIndex(decoder.StackDepth())
+		token, err := decoder.ReadToken()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return damaged(err)
+		case decoder.StackDepth() > maxDepth:
 			return fmt.Errorf("%w: JSON that is nested more than %d deep", attest.ErrMalformed, maxDepth)
 		}
-		if values > maxValues {
-			return fmt.Errorf("%w: JSON with more than %d values", attest.ErrMalformed, maxValues)
+		isNameOrEnd := parent == jsontext.KindBeginObject && tokens%2 == 0 || token.Kind() == jsontext.KindEndArray
+		if !isNameOrEnd {
+			values++
 		}
 	}
-	return nil
+	return fmt.Errorf("%w: JSON with more than %d values", attest.ErrMalformed, maxValues)
 }

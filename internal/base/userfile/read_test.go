@@ -77,3 +77,23 @@ func TestJSONThatIsLargeOnlyInMemoryIsRefused(t *testing.T) {
 		t.Errorf("got %s, %v", got, err)
 	}
 }
+
+func TestTheLimitsOfJSONAreExact(t *testing.T) {
+	t.Parallel()
+	nested := func(depth int) string { return strings.Repeat("[", depth) + strings.Repeat("]", depth) }
+	// The names of members are not values.
+	values := func(n int) string {
+		return "[" + strings.Repeat(`{"a":[]},`, 1000) + strings.Repeat("0,", n-2002) + "0]"
+	}
+	for _, c := range []struct{ largest, refused, want string }{
+		{nested(32), nested(33), "nested more than 32 deep"},
+		{values(1 << 17), values(1<<17 + 1), "more than 131072 values"},
+	} {
+		if _, err := userfile.CanonicalJSON([]byte(c.largest)); err != nil {
+			t.Errorf("at the limit: %v", err)
+		}
+		if _, err := userfile.CanonicalJSON([]byte(c.refused)); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %q", err, c.want)
+		}
+	}
+}

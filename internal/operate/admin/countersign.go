@@ -17,7 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/approve"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // Document is the kind of a file that passes from admin to admin for their signatures.
@@ -54,11 +53,11 @@ func Recognize(file string) (Document, error) {
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return 0, failure.New(failure.Usage, err)
 	}
-	if errors.Is(err, jsonerror.ErrDamaged) {
+	if errors.Is(err, userfile.ErrDamaged) {
 		return 0, failure.New(failure.Usage, err)
 	}
 	if err != nil && hasDamagedContent(file) {
-		return 0, failure.Usagef("%s: %w", file, jsonerror.Damaged("characters are missing or added in the signed content or in a signature"))
+		return 0, failure.Usagef("%s: characters are missing or added in the signed content or in a signature; %s", file, userfile.AttachmentAdvice)
 	}
 	if err != nil {
 		return 0, failure.Advise(failure.Usagef("%s is not a policy, an exemption, a lift or an approval", file),

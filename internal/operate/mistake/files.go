@@ -23,7 +23,6 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -166,7 +165,7 @@ func (c Command) explainDamagedDocument(err error) error {
 	if !takesEither || c.Flags["reason"] != "" || len(c.Args) == 0 {
 		return nil
 	}
-	if _, recognizeErr := admin.Recognize(c.Args[0]); errors.Is(recognizeErr, jsonerror.ErrDamaged) {
+	if _, recognizeErr := admin.Recognize(c.Args[0]); errors.Is(recognizeErr, userfile.ErrDamaged) {
 		return replaceMessage(err, "%v", recognizeErr)
 	}
 	return nil
@@ -204,10 +203,7 @@ func (c Command) explainDocument(err error) error {
 }
 
 func readRequest(file string) (request policydiff.JoinRequest, ok bool) {
-	data, err := userfile.ReadSaved(file, policydiff.MaxJoinRequest)
-	if err == nil {
-		request, err = policydiff.ParseJoinRequest(data)
-	}
+	request, err := policydiff.ReadJoinRequest(file)
 	return request, err == nil
 }
 

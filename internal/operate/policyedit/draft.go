@@ -16,7 +16,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
@@ -45,8 +44,9 @@ func Read(path string) (Draft, error) {
 }
 
 func parse(data []byte) (Draft, error) {
-	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
-		return parseYAML(data)
+	if isYAML(data) {
+		p, err := policy.ParseYAML(data)
+		return Draft{Policy: p}, savedtext.Explain(err, data)
 	}
 	data, err := userfile.CanonicalJSON(data)
 	if err != nil {
@@ -69,17 +69,11 @@ func parse(data []byte) (Draft, error) {
 	return Draft{p, t.Policy, t.History}, err
 }
 
-// parseYAML parses an unsigned draft. A signed policy that has lost its opening brace also
-// ends up here. So if parsing fails and data lacks the key "admins:" of a YAML policy,
-// parseYAML looks for damage from copying and pasting.
-func parseYAML(data []byte) (Draft, error) {
-	p, err := policy.ParseYAML(data)
-	if err != nil && !bytes.Contains(data, []byte("admins:")) {
-		if damage := jsonerror.CheckPasted(data); damage != nil {
-			return Draft{}, damage
-		}
-	}
-	return Draft{Policy: p}, savedtext.Explain(err, data)
+// isYAML reports whether data is meant as an unsigned draft. A signed statement that has
+// lost its beginning is not: it has a payloadType, but not the key that every draft has.
+func isYAML(data []byte) bool {
+	isSigned := bytes.Contains(data, []byte("payloadType")) && !bytes.Contains(data, []byte("admins:"))
+	return !isSigned && !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{"))
 }
 
 // ReadSigned reads the policy at path, and verifies that enough of its own admins have

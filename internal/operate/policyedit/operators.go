@@ -2,13 +2,11 @@ package policyedit
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
@@ -160,13 +158,9 @@ func adjustAdminsAndInsecure(p *policy.Policy, adminThreshold int) {
 // withRequest returns a step that reads the request in a file, shows its checksum, and applies it.
 func (o Operators) withRequest(apply func(*policy.Policy, policydiff.JoinRequest) error) func(*policy.Policy, string) error {
 	return func(p *policy.Policy, file string) error {
-		data, err := userfile.ReadSaved(file, policydiff.MaxJoinRequest)
+		r, err := policydiff.ReadJoinRequest(file)
 		if err != nil {
 			return err
-		}
-		r, err := policydiff.ParseJoinRequest(data)
-		if err != nil {
-			return fmt.Errorf("%s: %w", file, err)
 		}
 		if !r.IsFor(p) {
 			return failure.Advise(failure.Usagef("%s is a request to another installation than this %s", file, p.Log.Origin),

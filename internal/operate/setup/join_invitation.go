@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // Invitation is the file that an admin hands over so that a machine can join. It is not
@@ -124,10 +123,12 @@ func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *poli
 // the right admins.
 func parseInvitation(data []byte) (Invitation, *policy.Version, error) {
 	var i Invitation
-	if err := jsonerror.CheckPasted(data); err != nil {
-		return i, nil, errors.Join(err, errNoInvitation)
+	data, err := userfile.CanonicalJSON(data)
+	if err != nil {
+		return i, nil, errors.Join(errNoInvitation, err)
 	}
-	if err := attest.UnmarshalStrict(bytes.TrimSpace(data), maxInvitation, &i); err != nil || i.Schema != invitationSchema || i.Policy == nil || i.Bus == "" {
+	defer clear(data) // a copy, which may have secrets
+	if err := attest.UnmarshalStrict(data, maxInvitation, &i); err != nil || i.Schema != invitationSchema || i.Policy == nil || i.Bus == "" {
 		return i, nil, errors.Join(errNoInvitation, err)
 	}
 	if _, known := roles()[i.Role]; !known && i.Role != "" {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -80,13 +79,10 @@ func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) 
 
 // readRequest returns the join request in file, and the line of text that encodes it.
 func readRequest(file string) (policydiff.JoinRequest, string, error) {
-	line, err := userfile.ReadSaved(file, policydiff.MaxJoinRequest)
+	r, err := policydiff.ReadJoinRequest(file)
 	if err != nil {
-		return policydiff.JoinRequest{}, "", err
+		return r, "", err
 	}
-	r, err := policydiff.ParseJoinRequest(line)
-	if err != nil {
-		return r, "", fmt.Errorf("%s: %w", file, err)
-	}
-	return r, strings.TrimSpace(string(line)), nil
+	line, err := r.Encode()
+	return r, strings.TrimSpace(string(line)), err
 }

@@ -1,7 +1,6 @@
 package policydiff
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,8 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // JoinRequest is the message with which a new party, such as a rebuilder, asks the admins
@@ -133,7 +131,7 @@ func (r JoinRequest) Witness() bool { return r.Key.Algorithm().Cosigns() }
 
 const (
 	requestSchema = "reprosign/join/v1"
-	// MaxJoinRequest is the largest size of a request, in bytes.
+	// MaxJoinRequest is the largest size of a request in canonical JSON, in bytes.
 	MaxJoinRequest = 16 << 10
 )
 
@@ -147,15 +145,30 @@ func (r JoinRequest) Encode() ([]byte, error) {
 // ErrNotRequest is returned for data that is not a valid join request.
 var ErrNotRequest = errors.New("not a request to join; expected the file request.txt that reprosign join writes")
 
+// ReadJoinRequest is like [ParseJoinRequest], but reads the request from file.
+func ReadJoinRequest(file string) (JoinRequest, error) {
+	data, err := userfile.ReadFile(file, MaxJoinRequest+userfile.MaxSpaces)
+	if err != nil {
+		return JoinRequest{}, err
+	}
+	r, err := ParseJoinRequest(data)
+	if err != nil {
+		return r, fmt.Errorf("%s: %w", file, err)
+	}
+	return r, nil
+}
+
 // ParseJoinRequest decodes a request and checks that its members fit its role. Whether the
 // values are acceptable in a policy is left to the validation of the policy. Its errors
 // match [ErrNotRequest].
+//
+// The JSON may have any layout, because [JoinRequest.Checksum] covers the decoded values.
 func ParseJoinRequest(data []byte) (JoinRequest, error) {
 	var r JoinRequest
-	if err := jsonerror.CheckPasted(data); err != nil {
-		return r, failure.Mark(err, ErrNotRequest)
+	data, err := userfile.CanonicalJSON(data)
+	if err == nil {
+		err = attest.UnmarshalStrict(data, MaxJoinRequest, &r)
 	}
-	err := attest.UnmarshalStrict(bytes.TrimSpace(data), MaxJoinRequest, &r)
 	if err == nil && r.Schema != requestSchema {
 		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
 	}

@@ -23,14 +23,11 @@ func wrap(line, lineBreak string) string {
 	return string(bytes.Join(slices.Collect(slices.Chunk([]byte(line), 64)), []byte(lineBreak)))
 }
 
-func TestARefusalNamesWhatAMailHasDoneToAOneLineFile(t *testing.T) {
+func TestAFileThatAMailHasDamagedIsRefusedWithAdvice(t *testing.T) {
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{})
 	signed := string(testkit.Must(w.Envelope.Encode()))
 	request := testkit.Must(policydiff.JoinRequest{Key: w.Publisher.VerifierKey}.Encode())
-	readRequest := func(path string) (policydiff.JoinRequest, error) {
-		return policydiff.ParseJoinRequest(testkit.Must(os.ReadFile(path)))
-	}
 	path := filepath.Join(t.TempDir(), "file")
 	for _, f := range []file{
 		kindOf("proposal", signed, admin.Recognize),
@@ -39,24 +36,25 @@ func TestARefusalNamesWhatAMailHasDoneToAOneLineFile(t *testing.T) {
 		kindOf("pinned policy", signed, config.LoadPolicy),
 		kindOf("trust file", signed, verify.ReadTrust),
 		kindOf("evidence", signed, verify.ReadEvidence),
-		kindOf("request to join", strings.TrimSpace(string(request)), readRequest),
+		kindOf("request to join", strings.TrimSpace(string(request)), policydiff.ReadJoinRequest),
 	} {
-		for _, c := range []struct{ pasted, want string }{
-			{wrap(f.text, "\n"), "line 1 is wrapped"},
-			{wrap(f.text, "=\n"), "line 1 is wrapped"},
-			{"> " + f.text, "line 1 is quoted with >"},
-			{"You wrote:\n>> " + wrap(f.text, "\n>> "), "line 2 is quoted with >"},
-			{"'" + f.text + "'", "stands in quotation marks"},
-			{`"` + f.text + `"`, "stands in quotation marks"},
-			{strings.ReplaceAll(f.text, "\"", "“"), "typographic"},
-			{"Please sign:\n\n" + f.text, "begins in line 3"},
-			{f.text + "\n\nThanks", "other text follows"},
-			{f.text[:40], "cut off"},
-			{f.text[40:], "beginning of the JSON is cut off"},
+		for _, pasted := range []string{
+			wrap(f.text, "\n"),
+			wrap(f.text, "=\n"),
+			"> " + f.text,
+			"You wrote:\n>> " + wrap(f.text, "\n>> "),
+			"'" + f.text + "'",
+			`"` + f.text + `"`,
+			strings.ReplaceAll(f.text, "\"", "“"),
+			"Please sign:\n\n" + f.text,
+			"```\n" + f.text + "\n```",
+			f.text + "\n\nThanks",
+			f.text[:40],
+			f.text[40:],
 		} {
-			testkit.Check(t, os.WriteFile(path, []byte(c.pasted+"\n"), 0o600))
-			if _, err := f.read(path); !strings.Contains(fmt.Sprint(err), c.want) {
-				t.Errorf("%s %.30q: got %v, want %q", f.kind, c.pasted, err, c.want)
+			testkit.Check(t, os.WriteFile(path, []byte(pasted+"\n"), 0o600))
+			if _, err := f.read(path); !strings.Contains(fmt.Sprint(err), "get it again as an attachment") {
+				t.Errorf("%s %.30q: got %v", f.kind, pasted, err)
 			}
 		}
 	}
