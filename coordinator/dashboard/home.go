@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
@@ -129,7 +130,7 @@ func formatDuration(s policy.Seconds) string {
 	if d < 2*day {
 		return fmt.Sprintf("%.1f h", d.Hours())
 	}
-	return plural(int(d/day), "day", "days")
+	return words.Count(int(d/day), "day")
 }
 
 const (

@@ -37,7 +37,7 @@ func (l lateDissent) notices(rules *policy.Policy) []Notice {
 		})
 	}
 	if more := l.count - len(l.newest); more > 0 {
-		notices = append(notices, Notice{What: what, Text: plural(more, "more release has dissent.", "more releases have dissent."), Link: "/releases"})
+		notices = append(notices, Notice{What: what, Text: words.Plural(more, "more release has dissent.", "more releases have dissent."), Link: "/releases"})
 	}
 	return notices
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/status/reason"
 	"github.com/reprosign/reprosign/internal/status/standing"
@@ -216,7 +217,7 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases/" + r.Release.String()})
 	}
 	if more := stuck.Count - len(stuck.Releases); more > 0 {
-		text := plural(more, "more release is stuck.", "more releases are stuck.")
+		text := words.Plural(more, "more release is stuck.", "more releases are stuck.")
 		if stuck.More {
 			text = "At least " + text
 		}

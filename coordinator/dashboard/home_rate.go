@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -40,7 +41,7 @@ func describePackages(suites []SuiteShare) string {
 		if reproduced == 1 || rated == 1 {
 			verb = "is"
 		}
-		rate := fmt.Sprintf("%d of %s %s reproducible", reproduced, plural(rated, "package", "packages"), verb)
+		rate := fmt.Sprintf("%d of %s %s reproducible", reproduced, words.Count(rated, "package"), verb)
 		// The rebuilders agreed on such a package, and only the publisher's build differs,
 		// so its source may well be reproducible.
 		if publisherDiffers > 0 {
@@ -52,9 +53,9 @@ func describePackages(suites []SuiteShare) string {
 		switch {
 		case other.N == 0:
 		case len(clauses) == 0:
-			clauses = append(clauses, plural(other.N, "package was ", "packages were ")+lookOfRating(other.Rating).Word)
+			clauses = append(clauses, words.Plural(other.N, "package was ", "packages were ")+lookOfRating(other.Rating).Word)
 		default:
-			clauses = append(clauses, plural(other.N, "more was ", "more were ")+lookOfRating(other.Rating).Word)
+			clauses = append(clauses, words.Plural(other.N, "more was ", "more were ")+lookOfRating(other.Rating).Word)
 		}
 	}
 	last := len(clauses) - 1

@@ -159,7 +159,7 @@ func (ts *templates) functions() template.FuncMap {
 		"short":    func(d attest.Digest) string { return d.Short() },
 		"minute":   func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
 		"since":    func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },
-		"bytes":    formatSize,
+		"bytes":    words.Size,
 		"brief":    reason.Short,
 		"file":     fileName,
 		"noLinks":  reason.NoDownloads,
@@ -172,7 +172,7 @@ func (ts *templates) functions() template.FuncMap {
 		"output":   outputname.Short,
 		"quote":    words.Shell, // people copy commands with names of artifacts
 		"commands": commands,
-		"plural":   plural,
+		"plural":   words.Plural,
 		"groups":   groupFingerprint,
 		"took":     formatDuration,
 		"now":      func() attest.Time { return attest.At(time.Now()) },
@@ -277,29 +277,6 @@ func lookOfCell(c Cell) look {
 	default:
 		return lookOfView(c.View)
 	}
-}
-
-// formatSize formats n bytes for display, with a binary unit such as MiB.
-func formatSize(n int64) string {
-	const step = 1024
-	if n < step {
-		return plural(int(n), "byte", "bytes")
-	}
-	value, unit := float64(n), ""
-	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB"} {
-		value /= step
-		if value < step {
-			break
-		}
-	}
-	return fmt.Sprintf("%.1f %s", value, unit)
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 // groupFingerprint splits fingerprint into groups of four characters, as gpg shows it.

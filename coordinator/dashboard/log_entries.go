@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // entriesOfPage is how many entries the page about the log lists.
@@ -151,11 +152,11 @@ func describeStatement(e *attest.Envelope) (line LogLine, policyDigest attest.Di
 		return release(e.Digest(), "%s opened attempt %d of a release", o.Coordinator, o.Attempt), policyDigest, err
 	case attest.DecisionType:
 		d, err := attest.ParseDecision(e.Payload)
-		files := plural(len(d.Files()), "file", "files")
+		files := words.Count(len(d.Files()), "file")
 		return release(d.Release, "%s decided that enough operators built the same %s", d.Signer, files), policyDigest, err
 	case attest.SignaturesMadeType:
 		s, err := attest.ParseSignaturesMade(e.Payload)
-		return release(s.Release, "%s signed %s", s.Signer, plural(len(s.Signatures), "file", "files")), policyDigest, err
+		return release(s.Release, "%s signed %s", s.Signer, words.Count(len(s.Signatures), "file")), policyDigest, err
 	case attest.RecordType:
 		r, err := attest.ParseRecord(e.Payload)
 		if err != nil {
@@ -176,8 +177,8 @@ func describeStatement(e *attest.Envelope) (line LogLine, policyDigest attest.Di
 		return describeRevocation(e)
 	case attest.LossType:
 		l, err := attest.ParseLoss(e.Payload)
-		names := plural(len(l.Lost.Names), "name", "names")
-		withdrawals := plural(len(l.Lost.Withdrawals), "withdrawal", "withdrawals")
+		names := words.Count(len(l.Lost.Names), "name")
+		withdrawals := words.Count(len(l.Lost.Withdrawals), "withdrawal")
 		return LogLine{What: fmt.Sprintf("%s logged what a restore has lost: %s and %s", l.Coordinator, names, withdrawals)}, policyDigest, err
 	case attest.IndexDecisionType:
 		return LogLine{What: "The signer decided about a repository index", Link: "/indexes"}, policyDigest, nil

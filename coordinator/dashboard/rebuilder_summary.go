@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // silentAfter is how long a rebuilder may leave a release unanswered before it is shown as
@@ -92,7 +93,7 @@ func (a Agent) Free() string {
 	if a.FreeBytes == nil {
 		return ""
 	}
-	return formatSize(*a.FreeBytes)
+	return words.Size(*a.FreeBytes)
 }
 
 // RebuilderStatus says whether a rebuilder works.
@@ -227,9 +228,9 @@ func (s RebuilderSummary) Sentence() string {
 	case s.Waiting >= recentReleases: // older releases are not counted
 		return fmt.Sprintf("has at least %d releases in its queue", s.Waiting)
 	case s.Building > 0:
-		return fmt.Sprintf("builds %s now, and has %d in its queue", plural(s.Building, "release", "releases"), max(0, s.Waiting-s.Building))
+		return fmt.Sprintf("builds %s now, and has %d in its queue", words.Count(s.Building, "release"), max(0, s.Waiting-s.Building))
 	case s.Waiting > 0:
-		return fmt.Sprintf("has %s in its queue, the oldest for %s", plural(s.Waiting, "release", "releases"), since(s.WaitingSince))
+		return fmt.Sprintf("has %s in its queue, the oldest for %s", words.Count(s.Waiting, "release"), since(s.WaitingSince))
 	case s.Answers == 0 && s.Seen.IsZero():
 		return "has not been seen yet"
 	case s.Answers == 0:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -42,7 +43,7 @@ type ChartSeries struct {
 // verbs, and are conjugated.
 func (s ChartSeries) count(n int) string {
 	if s.Name == "agrees" || s.Name == "differs" {
-		return plural(n, s.Name, strings.TrimSuffix(s.Name, "s"))
+		return words.Plural(n, s.Name, strings.TrimSuffix(s.Name, "s"))
 	}
 	return fmt.Sprintf("%d %s", n, s.Name)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
@@ -91,16 +92,8 @@ func (p Progress) Activityf(format string, args ...any) {
 // Transfer sends a [Transfer] event which reports that done of size bytes have been
 // transferred.
 func (p Progress) Transfer(what string, done, size int64) {
-	const step, percent = 1024, 100
-	total := float64(size) / step
-	unit := "KiB"
-	for _, larger := range []string{"MiB", "GiB"} {
-		if total >= step {
-			total /= step
-			unit = larger
-		}
-	}
-	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %.1f %s", what, percent*min(done, size)/max(size, 1), total, unit))
+	const percent = 100
+	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %s", what, percent*min(done, size)/max(size, 1), words.Size(size)))
 }
 
 // Count sends a [Transfer] event which reports that done of all items have been processed.

@@ -12,13 +12,52 @@ import (
 // Count returns a number with its noun in the singular or plural: "1 file", "2 witnesses".
 // It forms the plural by adding "es" after "ss", and "s" otherwise.
 func Count(n int, noun string) string {
-	switch {
-	case n == 1:
-		return "1 " + noun
-	case strings.HasSuffix(noun, "ss"):
-		return fmt.Sprintf("%d %ses", n, noun)
+	if strings.HasSuffix(noun, "ss") {
+		return Plural(n, noun, noun+"es")
 	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return Plural(n, noun, noun+"s")
+}
+
+// Plural is like [Count], but takes both forms: "1 file is", "2 files are".
+func Plural(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+// Size formats n bytes with a binary unit: "2 bytes", "1.5 MiB".
+func Size(n int64) string {
+	const step = 1024
+	if n < step {
+		return Count(int(n), "byte")
+	}
+	value, unit := float64(n), ""
+	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB"} {
+		value /= step
+		if value < step {
+			break
+		}
+	}
+	return fmt.Sprintf("%.1f %s", value, unit)
+}
+
+// Fill joins parts with spaces into lines of at most width columns, but never splits a part.
+// The first line begins with lead, and the others with hang. All lines but the last end with
+// tail. Without parts, there are no lines.
+func Fill(lead, hang string, parts []string, tail string, width int) (lines []string) {
+	for _, part := range parts {
+		switch last := len(lines) - 1; {
+		case last < 0:
+			lines = append(lines, lead+part)
+		case utf8.RuneCountInString(lines[last]+" "+part+tail) <= width:
+			lines[last] += " " + part
+		default:
+			lines[last] += tail
+			lines = append(lines, hang+part)
+		}
+	}
+	return lines
 }
 
 // Or lists alternatives: "text, json or github".

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
@@ -70,7 +71,7 @@ func (r *release) lines(width int) []string {
 		}
 		lines = append(lines, line)
 	}
-	return append(lines, wrap(r.last.Reason, width)...)
+	return append(lines, words.Fill("  ", "  ", strings.Fields(r.last.Reason), "", width-1)...)
 }
 
 // voter returns the name of v's operator, followed by the rebuilder's name if that differs.
@@ -79,17 +80,4 @@ func voter(v query.Vote) string {
 		return v.Operator
 	}
 	return v.Operator + " (" + v.Rebuilder + ")"
-}
-
-// wrap breaks text at white space into indented lines that are shorter than width, unless a
-// single word is too long.
-func wrap(text string, width int) (lines []string) {
-	for word := range strings.FieldsSeq(text) {
-		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) < width {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, "  "+word)
-		}
-	}
-	return lines
 }

@@ -1,6 +1,7 @@
 package about
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // The widths of help, in columns.
@@ -151,32 +154,18 @@ func wrapCommand(line string, width int) string {
 	if comment, ok := strings.CutPrefix(line, indent+"# "); ok {
 		return fill(indent+"# ", indent+"# ", strings.Fields(comment), "", width)
 	}
-	var words []string
+	var parts []string
 	for _, word := range shellWord.FindAllString(line, -1) {
 		if word != "" {
-			words = append(words, word)
+			parts = append(parts, word)
 		}
 	}
-	return fill(indent, "    ", words, ` \`, width)
+	return fill(indent, "    ", parts, ` \`, width)
 }
 
-// fill wraps words into lines of at most width columns, where possible. The first line
-// begins with lead, and the others with hang. All lines but the last end with tail.
-func fill(lead, hang string, words []string, tail string, width int) string {
-	var text strings.Builder
-	line := lead
-	for i, word := range words {
-		switch {
-		case i == 0:
-			line += word
-		case utf8.RuneCountInString(line+" "+word+tail) <= width:
-			line += " " + word
-		default:
-			text.WriteString(line + tail + "\n")
-			line = hang + word
-		}
-	}
-	return text.String() + line
+// fill returns the lines of [words.Fill] as one text, or lead if there are no parts.
+func fill(lead, hang string, parts []string, tail string, width int) string {
+	return cmp.Or(strings.Join(words.Fill(lead, hang, parts, tail, width), "\n"), lead)
 }
 
 func indentOf(line string) string { return line[:len(line)-len(strings.TrimLeft(line, " "))] }

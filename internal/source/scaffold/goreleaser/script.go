@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // width is the column at which long lines of the generated shell script are wrapped.
@@ -66,18 +68,7 @@ func (t *translator) render(b block, indent string) []string {
 // wrapLines joins parts with spaces, and starts a new line where the next part would exceed
 // width. It never splits a part. Continuation lines are indented further.
 func wrapLines(indent string, parts []string) []string {
-	var lines []string
-	for i, part := range parts {
-		switch {
-		case i == 0:
-			lines = append(lines, indent+part)
-		case len(lines[len(lines)-1])+len(part) < width:
-			lines[len(lines)-1] += " " + part
-		default:
-			lines = append(lines, indent+"    "+part)
-		}
-	}
-	return lines
+	return words.Fill(indent, indent+"    ", parts, "", width)
 }
 
 // script returns the generated script: the definitions of variables and functions, the
