@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"path"
 	"regexp"
 	"strconv"
@@ -28,7 +29,7 @@ var sourceField = regexp.MustCompile(`\A([^\s()]+)(?: \(([^\s()]+)\))?\z`)
 // .deb is an ar archive with one tar archive for the metadata and one for the installed
 // files.
 func readDeb(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
-	member, name, err := debMember(r, size, controlName)
+	member, name, err := DebControl(r, size)
 	if err != nil {
 		return Description{}, nil, err
 	}
@@ -69,6 +70,12 @@ const (
 	dataName    = "data.tar"
 )
 
+// DebControl returns the member of a .deb that holds its metadata, a possibly compressed tar
+// archive, and the member's name, such as control.tar.xz.
+func DebControl(r io.ReaderAt, size int64) (control *io.SectionReader, name string, err error) {
+	return debMember(r, size, controlName)
+}
+
 // DebData returns the member of a .deb that holds its files, a possibly compressed tar
 // archive, and the member's name, such as data.tar.xz.
 func DebData(r io.ReaderAt, size int64) (data *io.SectionReader, name string, err error) {
@@ -79,41 +86,64 @@ func DebData(r io.ReaderAt, size int64) (data *io.SectionReader, name string, er
 // members are an error, because repository tools may select a member by name while dpkg
 // selects it by position.
 func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionReader, name string, err error) {
-	// An ar archive begins with 8 magic bytes. Each member has a 60-byte header with its
-	// name in bytes 0 to 15 and its decimal size in bytes 48 to 57, and is padded to an
-	// even size.
-	const magic, headerSize = 8, 60
-	header := make([]byte, headerSize)
-	for at, i := int64(magic), 0; at < size; i++ {
-		if i == maxMembers {
+	n := 0
+	for m, err := range ArMembers(r, size) {
+		n++
+		switch {
+		case n > maxMembers:
 			return nil, "", fmt.Errorf("more than %d members", maxMembers)
-		}
-		if _, err := r.ReadAt(header, at); err != nil {
-			return nil, "", fmt.Errorf("header of member %d: %w", i+1, unexpectedEOF(err))
-		}
-		length, err := strconv.ParseInt(strings.TrimRight(string(header[48:58]), " "), 10, 64)
-		at += headerSize
-		if err != nil || length < 0 || length > size-at {
-			return nil, "", fmt.Errorf("member %d has an invalid size", i+1)
-		}
-		found := strings.TrimSuffix(strings.TrimRight(string(header[:16]), " "), "/")
+		case err != nil:
+			return nil, "", err
 		// These prefixes mean that ar stored the name elsewhere. Some readers resolve it
 		// and dpkg does not, so they could disagree.
-		if strings.HasPrefix(found, "#1/") || strings.HasPrefix(found, "/") {
-			return nil, "", fmt.Errorf("member %d does not have its name in its header", i+1)
+		case strings.HasPrefix(m.Name, "#1/") || strings.HasPrefix(m.Name, "/"):
+			return nil, "", fmt.Errorf("member %d does not have its name in its header", n)
+		case !strings.HasPrefix(m.Name, wanted):
+			continue
+		case member != nil:
+			return nil, "", fmt.Errorf("members %s and %s are both %s", name, m.Name, wanted)
 		}
-		if strings.HasPrefix(found, wanted) {
-			if member != nil {
-				return nil, "", fmt.Errorf("members %s and %s are both %s", name, found, wanted)
-			}
-			member, name = io.NewSectionReader(r, at, length), found
-		}
-		at += length + length%2
+		member, name = m.Content, m.Name
 	}
 	if member == nil {
 		return nil, "", errors.New("no member " + wanted)
 	}
 	return member, name, nil
+}
+
+// ArMember is a member of an ar archive.
+type ArMember struct {
+	Name    string // as in its header, without padding and a final slash
+	Content *io.SectionReader
+}
+
+// ArMembers returns the members of the ar archive r, and ends after the first error. The
+// caller must check the archive's magic bytes.
+func ArMembers(r io.ReaderAt, size int64) iter.Seq2[ArMember, error] {
+	// An ar archive begins with 8 magic bytes. Each member has a 60-byte header with its
+	// name in bytes 0 to 15 and its decimal size in bytes 48 to 57, and is padded to an
+	// even size.
+	const magic, headerSize = 8, 60
+	return func(yield func(ArMember, error) bool) {
+		header := make([]byte, headerSize)
+		for at, n := int64(magic), 1; at < size; n++ {
+			if _, err := r.ReadAt(header, at); err != nil {
+				yield(ArMember{}, fmt.Errorf("header of member %d: %w", n, unexpectedEOF(err)))
+				return
+			}
+			length, err := strconv.ParseInt(strings.TrimRight(string(header[48:58]), " "), 10, 64)
+			at += headerSize
+			if err != nil || length < 0 || length > size-at {
+				yield(ArMember{}, fmt.Errorf("member %d has an invalid size", n))
+				return
+			}
+			name := strings.TrimSuffix(strings.TrimRight(string(header[:16]), " "), "/")
+			if !yield(ArMember{name, io.NewSectionReader(r, at, length)}, nil) {
+				return
+			}
+			at += length + length%2
+		}
+	}
 }
 
 // controlFile returns the content of the file control in the tar archive r. It refuses

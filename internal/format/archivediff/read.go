@@ -9,10 +9,10 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
@@ -207,31 +207,17 @@ func (l *listing) addZipMember(ctx context.Context, f *zip.File) error {
 
 // readAr lists a Debian package. The members of its two tar archives are below control/ and data/.
 func (l *listing) readAr(ctx context.Context, file *io.SectionReader) error {
-	const headerSize = 60
 	unread := map[string]bool{"control": true, "data": true}
-	for offset := int64(len(arMagic)); offset < file.Size(); {
-		header := make([]byte, headerSize)
-		if n, _ := file.ReadAt(header, offset); n < headerSize {
+	for m, err := range packaging.ArMembers(file, file.Size()) {
+		if err != nil {
 			return errDamagedAr
 		}
-		// An ar header has the member's name in bytes 0 to 16, and its decimal size in
-		// bytes 48 to 58.
-		field := func(from, to int) string { return strings.TrimSpace(string(header[from:to])) }
-		offset += headerSize
-		size, err := strconv.ParseInt(field(48, 58), 10, 64)
-		if err != nil || size < 0 || size > file.Size()-offset {
-			return errDamagedAr
-		}
-		content := io.NewSectionReader(file, offset, size)
-		// Members are padded to an even length.
-		offset += size + size%2
-		name := strings.TrimSuffix(field(0, 16), "/")
-		part, _, isTar := strings.Cut(name, ".tar")
+		part, _, isTar := strings.Cut(m.Name, ".tar")
 		if isTar && unread[part] {
 			unread[part] = false
-			err = l.readTar(ctx, part+"/", content)
+			err = l.readTar(ctx, part+"/", m.Content)
 		} else {
-			err = l.addArMember(ctx, name, content)
+			err = l.addArMember(ctx, m.Name, m.Content)
 		}
 		if err != nil {
 			return err

@@ -6,9 +6,9 @@ import (
 	"io"
 	"os"
 	"path"
-	"strconv"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/pure/readable"
@@ -77,36 +77,22 @@ func joinFaults(faults []readable.Fault) string {
 }
 
 // findFaults reads the raw control file, because [apt.describe] drops white space that
-// matters to dpkg. The caller has already described the package, so the archive is
-// well-formed.
+// matters to dpkg.
 func (a apt) findFaults(f *os.File) ([]readable.Fault, error) {
-	var header [60]byte // of a member, see ar(5)
-	for at := int64(len("!<arch>\n")); ; {
-		if _, err := f.ReadAt(header[:], at); err != nil {
-			return nil, fmt.Errorf("looking for control.tar: %w", err)
-		}
-		at += int64(len(header))
-		// A header has the name in bytes 0 to 15, and the decimal size in bytes 48 to 57.
-		name := strings.TrimRight(string(header[:16]), " /")
-		size, err := strconv.ParseUint(strings.TrimSpace(string(header[48:58])), 10, 63)
-		if err != nil {
-			return nil, fmt.Errorf("looking for control.tar: %w", err)
-		}
-		if ending, found := strings.CutPrefix(name, "control.tar"); found {
-			text, err := readControl(io.NewSectionReader(f, at, int64(size)), ending)
-			return readable.InControl(text), err
-		}
-		// Members are padded to an even size.
-		at += int64(size + size%2)
-	}
-}
-
-func readControl(member io.Reader, ending string) (string, error) {
-	unpacked, err := repoindex.Unpack("control"+ending, member)
+	info, err := f.Stat()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return readMetadata(unpacked, "control")
+	member, name, err := packaging.DebControl(f, info.Size())
+	if err != nil {
+		return nil, err
+	}
+	unpacked, err := repoindex.Unpack(strings.Replace(name, ".tar", "", 1), member)
+	if err != nil {
+		return nil, err
+	}
+	text, err := readMetadata(unpacked, "control")
+	return readable.InControl(text), err
 }
 
 // findFaults reads the raw .PKGINFO, because [pacman.describe] drops white space that
