@@ -136,6 +136,9 @@ func checkList(what string, list []string, check func(string) error) error {
 	seen := make(map[string]bool, len(list))
 	for _, s := range list {
 		if err := check(s); err != nil {
+			if strings.Contains(s, ",") {
+				return fmt.Errorf("%s: %w; put each value into an entry of its own", what, err)
+			}
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		if seen[s] {
@@ -176,7 +179,7 @@ func checkWord(s string) error {
 		return malformed("%d bytes, 1 to %d allowed", len(s), attest.MaxText)
 	}
 	if strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c > '~' }) {
-		return malformed("%q contains a character outside printable ASCII", clip(s))
+		return malformed("%q contains a space or a character outside printable ASCII", clip(s))
 	}
 	return nil
 }

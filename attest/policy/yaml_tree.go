@@ -29,7 +29,7 @@ func yamlToJSON(data []byte) ([]byte, nodesByPointer, error) {
 	if len(data) > MaxPolicy {
 		return nil, nil, malformed("%d bytes of YAML, at most %d allowed", len(data), MaxPolicy)
 	}
-	file, err := yamlguard.Parse(string(data), yamlguard.Limits{Line: maxYAMLLine, Brackets: maxYAMLFlow})
+	file, err := yamlguard.Parse(string(data), yamlguard.Limits{Line: maxYAMLLine, Brackets: maxYAMLFlow, NoAliases: true})
 	if err != nil {
 		return nil, nil, malformed("%v", err)
 	}
@@ -94,7 +94,7 @@ func (w jsonWriter) writeMapping(pairs []*ast.MappingValueNode) error {
 	for _, pair := range pairs {
 		key, ok := pair.Key.(*ast.StringNode)
 		if !ok {
-			return malformed("key %s is not a plain word", clip(pair.Key.String()))
+			return malformed("YAML at %s: key %s is not a plain word", position(pair.Key), clip(pair.Key.String()))
 		}
 		if err := w.WriteToken(jsontext.String(key.Value)); err != nil {
 			return fmt.Errorf("%w: YAML at %s: %w", attest.ErrMalformed, position(key), err)

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
@@ -114,7 +116,6 @@ func loadFile(path string, into any) error {
 	}
 	err = toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(into)
 	var unknown *toml.StrictMissingError
-	var broken *toml.DecodeError
 	switch {
 	case errors.As(err, &unknown):
 		var all []error
@@ -123,15 +124,38 @@ func loadFile(path string, into any) error {
 			all = append(all, fmt.Errorf("%s:%d: %w: %s", path, line, ErrNoSuchSetting, strings.Join(e.Key(), ".")))
 		}
 		return fmt.Errorf("reading the configuration: %w", errors.Join(all...))
-	case errors.As(err, &broken):
-		// The library's long message is not used, because it quotes lines, which may hold a secret.
-		line, _ := broken.Position()
-		err := fmt.Errorf("reading the configuration: %s:%d: %s", path, line, strings.TrimPrefix(broken.Error(), "toml: "))
-		return savedtext.Explain(err, data)
 	case err != nil:
-		return fmt.Errorf("reading the configuration: %s: %w", path, err)
+		return fmt.Errorf("reading the configuration: %w", ExplainTOML(path, data, err))
 	}
 	return nil
+}
+
+// firstByte matches how the TOML decoder names a character outside ASCII: it takes the
+// character's first byte for a code point.
+var firstByte = regexp.MustCompile(`U\+00[C-F][0-9A-F] '.'`)
+
+// ExplainTOML rewords err, the TOML decoder's error for text, the content of the file at
+// path. The result names the file, and for a syntax error also the line. It returns nil if
+// err is nil.
+func ExplainTOML(path string, text []byte, err error) error {
+	if err == nil {
+		return nil
+	}
+	broken, ok := errors.AsType[*toml.DecodeError](err)
+	if !ok {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	// The library's long message is not used, because it quotes lines, which may hold a secret.
+	line, column := broken.Position()
+	message := firstByte.ReplaceAllStringFunc(strings.TrimPrefix(broken.Error(), "toml: "), func(wrong string) string {
+		for _, r := range string(bytes.Split(text, []byte("\n"))[line-1][column-1:]) {
+			if r >= utf8.RuneSelf {
+				return fmt.Sprintf("%#U", r)
+			}
+		}
+		return wrong
+	})
+	return savedtext.Explain(fmt.Errorf("%s:%d: %s", path, line, message), text)
 }
 
 func loadEnvironment(environ []string, settings []setting) error {

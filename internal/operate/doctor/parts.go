@@ -67,7 +67,7 @@ func (p *part) readSettings() error {
 	byKind := map[string]any{
 		coordinator: &p.coordinator, signer: &p.signer.Signer, rebuilder: &p.rebuilder, dashboard: &dashboardSettings, witness: &witnessSettings, monitor: &p.monitor, busHost: &busSettings,
 	}
-	err = toml.Unmarshal(data, byKind[p.kind])
+	err = config.ExplainTOML(p.file, data, toml.Unmarshal(data, byKind[p.kind]))
 	config.ResolvePaths(p.file, byKind[p.kind])
 	// Only the settings of p.kind were filled, so each cmp.Or picks the value of that kind.
 	p.address = cmp.Or(p.coordinator.Listen, p.signer.Listen, p.rebuilder.Listen, busSettings.Listen, dashboardSettings.Metrics, witnessSettings.Metrics, p.monitor.Metrics)

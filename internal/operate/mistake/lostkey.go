@@ -106,13 +106,21 @@ func withAdvice(err error, advice []string) error {
 	return err
 }
 
-// expectsAdminKey reports whether file is meant to contain an admin's key, judging by its
-// directory or by the command.
+// expectsAdminKey reports whether file is meant to contain an admin's key: it is in the
+// directory for such keys, or it is the key with which an admin's command signs. Such a
+// command also reads other secrets, such as the seed for the bus.
 func (c Command) expectsAdminKey(file string) bool {
 	if filepath.Base(filepath.Dir(file)) == "admin" {
 		return true
 	}
-	return !c.isOwnKey(file) && (strings.HasPrefix(c.Path, "reprosign policy ") || c.Flags["as"] == "admin")
+	if c.isOwnKey(file) || !strings.HasPrefix(c.Path, "reprosign policy ") && c.Flags["as"] != "admin" {
+		return false
+	}
+	// The value of a repeatable flag has the form [a,b].
+	return slices.ContainsFunc(strings.Split(strings.Trim(c.Key, "[]"), ","), func(key string) bool {
+		key, err := filepath.Abs(key)
+		return err == nil && key == file
+	})
 }
 
 // isOwnKey reports whether a file is where init or join has put the keys of the configured party.

@@ -41,3 +41,21 @@ func TestALostKeyGetsTheWaysOutThatItsOwnerHas(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheKeyThatACommandSignsWithIsTakenForAnAdminKey(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	key, seed := filepath.Join(dir, "ann.pem"), filepath.Join(dir, "mistyped.seed")
+	p := evidencetest.New(t, evidencetest.Options{}).Policy
+	for _, c := range []mistake.Command{
+		{Path: "reprosign policy edit", Key: "[other.pem," + key + "]", Downloaded: &p},
+		{Path: "reprosign withdraw", Flags: map[string]string{"as": "admin"}, Key: key, Downloaded: &p},
+	} {
+		for file, want := range map[string]bool{key: true, seed: false} {
+			_, _, err := config.ReadKeyFile(file)
+			if advice := strings.Join(failure.Advice(c.Explain(err)), "\n"); strings.Contains(advice, "admin key") != want {
+				t.Errorf("%s without %s: %s", c.Path, file, advice)
+			}
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -118,7 +119,7 @@ func ReadProcesses(dir string) ([]Process, error) {
 	}
 	var d processesDocument
 	if err := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(&d); err != nil {
-		return nil, fmt.Errorf("reading %s: %w", file, err)
+		return nil, fmt.Errorf("reading %w", config.ExplainTOML(file, data, err))
 	}
 	for _, p := range d.Processes {
 		// The appended "-" makes the prefix match the program reprosign itself too.

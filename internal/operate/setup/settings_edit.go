@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -61,7 +62,7 @@ func (f *settingsFile) parse(saved []byte) {
 	f.values = nil
 	// The parser below checks only the syntax.
 	if err := toml.Unmarshal(text, &map[string]any{}); err != nil {
-		f.fail(err)
+		f.err = cmp.Or(f.err, config.ExplainTOML(f.path, text, err))
 		return
 	}
 	var p unstable.Parser

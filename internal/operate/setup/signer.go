@@ -52,7 +52,7 @@ func ReadSigner(file string) (*Signer, error) {
 		return nil, fmt.Errorf("reading the signer's configuration: %w", err)
 	}
 	if err := toml.Unmarshal(text, &s.Signer); err != nil {
-		return nil, fmt.Errorf("reading the signer's configuration %s: %w", file, err)
+		return nil, fmt.Errorf("reading the signer's configuration %w", config.ExplainTOML(file, text, err))
 	}
 	config.ResolvePaths(file, &s.Signer)
 	if s.location() == "" {

@@ -22,6 +22,8 @@ type Limits struct {
 	Tokens   int // tokens in the text, not counting comments
 	Line     int // bytes in one line
 	Brackets int // opening brackets and braces in the text
+
+	NoAliases bool // refuse aliases, which begin with *
 }
 
 // Parse checks text against limits and returns its syntax tree, in which aliases are not
@@ -38,6 +40,11 @@ func Parse(text string, limits Limits) (*ast.File, error) {
 	tokens := lexer.Tokenize(text)
 	n := 0
 	for _, t := range tokens {
+		// The parser takes whatever follows a lone * for the name of the alias, even on the
+		// next line, so its errors would mislead.
+		if limits.NoAliases && t.Type == token.AliasType {
+			return nil, fmt.Errorf("line %d: YAML takes a value that begins with * for an alias; put the value in quotes", t.Position.Line)
+		}
 		if t.Type != token.CommentType {
 			n++
 		}

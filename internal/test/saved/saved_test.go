@@ -141,3 +141,18 @@ func TestARefusalNamesTheLineWithANoBreakSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusalOfSettingsNamesTheCharacterThatWasTyped(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "file")
+	for text, want := range map[string]string{
+		"name = “a”\n":               "U+201C '“' at start of value; line 1 has curly quotes",
+		"\nname = 'é' – note\n":      ":2: expected newline but got U+2013 '–'",
+		"```toml\nname = 'a'\n```\n": "line 1 has a Markdown code fence",
+	} {
+		testkit.Check(t, os.WriteFile(path, []byte(text), 0o600))
+		if _, err := readSettings(path); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
