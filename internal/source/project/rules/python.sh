@@ -1,4 +1,4 @@
-# The sdist and the wheel, from version 2 of the rules on. $1 describes the project for
+# The sdist and the wheel. $1 describes the project for
 # python_build.py. The other arguments are the names and texts of that program's files, in turn.
 description=$1
 shift
