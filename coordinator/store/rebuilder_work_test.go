@@ -26,7 +26,7 @@ func TestAgentsAreListedWithTheirStatusExceptOldNamesOfOlderVersions(t *testing.
 	w.count(`WITH aged AS (UPDATE agents SET seen_at = now() - CASE agent WHEN 'once' THEN interval '2 days' ELSE interval '5 minutes' END) SELECT 0`)
 	note(bus.Working{Agent: "wrong", State: &bus.AgentState{Version: "v2", Slots: 3, WrongKey: true}})
 	note(bus.Working{Agent: "new-name", Releases: release}, bus.Working{Agent: "stopped", State: stopped},
-		bus.Working{Agent: "restarted", State: stopped}, bus.Working{Agent: "restarted"}) // through an older coordinator
+		bus.Working{Agent: "restarted", State: stopped}, bus.Working{Agent: "restarted"})
 
 	work, err := w.reader.Work(t.Context())
 	testkit.Check(t, err)

@@ -129,7 +129,7 @@ type move struct {
 type transitions []move
 
 // reasonCodes maps a release's status texts to their machine-readable codes. Keying by text
-// means that an update of only the text, as older replicas make, cannot leave a wrong code.
+// means that an update of only the text cannot leave a wrong code.
 type reasonCodes map[string]policy.ReasonCode
 
 // apply stores the transitions in bulk, schedules the next attempts of ended releases, and

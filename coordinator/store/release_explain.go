@@ -21,7 +21,7 @@ import (
 // For one release, they are used in this order:
 //
 //  1. Unexplained selects the release, and WantFiles records which files are wanted.
-//  2. WantedFrom or AllWantedFrom assigns files to a rebuilder. StoreBuildPiece stores its
+//  2. WantedFrom assigns files to a rebuilder. StoreBuildPiece stores its
 //     upload, or NoteMissingFile records that it cannot upload a file.
 //  3. Once two files that differ are stored, ClaimComparison leases their comparison to a
 //     rebuilder, which runs diffoscope on them.

@@ -108,7 +108,7 @@ func TestOneLiftOfALostAndASignedWithdrawalHasADecidedReleaseSigned(t *testing.T
 	for _, j := range w.jobs() { // the signer refuses it
 		testkit.Check(t, w.writer.RetryJob(t.Context(), j, "refused", w.now()))
 	}
-	// An admin repeats the withdrawal, and the log must get it for repositories and older signers.
+	// An admin repeats the withdrawal, and the log must get it for repositories.
 	repeated, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
 	testkit.Check(t, err)
 

@@ -126,9 +126,6 @@ type openedRelease struct {
 // verified.
 func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (openedRelease, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Task: true})
-	if bus.KindOf(err) == bus.KindInvalid {
-		return openedRelease{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is upgraded, submit the source with --again, which makes a new request")
-	}
 	if err != nil {
 		return openedRelease{}, err
 	}
