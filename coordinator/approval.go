@@ -87,7 +87,7 @@ func (c *Coordinator) verifyApproval(ctx context.Context, e *attest.Envelope) (a
 	approved, err := c.trust.Newest().Approve(e, attest.At(now))
 	switch {
 	case errors.Is(err, policy.ErrNotInForce):
-		err = bus.Errorf(bus.KindNotReady, "%v", err)
+		err = &bus.Error{Kind: bus.KindNotReady, Message: err.Error(), Code: bus.CodeNoPolicy}
 	case errors.Is(err, attest.ErrMalformed):
 		err = bus.Errorf(bus.KindInvalid, "%v", err)
 	case err != nil:

@@ -89,7 +89,7 @@ func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
 		return fmt.Errorf("signer decided about approval %s, was asked about another", d.Approval.Digest().Short())
 	}
 	if _, err := policy.FollowsApproval(version, d); err != nil {
-		return bus.Errorf(bus.KindDenied, "the signer's decision does not follow policy %d: %v", version.Serial, err)
+		return denial(fmt.Errorf("the signer's decision does not follow policy %d: %w", version.Serial, err))
 	}
 	logged, err := c.decisionEntry(ctx, sealed, version, d.Signer, d.Decided)
 	if err != nil {

@@ -157,7 +157,7 @@ func addReasons(ctx context.Context, r Reader, stuck []StuckRelease) error {
 	for _, v := range views {
 		s := &stuck[slices.Index(ids, v.Release)]
 		s.Code = v.Code
-		if s.Absent && s.Code.Kind != "" { // the absent rebuilders are the main reason, and the stored kind does not describe that
+		if s.Absent { // the absent rebuilders are the main reason, and the stored kind does not describe that
 			s.Code.Kind = policy.ReasonOther
 		}
 		s.Why += v.Reason

@@ -53,7 +53,7 @@ func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelo
 		return err
 	}
 	if err := stolen.CheckDecided(); err != nil {
-		return bus.Errorf(bus.KindDenied, "%v", err)
+		return denial(err)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envel
 	}
 	_, rules, err := newest.AdmitIndex(request.Publisher, request.Suite, request.Index)
 	if err != nil {
-		return nil, bus.Errorf(bus.KindDenied, "policy %d: %v", newest.Serial, err)
+		return nil, denial(fmt.Errorf("policy %d: %w", newest.Serial, err))
 	}
 	countsForIndex := func(suite string) bool { return suite == request.Suite || slices.Contains(rules.Also, suite) }
 	// causes holds the files that this index must not list, by digest.
@@ -111,7 +111,7 @@ func readPackages(ctx context.Context, store Store, rules *policy.Index, file at
 func parseUploadedIndex(ctx context.Context, store Store, rules *policy.Index, file attest.IndexFile) (*indexfile.Index, error) {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
-		return nil, bus.Errorf(bus.KindDenied, "%v", err)
+		return nil, denial(err)
 	}
 	if file.Size > format.MaxSize {
 		return nil, bus.Errorf(bus.KindDenied, "the index file has %d bytes, at most %d allowed", file.Size, format.MaxSize)
@@ -122,7 +122,7 @@ func parseUploadedIndex(ctx context.Context, store Store, rules *policy.Index, f
 	}
 	index, err := indexfile.Parse(format, content)
 	if err != nil {
-		return nil, bus.Errorf(bus.KindDenied, "%v", err)
+		return nil, denial(err)
 	}
 	return index, nil
 }
@@ -148,7 +148,7 @@ func readUploadedLists(ctx context.Context, store Store, rules *policy.Index, in
 	case err == nil || ctx.Err() != nil:
 		return ctx.Err()
 	}
-	return bus.Errorf(bus.KindDenied, "%v", err)
+	return denial(err)
 }
 
 // readUploaded returns the content of an uploaded file, or [ErrNotFound] if a piece of it

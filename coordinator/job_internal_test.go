@@ -131,7 +131,7 @@ func TestNoOutageEndsALoggedRelease(t *testing.T) {
 	for name, faults := range map[string][]error{
 		"the device hangs":          {errSilent},
 		"the signer is restarted":   {errDenied, errAway},
-		"the policy has expired":    {bus.Errorf(bus.KindDenied, "%v", (&policy.Policy{}).InForce(1))},
+		"the policy has expired":    {denial((&policy.Policy{}).InForce(1))},
 		"the same in other words":   {&bus.Error{Kind: bus.KindDenied, Message: "reworded", Code: bus.CodeNoPolicy}},
 		"the coordinator has a bug": {errors.New("unforeseen")},
 	} {
@@ -146,7 +146,6 @@ func TestAReleaseThatTheSignerKeepsRefusingToDecideEndsBeforeItsDeadline(t *test
 	for why, ends := range map[error]bool{
 		errDenied: true,
 		errAway:   false,
-		bus.Errorf(bus.KindDenied, "%s: by a wrong clock", policy.Expired):                         false,
 		&bus.Error{Kind: bus.KindDenied, Message: "reworded", Code: bus.CodeExpired}:               false,
 		&bus.Error{Kind: bus.KindDenied, Message: "expired.deb is withdrawn", Code: bus.CodeOther}: true,
 	} {

@@ -243,7 +243,7 @@ func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (att
 		err = fmt.Errorf("nothing has changed; upgrade the coordinators before the policy: %w", err)
 	}
 	if err != nil {
-		return attest.Digest{}, bus.Errorf(bus.KindDenied, "%v", err)
+		return attest.Digest{}, denial(err)
 	}
 	v := trial.Newest()
 	if v.Digest != newest.Digest && v.Previous != newest.Digest {

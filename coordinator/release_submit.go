@@ -76,7 +76,7 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	// Check this before storing the request, which no coordinator could open without a
 	// policy in force.
 	if err := version.InForce(attest.At(now)); err != nil {
-		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
+		return none, 0, denial(err)
 	}
 	// The claim lists the files that the publisher has built itself, and the request has
 	// only its salted digest. A repeated request may come without the claim, which is then
@@ -114,7 +114,7 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	}
 	// A new policy may have been loaded since the checks above.
 	if err := c.checkStillAdmitted(s); err != nil {
-		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
+		return none, 0, denial(err)
 	}
 	return c.openAttempt(ctx, s, 1)
 }
@@ -170,7 +170,7 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 		return NewRelease{}, err
 	}
 	if err := version.InForce(attest.At(now)); err != nil {
-		return NewRelease{}, bus.Errorf(bus.KindDenied, "%v", err)
+		return NewRelease{}, denial(err)
 	}
 	counted, err := c.countedAttempt(ctx, s.Digest, attempt)
 	if err != nil {
@@ -316,7 +316,7 @@ func toBusError(err error) *bus.Error {
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, policy.ErrUnjustified):
-		return bus.Errorf(bus.KindDenied, "%v", err)
+		return denial(err)
 	case errors.Is(err, attest.ErrMalformed), errors.Is(err, attest.ErrSignatureCount):
 		return bus.Errorf(bus.KindInvalid, "%v", err)
 	case errors.Is(err, attest.ErrBadSignature), errors.Is(err, policy.ErrUnknown):

@@ -187,7 +187,7 @@ func (c *Coordinator) withdrawReleaseAgain(ctx context.Context, w attest.Withdra
 		authorities = append(authorities, own)
 	}
 	if _, err := lostnames.OpenWithdrawal(e, authorities); err != nil {
-		return bus.Errorf(bus.KindDenied, "%v", err)
+		return denial(err)
 	}
 	return c.withdrawRelease(ctx, w, e)
 }

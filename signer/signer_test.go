@@ -20,7 +20,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/reason"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
@@ -336,7 +335,11 @@ func TestSignerRefusesToDecide(t *testing.T) {
 			if result.Error.Kind != test.kind || !strings.Contains(result.Error.Message, test.reason) {
 				t.Errorf("got %s: %s\nwant %s: …%s…", result.Error.Kind, result.Error.Message, test.kind, test.reason)
 			}
-			if want := reason.OfError(&bus.Error{Message: result.Error.Message}); result.Error.Code != want {
+			want, ok := map[string]bus.Code{"a release past its deadline": bus.CodeExpired, "an expired policy": bus.CodeNoPolicy}[name]
+			if !ok {
+				want = bus.CodeOther
+			}
+			if result.Error.Code != want {
 				t.Errorf("got code %q, want %q", result.Error.Code, want)
 			}
 			if set := b.release.Decided().Set; strings.Contains(result.Error.Message, set.Short()) {

@@ -56,6 +56,7 @@ type scenario struct {
 	evidence []byte
 	source   string // if set, a false source name to report
 	reason   string
+	kind     policy.ReasonKind
 	compares bool // the files differ from the published ones; the comparison is ready on the second request
 	missing  bool // report the processes of the first two rebuilders as missing
 	expires  bool // the release expires as soon as a client waits for it
@@ -104,8 +105,8 @@ func (c *fakeCoordinator) set(t testing.TB, name string) error {
 		"second-signed":    {release: second, state: "signed", final: true, evidence: bundle(second)},
 		"second-building":  {release: second, state: "building"},
 		"second-expired":   {release: second, state: "expired", final: true},
-		"conflict":         {release: first, state: "conflict", final: true, reason: "at most 1 of 3 operators can agree, 2 needed"},
-		"differs":          {release: first, state: "conflict", final: true, compares: true, reason: "a rebuilt file differs from the published one"},
+		"conflict":         {release: first, state: "conflict", final: true, kind: policy.ReasonOutOfReach, reason: "at most 1 of 3 operators can agree, 2 needed"},
+		"differs":          {release: first, state: "conflict", final: true, compares: true, kind: policy.ReasonPublishedDiffers, reason: "a rebuilt file differs from the published one"},
 		"expired":          {release: first, state: "expired", final: true, reason: "the deadline passed"},
 		"expired-for-now":  {release: first, state: "expired", reason: "the deadline passed"},
 		"swapped":          {release: first, state: "expired", final: true, swapped: true},
@@ -207,7 +208,8 @@ func (c *fakeCoordinator) reply(s scenario, q bus.StatusRequest) bus.StatusReply
 	r := &bus.ReleaseStatus{
 		Release: s.release.ID, Request: s.release.Request.Digest(), Attempt: 1, Newest: s.release.ID,
 		Suite: evidencetest.Suite, Source: evidencetest.Source, Version: evidencetest.Version, Architecture: evidencetest.Architecture,
-		State: s.state, Final: s.final, Reason: s.reason, PolicySerial: 1, Policy: c.fixture.Version.Digest, Threshold: 2, Operators: 3,
+		State: s.state, Final: s.final, Reason: s.reason, Code: policy.ReasonCode{Kind: s.kind},
+		PolicySerial: 1, Policy: c.fixture.Version.Digest, Threshold: 2, Operators: 3,
 		Opened: evidencetest.Opened, Deadline: evidencetest.Opened + 3600,
 		Votes: []bus.VoteStatus{
 			{Rebuilder: "rebuilder-1", Operator: "operator-1", View: "reported"},

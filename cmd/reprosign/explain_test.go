@@ -10,10 +10,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // differing is why the builds of a release differ, with words that attack a terminal.
@@ -83,12 +83,13 @@ func startDashboard(t *testing.T, release attest.Digest) string {
 
 func TestExplainSaysFirstThatABuildFailedAndWhyFilesHaveNoLinks(t *testing.T) {
 	t.Parallel()
-	for document, want := range map[string]string{
-		`{"release": {"state": "conflict", "reason": "at most 0 of 1 operator can agree, 1 needed; a failed to build"}}`: ": the build failed; its state is conflict\n",
-		`{"release": {"state": "conflict"}, "differences": {"files": [{"name": "hello.deb"}]}}`:                          "can be downloaded only if",
+	failed := policy.ReasonCode{Kind: policy.ReasonOutOfReach, Failure: attest.BuildFailed}
+	for want, x := range map[string]query.Explanation{
+		": the build failed; its state is conflict\n": {Release: &query.Release{State: "conflict", Code: failed}},
+		"can be downloaded only if": {
+			Release: &query.Release{State: "conflict"}, Differences: &bus.Differences{Files: []bus.DifferingFile{{Name: "hello.deb"}}},
+		},
 	} {
-		var x query.Explanation
-		testkit.Check(t, json.Unmarshal([]byte(document), &x))
 		var out strings.Builder
 		(&app{Console: console.Console{Stdout: &out, Stderr: &out}}).printExplanation(x)
 		if !strings.Contains(out.String(), want) {

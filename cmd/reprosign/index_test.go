@@ -180,11 +180,7 @@ func (c *fakeCoordinator) IndexStatus(_ context.Context, request attest.Digest, 
 	if s.late > 0 {
 		s.late--
 		status.State, status.Verdict = bus.IndexRefused, nil
-		status.Reason = "asking the signer about the index: asking signer.v1.sign: its Date is taken; write the index again, with a later Date"
-		if s.late > 0 { // the last refusal comes from a released coordinator
-			status.Reason = "reworded"
-			status.Code = bus.CodeLaterDate
-		}
+		status.Reason, status.Code = "its Date is taken", bus.CodeLaterDate
 	}
 	return status, nil
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 const (
@@ -159,7 +158,7 @@ func onlyLacksResults(s *bus.ReleaseStatus) bool {
 			hasResult[vote.Operator] = true
 		}
 	}
-	hasFailure := reason.OfRelease(s.Reason, s.Code).Failure != ""
+	hasFailure := s.Code.Failure != ""
 	return s.State == "building" && !hasFailure && len(hasResult) < s.Threshold
 }
 

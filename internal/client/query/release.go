@@ -154,7 +154,7 @@ func (d *Release) Advice() string {
 		return reason.AfterTheft
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
-	case d.State == bus.StateQueued && reason.OfRelease(d.Reason, d.Code).Kind == policy.ReasonPaused:
+	case d.State == bus.StateQueued && d.Code.Kind == policy.ReasonPaused:
 		return "an admin resumes the queue with reprosign restore --resume on the coordinator; until then, --urgent does not open it"
 	case d.State == bus.StateQueued:
 		return fmt.Sprintf("reprosign wait %v returns when it is signed; its publisher can move it to the front with reprosign retry %[1]v --urgent", d.Release)
@@ -188,7 +188,7 @@ func (d *Release) isWithdrawnWithDifferences() bool {
 // LacksDownload reports whether the release is in the state building, and its reason says
 // that a rebuilder could not download an input.
 func (d *Release) LacksDownload() bool {
-	return d.State == "building" && reason.OfRelease(d.Reason, d.Code).Download != ""
+	return d.State == "building" && d.Code.Download != ""
 }
 
 // EndedUnsigned reports whether the release is final, and has no signatures that can be

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // liftOfLostItem prepares a lift, the admins' approval that cancels a restriction, for the
@@ -277,7 +278,7 @@ func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Ta
 	s, err := statusOf(ctx, conn, t.Digest)
 	// t may be a release that was stopped by a withdrawn file. If the query has failed, for
 	// example because t is a file, the general advice below applies.
-	if err == nil && blockingFile(s) != "" {
+	if err == nil && reason.WithdrawnFile(s.Reason, s.Code) != "" {
 		return failure.Advise(fmt.Errorf("%s: the release has no decided files: %s", t.Given, words.Plain(s.Reason)),
 			"name that file or its withdrawn release; if the withdrawal is lifted already, use submit --again")
 	}

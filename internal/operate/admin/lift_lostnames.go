@@ -52,7 +52,7 @@ func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, dige
 // restore has lost the file's decision. The status of such a release has no digests, but
 // its reason names the file.
 func (r *affectedFiles) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.ReleaseStatus) error {
-	file := blockingFile(s)
+	file := reason.WithdrawnFile(s.Reason, s.Code)
 	if file == "" {
 		return nil
 	}
@@ -66,11 +66,6 @@ func (r *affectedFiles) addBlockingFile(ctx context.Context, conn *bus.Conn, s *
 		}
 	}
 	return nil
-}
-
-// blockingFile returns the name of the withdrawn file that has ended a release, or "" if there is none.
-func blockingFile(s *bus.ReleaseStatus) string {
-	return reason.OfRelease(s.Reason, s.Code).WithdrawnFile
 }
 
 // namesOfSameFile returns the entries of all that belong to the same file as given: the

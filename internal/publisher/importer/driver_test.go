@@ -36,14 +36,10 @@ func TestNoFurtherTryHidesThatRebuildersDisagree(t *testing.T) {
 
 func TestNoFurtherTryFollowsIfTheLikelyCauseIsADate(t *testing.T) {
 	t.Parallel()
-	const date, tool = "A date differs, in usr/bin/hello.", "A tool version and a date differ, in usr/bin/hello."
-	files := []bus.DifferingFile{{Comparisons: []bus.ComparisonOf{{}, {Cause: date}}}, {Comparisons: []bus.ComparisonOf{{Cause: tool}}}}
-	for likely, want := range map[string]bool{"": true, date: false, "hello.deb: " + date: false, "hello.deb: " + tool: true} {
-		if got := worthAnotherTry(&bus.Differences{Files: files, Cause: likely}); got != want {
-			t.Errorf("%q: got %v, want %v", likely, got, want)
+	files := []bus.DifferingFile{{Name: "hello.deb"}}
+	for code, want := range map[bus.Code]bool{"": true, "a date": false, "a tool version": true, bus.CodeOther: true} {
+		if got := worthAnotherTry(&bus.Differences{Files: files, Cause: "any words", CauseCode: code}); got != want {
+			t.Errorf("%q: got %v, want %v", code, got, want)
 		}
-	}
-	if worthAnotherTry(&bus.Differences{Files: files, Cause: "reworded", CauseCode: "a date"}) {
-		t.Error("the code of a date is ignored")
 	}
 }

@@ -15,8 +15,7 @@ const maxAhead = 5 * time.Minute
 // ErrLaterDate is wrapped at the end of a refusal that the publisher can resolve by writing
 // the same packages into an index with a later Date. For example, the Date is not later
 // than that of the previous index, or a change of the policy has outdated the signer's
-// decision to sign the index. Older publishers recognize the refusal by this text, so it
-// must not change.
+// decision to sign the index.
 var ErrLaterDate = errors.New("write the index again, with a later Date")
 
 // Dates are the fields Date and Valid-Until of an index. Each is zero if it is missing.

@@ -35,8 +35,7 @@ const (
 )
 
 // PausedReason is the reason shown for a queued request that was paused when the database
-// was restored from a backup. Released programs compare the whole sentence, so it must not
-// change.
+// was restored from a backup.
 const PausedReason = "after the restore it waits until an admin runs reprosign restore --resume on the coordinator"
 
 // Lane identifies the queued requests of one publisher for one suite and architecture.

@@ -58,3 +58,10 @@ func TestTheOperatorsThatTheThresholdNeedsSetThePace(t *testing.T) {
 		}
 	}
 }
+
+func TestAPausedRequestHasItsCode(t *testing.T) {
+	t.Parallel()
+	if got := (backlog.Request{Waits: true, Paused: true}).Code().Kind; got != policy.ReasonPaused {
+		t.Errorf("the kind is %q", got)
+	}
+}

@@ -1,10 +1,12 @@
 package reason
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/diffoscope"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -23,26 +25,16 @@ func OfError(err error) bus.Code {
 		return bus.CodeUnknownSuite
 	case errors.Is(err, policy.ErrTooFewOperators):
 		return bus.CodeTooFewOperators
-	case isAnswer:
-		// Older programs send refusals without a code.
-		return parseRefusal(err.Error())
 	}
 	return bus.CodeOther
 }
 
-// OfRelease returns the complete code for text, the sentence that explains a release's
-// state. Older versions of reprosign sent no code or an incomplete one, so the missing
-// parts are parsed from text.
-func OfRelease(text string, code policy.ReasonCode) policy.ReasonCode {
-	if code.Kind == "" {
-		code = parseReason(text, code)
-	}
-	// The first versions that had codes did not have these two members.
-	if code.Kind == policy.ReasonFileBlocked && code.WithdrawnFile == "" {
-		code.WithdrawnFile = parseWithdrawnFile(text)
-	}
-	if code.Kind == policy.ReasonSuiteRefuses && !code.Unclaimed {
-		code.Unclaimed = saysUnclaimed(text)
-	}
-	return code
+// WithdrawnFile returns the name of the withdrawn file that has ended a release, or "" if
+// there is none. text and code are the release's reason. A reason that was stored before
+// codes named the file has it only in text.
+func WithdrawnFile(text string, code policy.ReasonCode) string {
+	return cmp.Or(code.WithdrawnFile, parseWithdrawnFile(text))
 }
+
+// DateDiffers reports whether the likely cause of the differences is a date.
+func DateDiffers(d *bus.Differences) bool { return diffoscope.Kind(d.CauseCode) == diffoscope.Date }

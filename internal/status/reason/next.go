@@ -38,14 +38,14 @@ type Ended struct {
 // NextStep returns advice on what to do next, according to the first cause that applies.
 // Commands are enclosed in backquotes, and there is no final period.
 func (e Ended) NextStep() string {
-	code := OfRelease(e.Reason, e.Code)
+	code := e.Code
 	found := cmp.Or(e.Differences, &bus.Differences{})
 	switch {
 	case code.Kind == policy.ReasonNotAdmitted, code.Abandoned:
 		return "change the request, or have the admins change the policy, as the reason says; then submit it again"
 	case code.Kind == policy.ReasonSignerRefuses:
 		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retryAdvice()
-	case code.WithdrawnFile != "":
+	case WithdrawnFile(e.Reason, code) != "":
 		return "build another file; or have the admins run `reprosign withdraw lift` with that file, and then submit it with `--again`"
 	case code.Unclaimed:
 		return "submit it again, and pass all files of your own build to `--claim`, including the files that the reason names"
@@ -72,8 +72,7 @@ func (e Ended) NextStep() string {
 // BuildFailed reports whether failed builds put the quorum out of reach, and no rebuilder
 // is known to have built the release.
 func (e Ended) BuildFailed() bool {
-	code := OfRelease(e.Reason, e.Code)
-	return code.Kind == policy.ReasonOutOfReach && code.Failure == attest.BuildFailed &&
+	return e.Code.Kind == policy.ReasonOutOfReach && e.Code.Failure == attest.BuildFailed &&
 		(e.Differences == nil || !slices.ContainsFunc(e.Differences.Builds, isBuilt))
 }
 

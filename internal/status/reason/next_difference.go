@@ -22,8 +22,8 @@ func (e Ended) afterDifference(code policy.ReasonCode, found *bus.Differences) s
 	// published is set if the rebuilds were compared with files that users already have.
 	published := code.Kind == policy.ReasonPublishedDiffers
 	// onlyClaimDiffers is set if the rebuilds agree, and differ only from the claim (the
-	// digests of the publisher's own build). Older coordinators give no diagnosis, but then
-	// report a retry as useless and list no differing files.
+	// digests of the publisher's own build). If the code does not say so, it shows in a
+	// useless retry without differing files.
 	onlyClaimDiffers := code.Kind == policy.ReasonClaimDiffers || !published && found.RetryUseless && len(found.Files) == 0
 	switch {
 	case e.Diagnosis.Kind == bus.PublisherDiffers && !published:

@@ -1,9 +1,8 @@
 // Package reason interprets why a release or an index is not signed. It provides a short
 // form for lists, and the next step for a release that ended unsigned.
 //
-// A reason consists of a sentence and a machine-readable code, and this package prefers the
-// code. Older programs send no code or an incomplete one, and prose.go derives the rest
-// from the sentence. An unknown code yields generic results. Nothing here influences the
+// A reason consists of a sentence and a machine-readable code, and this package goes by the
+// code. A missing or unknown code yields generic results. Nothing here influences the
 // signer's decisions.
 package reason
 
@@ -20,7 +19,7 @@ const MaxShort = 60
 
 // Short summarizes a reason in at most [MaxShort] characters.
 func Short(text string, code policy.ReasonCode) string {
-	return truncate(summarize(text, OfRelease(text, code)), MaxShort)
+	return truncate(summarize(text, code), MaxShort)
 }
 
 // truncate shortens text to at most n characters. A shortened text ends with an ellipsis.

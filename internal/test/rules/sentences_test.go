@@ -19,7 +19,7 @@ import (
 
 // sentenceReaders lists the only files that may search the text of an error or a reason, and says why.
 var sentenceReaders = map[string]string{
-	"internal/status/reason/prose.go":    "released versions send and store sentences without codes",
+	"internal/status/reason/prose.go":    "some sentences are stored or signed without a code",
 	"internal/status/verdict/problem.go": "a verdict on an index has no codes on the bus",
 
 	"cmd/internal/console/usage.go":  "the errors of cobra have no types",
