@@ -20,8 +20,7 @@ type covered struct {
 }
 
 // String describes what was withdrawn, by whom and why. The reason comes last, because
-// status texts are truncated. Released versions of `reprosign withdraw lift` search for the
-// words up to "by", so do not change them.
+// status texts are truncated.
 func (c covered) String() string {
 	if c.source == "" {
 		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", outputname.Short(c.name), c.role, c.author, c.why)

@@ -26,9 +26,6 @@ const (
 // signed while it reads.
 const recordTries = 5
 
-// ErrNoRecord is no longer returned.
-var ErrNoRecord = errors.New("the coordinator keeps no record")
-
 var errRecordChanged = Errorf(KindUnavailable, "the index was signed again while its record was read; try again")
 
 // IndexRecordQuery selects the spans whose package or source is in Names, or whose SHA-256 is in Files.

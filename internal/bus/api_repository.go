@@ -110,8 +110,7 @@ type IndexVerdict struct {
 	Kept    int `json:"kept"`
 	Refused int `json:"refused"` // packages that must not be listed
 	// Uncompared counts the covered packages whose dependencies could not be compared with
-	// the index, as in [attest.Counts]. It is zero, and so omitted, under the policies that
-	// older programs can read; they would refuse the field.
+	// the index, as in [attest.Counts].
 	Uncompared int `json:"uncompared,omitzero"`
 	// Problems lists the first packages that must not be listed. Uncovered lists the first
 	// packages that may be listed although nothing covers them. Each item includes the

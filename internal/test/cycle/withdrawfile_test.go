@@ -21,12 +21,11 @@ func fileWithdrawal(t *testing.T, file attest.Digest, key attest.SigningKey) bus
 }
 
 // withdrawAndSettle delivers a withdrawal or an approval, and waits until it is in the log.
-func withdrawAndSettle(t *testing.T, h *harness.Installation, q bus.WithdrawRequest) bus.WithdrawReply {
+func withdrawAndSettle(t *testing.T, h *harness.Installation, q bus.WithdrawRequest) {
 	t.Helper()
-	reply, err := h.PublisherConn.Withdraw(t.Context(), q)
+	_, err := h.PublisherConn.Withdraw(t.Context(), q)
 	testkit.Check(t, err)
 	h.WantLogged(t, cmp.Or(q.Withdrawal, q.Approval).Digest())
-	return reply
 }
 
 func wantRefused(t *testing.T, h *harness.Installation, q bus.WithdrawRequest, kind bus.Kind, why string) {

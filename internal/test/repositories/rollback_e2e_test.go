@@ -4,6 +4,7 @@ package repositories_test
 
 import (
 	"bytes"
+	"context"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const bothAdmins = " --key alice.pem --key bob.pem"
@@ -160,4 +162,27 @@ func TestE2ETwoAdminsRollBackAllPackagesOfASource(t *testing.T) {
 	next := l.releaseOf(4, "tool")
 	l.wantPublished(next[0])
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback")+bothAdmins, "nothing to roll back")
+}
+
+// invalidRecord refuses as invalid every request for the record of an index.
+type invalidRecord struct{ bus.API }
+
+func (invalidRecord) IndexRecord(context.Context, bus.RecordRequest) (bus.RecordPage, *bus.Error) {
+	return bus.RecordPage{}, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
+func TestE2EARollbackSignsNothingIfItCannotReadTheRecord(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexPacman, withOneAdmin)
+	good, bad := l.rebuilt("hello", 1), l.rebuilt("hello", 2)
+	l.wantPublished(good)
+	l.wantPublished(bad)
+	l.StopCoordinator()
+	c, _, conn := l.NewCoordinator(t)
+	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, invalidRecord{c.API()}) })
+
+	l.shell(failure.Failed, "reprosign rollback hello --dir www --key alice.pem", "unknown member")
+	if period, err := l.PublisherConn.Exemption(t.Context(), attest.SHA256(l.read(good.path))); period != nil || err != nil {
+		t.Errorf("the old file has the exemption %v, %v; want none", period, err)
+	}
 }
