@@ -824,17 +824,14 @@ CREATE TABLE reprosign.openings (
     operators text[] NOT NULL,
     operator_count integer NOT NULL,
     threshold integer NOT NULL,
-    max_dissent integer DEFAULT 0 NOT NULL,
     retries integer NOT NULL,
     opened_at timestamp with time zone NOT NULL,
-    settles_at timestamp with time zone DEFAULT now() NOT NULL,
     deadline timestamp with time zone NOT NULL,
     counted integer,
     CONSTRAINT openings_attempt_check CHECK (((attempt >= 1) AND (attempt <= 100))),
     CONSTRAINT openings_check CHECK ((cardinality(operators) = cardinality(rebuilders))),
     CONSTRAINT openings_check1 CHECK (((threshold >= 1) AND (threshold <= operator_count))),
     CONSTRAINT openings_check2 CHECK ((deadline > opened_at)),
-    CONSTRAINT openings_max_dissent_check CHECK ((max_dissent >= 0)),
     CONSTRAINT openings_operator_count_check CHECK ((operator_count >= 1)),
     CONSTRAINT openings_retries_check CHECK ((retries >= 0))
 );

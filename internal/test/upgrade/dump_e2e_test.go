@@ -23,7 +23,11 @@ const (
 // row is a row of a table, by column.
 type row map[string]any
 
-// rows returns the rows of the tables that meet condition, by table name.
+// droppedColumns lists, by table, the columns that a migration has dropped because they only
+// copied other stored data.
+var droppedColumns = map[string][]string{"openings": {"max_dissent", "settles_at"}}
+
+// rows returns the rows of the tables that meet condition, by table name, without droppedColumns.
 func rows(t *testing.T, postgres *box.Postgres, condition string) map[string][]row {
 	t.Helper()
 	text, err := postgres.Query(t.Context(), harness.ReleasedDatabase, `
@@ -36,6 +40,9 @@ func rows(t *testing.T, postgres *box.Postgres, condition string) map[string][]r
 		var r row
 		if err := json.Unmarshal([]byte(data), &r); err != nil {
 			t.Fatalf("row of %s: %v", table, err)
+		}
+		for _, column := range droppedColumns[table] {
+			delete(r, column)
 		}
 		tables[table] = append(tables[table], r)
 	}
