@@ -221,7 +221,7 @@ func (b *Board) approvalEvidence(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.evidenceFile(r, stored, a.EvidenceName(), proofIfNeeded)
+	return b.evidenceFile(r, stored, a.EvidenceName())
 }
 
 // approvalSignature serves the signature of an approval, binary or armored depending on the

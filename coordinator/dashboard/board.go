@@ -41,7 +41,7 @@ type Config struct {
 
 // Board serves the pages, the JSON and the log over HTTP. It is safe for concurrent use.
 type Board struct {
-	reader, approved, revocations Reader
+	reader Reader
 
 	findInstallPage func() string // returns the URL of the installation instructions; may be nil
 
@@ -81,8 +81,6 @@ func New(c Config) (*Board, error) {
 	}
 	b := &Board{
 		reader:        c.Reader,
-		approved:      c.Reader,
-		revocations:   c.Reader,
 		marks:         &insecureMarks{reader: c.Reader},
 		poll:          newLongPoll(c.Changes),
 		updates:       newStream(c.Reader),

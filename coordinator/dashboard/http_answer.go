@@ -109,9 +109,6 @@ func download(w http.ResponseWriter, r *http.Request, value any) error {
 	if f.Varies {
 		h.Set("Vary", "Accept-Encoding")
 	}
-	if f.ByAccept {
-		h.Add("Vary", "Accept")
-	}
 	if f.Encoding != "" {
 		h.Set("Content-Encoding", f.Encoding)
 	}

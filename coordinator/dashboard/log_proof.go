@@ -13,7 +13,7 @@ import (
 )
 
 var evidenceParameters = parameters{
-	"proof": "whether the evidence has the proof that it was logged before its policy ended: true, or false for verifiers that cannot read it; " +
+	"proof": "whether the evidence has the proof that it was logged before its policy ended: true or false; " +
 		"by default it has the proof if the newest policy requires it",
 }
 
@@ -22,18 +22,16 @@ type proofChoice int
 
 const (
 	// proofIfNeeded adds the proof only if a verifier with the newest policy needs it.
-	// Earlier versions of reprosign refuse evidence with a proof.
 	proofIfNeeded proofChoice = iota
 	proofAlways
 	proofNever
 )
 
-// proofChoiceOf returns the choice in the parameter "proof", or fallback if it is absent.
-// For compatibility, it does not reject unknown parameters.
-func proofChoiceOf(r *http.Request, fallback proofChoice) (proofChoice, error) {
+// proofChoiceOf returns the choice in the parameter "proof". It ignores other parameters.
+func proofChoiceOf(r *http.Request) (proofChoice, error) {
 	switch r.URL.Query().Get("proof") {
 	case "":
-		return fallback, nil
+		return proofIfNeeded, nil
 	case "true":
 		return proofAlways, nil
 	case "false":
@@ -43,9 +41,9 @@ func proofChoiceOf(r *http.Request, fallback proofChoice) (proofChoice, error) {
 }
 
 // evidenceFile turns the stored evidence into a download with the given name. It adds a
-// proof according to the parameter "proof", which defaults to fallback.
-func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, fallback proofChoice) (response.File, error) {
-	choice, err := proofChoiceOf(r, fallback)
+// proof according to the parameter "proof".
+func (b *Board) evidenceFile(r *http.Request, stored []byte, name string) (response.File, error) {
+	choice, err := proofChoiceOf(r)
 	if err != nil {
 		return response.File{}, err
 	}
@@ -116,7 +114,7 @@ func (b *Board) indexEvidence(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.evidenceFile(r, stored, "index-"+request.Short()+".evidence.json", proofIfNeeded)
+	return b.evidenceFile(r, stored, "index-"+request.Short()+".evidence.json")
 }
 
 var errNoProof = &problem{http.StatusNotFound, "No such proof", "The published log has no policy after this entry, so the policy of that time has not ended."}

@@ -145,7 +145,7 @@ func (y *years) ApprovedEvidence(context.Context, attest.Digest) ([]byte, error)
 
 // get asks for evidence as curl does.
 func (y *years) get(kind, parameters string) httpResponse {
-	return sendRequest(y.t, y.server, http.MethodGet, evidencePath(kind)+parameters, "Accept", "*/*")
+	return sendRequest(y.t, y.server, http.MethodGet, evidencePath(kind)+parameters)
 }
 
 func evidencePath(kind string) string {
@@ -188,14 +188,10 @@ func TestServedEvidenceVerifiesWithTheTrustFileOfEveryYear(t *testing.T) {
 	}
 }
 
-func TestEarlierVerifiersGetEvidenceAsItIsStored(t *testing.T) {
+func TestTheParameterProofCanLeaveTheProofOut(t *testing.T) {
 	t.Parallel()
 	y := newYears(t)
 	y.next(y.replaceWitnesses)
-	monitor := sendRequest(t, y.server, http.MethodGet, evidencePath("releases"))
-	if monitor.body != string(y.release) || !slices.Contains(monitor.header.Values("Vary"), "Accept") {
-		t.Errorf("a monitor gets other bytes, or caches are not told: %v", monitor.header)
-	}
 	if y.get("artifacts", "?proof=false").body != string(y.release) || y.get("artifacts", "?proof=no").status != http.StatusBadRequest {
 		t.Error("the parameter proof is not heeded")
 	}

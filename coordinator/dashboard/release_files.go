@@ -117,40 +117,27 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.revocations != nil {
-		revocations, err := b.revocations.Revocations(r.Context())
-		if err != nil {
-			return nil, err
-		}
-		c = c.WithRevocations(revocations)
+	revocations, err := b.reader.Revocations(r.Context())
+	if err != nil {
+		return nil, err
 	}
+	c = c.WithRevocations(revocations)
 	return response.File{Data: c.Armor(), ContentType: "application/pgp-keys", Cache: response.CacheCheck, Name: fingerprint + endArmored}, nil
 }
 
 // evidence serves a release's evidence bundle. Clients must revalidate it, because it grows
 // when another certificate signs. Once a later policy has replaced the release's policy, it
 // can also gain a proof that the decision was logged before that.
-//
-// Monitors use this route. They do not need that proof, and older ones cannot parse it. So
-// by default the proof is left out for a client that sends no Accept header: monitors send
-// none, unlike browsers, curl and wget.
 func (b *Board) evidence(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	fallback := proofIfNeeded
-	if r.Header.Get("Accept") == "" {
-		fallback = proofNever
-	}
-	f, err := b.bundle(r, id, fallback)
-	f.ByAccept = true
-	return f, err
+	return b.bundle(r, id)
 }
 
-// bundle returns the evidence of release id as a download. fallback applies if r has no
-// parameter "proof".
-func (b *Board) bundle(r *http.Request, id attest.Digest, fallback proofChoice) (response.File, error) {
+// bundle returns the evidence of release id as a download.
+func (b *Board) bundle(r *http.Request, id attest.Digest) (response.File, error) {
 	stored, err := b.reader.Evidence(r.Context(), id)
 	if err != nil {
 		return response.File{}, err
@@ -159,7 +146,7 @@ func (b *Board) bundle(r *http.Request, id attest.Digest, fallback proofChoice) 
 	if err != nil {
 		return response.File{}, err
 	}
-	return b.evidenceFile(r, stored, evidenceName(v), fallback)
+	return b.evidenceFile(r, stored, evidenceName(v))
 }
 
 // evidenceName returns the file name under which a bundle is saved. The bundle of an unsigned release vouches
@@ -301,7 +288,7 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 	if v.WithdrawnFile != "" {
 		return nil, &problem{http.StatusGone, "Withdrawn", "Do not use this file: " + v.WithdrawnFile}
 	}
-	return b.bundle(r, id, proofIfNeeded)
+	return b.bundle(r, id)
 }
 
 // artifactPage redirects from a file's SHA-256, given in the path or the query, to the page
@@ -322,7 +309,7 @@ func (b *Board) artifactPage(r *http.Request) (any, error) {
 	if !errors.Is(err, coordinator.ErrNotFound) {
 		return nil, err
 	}
-	if found, err := b.approved.Approved(r.Context(), coordinator.ApprovedFilter{SHA256: sum.String()}, 1); len(found) > 0 || err != nil {
+	if found, err := b.reader.Approved(r.Context(), coordinator.ApprovedFilter{SHA256: sum.String()}, 1); len(found) > 0 || err != nil {
 		return link("/search?q=" + sum.String()), err
 	}
 	if w, err := b.withdrawalOf(r.Context(), sum); w != nil || err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -54,8 +55,12 @@ func WantAnswers(t *testing.T, files string, answers ...any) {
 	})
 }
 
+// removedMembers matches the members whose removal is an upgrade step in the changelog. It
+// is applied to the name of a response, followed by a space and the member's path.
+var removedMembers = regexp.MustCompile(`^(PolicyPage|/api/v1/policies/\d+) (gone|added|keys)(\[\])?$`)
+
 // WantMembers checks that the JSON text current has every member of recorded, with the same
-// kind of value.
+// kind of value, except for removedMembers.
 func WantMembers(t *testing.T, name string, recorded, current []byte) {
 	t.Helper()
 	had, err := Members(recorded)
@@ -66,7 +71,7 @@ func WantMembers(t *testing.T, name string, recorded, current []byte) {
 		return
 	}
 	for member, kind := range had {
-		if has[member] != kind {
+		if has[member] != kind && !removedMembers.MatchString(name+" "+member) {
 			t.Errorf("%s: member %s is %q, was %q", name, member, has[member], kind)
 		}
 	}

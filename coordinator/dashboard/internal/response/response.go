@@ -40,7 +40,6 @@ type File struct {
 	Cache       string
 	Encoding    string    // Content-Encoding; empty for none
 	Varies      bool      // the response varies by Accept-Encoding
-	ByAccept    bool      // the response varies by Accept
 	Name        string    // the file name of a download; empty to show the content inline
 	Modified    time.Time // zero if that is not known
 	ETag        string    // precomputed for a large file that is sent often; if empty, Tag computes it
