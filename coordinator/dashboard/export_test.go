@@ -167,7 +167,7 @@ func TestReproducibleJSONHasTheStatusOfEachPackage(t *testing.T) {
 
 // stalled is a reader whose lists of packages come only when it is released.
 type stalled struct {
-	dashboard.Reader
+	blankReader
 
 	asked, released chan struct{}
 }

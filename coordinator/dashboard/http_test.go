@@ -154,7 +154,7 @@ func TestNothingButReadingIsAnswered(t *testing.T) {
 
 // broken is a reader whose database says more than anybody should hear.
 type broken struct {
-	dashboard.Reader
+	blankReader
 	err error
 }
 

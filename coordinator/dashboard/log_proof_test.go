@@ -20,7 +20,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/refresh"
@@ -31,7 +30,7 @@ import (
 // years is a reader of a log in memory, with real evidence of a release, an index and an approval
 // under policy 1.
 type years struct {
-	dashboard.Reader
+	blankReader
 
 	t                        *testing.T
 	world                    *evidencetest.World

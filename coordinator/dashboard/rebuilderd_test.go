@@ -16,7 +16,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -271,7 +270,7 @@ func TestTheQueueOfRebuilderdIsReadOnly(t *testing.T) {
 
 // distribution is a reader of as many packages as Debian has, which counts the questions.
 type distribution struct {
-	dashboard.Reader
+	blankReader
 
 	changed atomic.Int64
 	read    atomic.Int64

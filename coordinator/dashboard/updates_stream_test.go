@@ -177,7 +177,7 @@ func TestStreamsSayWhatIsWrongWithAQuestion(t *testing.T) {
 
 // told is a reader of one open release and its updates, which counts the questions.
 type told struct {
-	dashboard.Reader
+	blankReader
 
 	mu            sync.Mutex
 	updates       []coordinator.Update

@@ -17,7 +17,7 @@ import (
 
 // counted is a reader of a list that changes with a number.
 type counted struct {
-	dashboard.Reader
+	blankReader
 	n atomic.Int64
 }
 
@@ -28,8 +28,6 @@ func (c *counted) Releases(context.Context, coordinator.Filter, int) ([]*coordin
 func (c *counted) Counts(context.Context) (map[string]map[coordinator.State]int, error) {
 	return map[string]map[coordinator.State]int{"stable": {coordinator.Signed: int(c.n.Load())}}, nil
 }
-
-func (c *counted) Exemptions(context.Context) ([]coordinator.Exemption, error) { return nil, nil }
 
 func (c *counted) Policies(context.Context) ([]*attest.Envelope, error) { return nil, nil }
 
