@@ -58,7 +58,7 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 	}
 	value := jsontext.Value(bytes.TrimSpace(text))
 	if err := checkComplexity(value); err != nil {
-		return nil, err
+		return nil, savedtext.Explain(err, text)
 	}
 	if err := value.Canonicalize(); err != nil {
 		return nil, damaged(err)

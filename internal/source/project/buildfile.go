@@ -88,7 +88,7 @@ func readBuildFile(tree fs.FS) (buildFile, error) {
 	}
 	f, err := parseBuildFile(data)
 	if err != nil {
-		return buildFile{}, fmt.Errorf("%s: %w", FileName, err)
+		return buildFile{}, fmt.Errorf("%s: %w", FileName, savedtext.Explain(err, data))
 	}
 	f.isBlank = found && len(bytes.TrimSpace(savedtext.Decode(data))) == 0
 	return f, nil

@@ -1,6 +1,7 @@
 package saved
 
 import (
+	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/config"
@@ -50,7 +52,8 @@ func readRecipe(path string) (any, error) {
 }
 
 func readBuildFile(path string) (any, error) {
-	return project.SelectorOf(testkit.Must(os.ReadFile(path)), "")(nil)
+	tree := fstest.MapFS{project.FileName: {Data: testkit.Must(os.ReadFile(path))}}
+	return project.Read(context.Background(), tree, project.NewestRules)
 }
 
 func files(t *testing.T) []file {
@@ -132,6 +135,8 @@ func TestARefusalNamesTheLineWithANoBreakSpace(t *testing.T) {
 	for _, f := range []file{
 		kindOf("settings", "name = 'a'\nsuite =\u00a0'b'\n", readSettings),
 		kindOf("draft of a policy", "# A policy.\nserial:\u00a01\n", policyedit.Read),
+		kindOf("build file", "# A project.\nname:\u00a0a\n", readBuildFile),
+		kindOf("trust file", "{\n\u00a0\"a\": 1}\n", verify.ReadTrust),
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		testkit.Check(t, os.WriteFile(path, []byte(f.text), 0o600))
