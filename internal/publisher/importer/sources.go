@@ -184,8 +184,6 @@ func eachURL(list io.Reader, visit func(url string) error) error {
 func visitLine(line string, visit func(url string) error) error {
 	words := strings.Fields(line)
 	switch {
-	case strings.ContainsRune(line, 0):
-		return failure.Usagef("it contains a zero byte; expected a text with one package URL on each line")
 	case len(words) == 0 || strings.HasPrefix(words[0], "#"):
 		return nil
 	case len(words) > 1 && !strings.HasPrefix(words[1], "#"):

@@ -48,7 +48,7 @@ func TestAMalformedListIsRefusedWithItsLine(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string]string{
 		"# a\nb c":                             `line 2: "c" follows "b"`,
-		"\x1f\x8b\x08\x00":                     "line 1: it contains a zero byte",
+		"\x1f\x8b\x08\x00":                     "line 1 has a NUL byte",
 		"a\n" + strings.Repeat("b", maxLine+1): "line 2 has more than",
 	} {
 		if _, err := urlsOf(list); failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), want) {
