@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // impure are packages that reach outside of the process, or read its
@@ -24,13 +26,14 @@ var opening = []string{"log", "log/slog", "os", "path/filepath", "syscall"}
 // listedPackage is what `go list -json` says of a package.
 type listedPackage struct {
 	ImportPath string
+	Dir        string
 	Imports    []string
 	Deps       []string
 }
 
 func TestAttestIsPure(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,Deps", "./...", "../internal/pure/...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Dir,Imports,Deps", "./...", "../internal/pure/...")
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("listing packages: %v", err)
@@ -45,6 +48,7 @@ func TestAttestIsPure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		testkit.Input(p.Dir)
 		for _, dep := range impure {
 			// archive/tar asks for users when it describes a file on disk, never when it reads.
 			tar := dep == "os/user" && slices.Contains(p.Deps, "archive/tar") && !slices.Contains(p.Imports, "os/user")

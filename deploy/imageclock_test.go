@@ -15,8 +15,9 @@ import (
 func wantClock(t *testing.T, marker, want string) {
 	t.Helper()
 	// The functions read the image's version, which the os-release of this machine lacks.
-	const script = `IMAGE_VERSION=1; . image/mkosi.extra/usr/lib/reprosign-host/functions; show_clock "$1"`
-	out, err := exec.Command("bash", "-c", script, "bash", marker).CombinedOutput()
+	const script = `IMAGE_VERSION=1; . "$2"; show_clock "$1"`
+	functions := testkit.Input("image/mkosi.extra/usr/lib/reprosign-host/functions")
+	out, err := exec.Command("bash", "-c", script, "bash", marker, functions).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

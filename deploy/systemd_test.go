@@ -311,7 +311,7 @@ func TestSystemdMakesUsersAndDirectories(t *testing.T) {
 
 func abs(t *testing.T, path string) string {
 	t.Helper()
-	path, err := filepath.Abs(path)
+	path, err := filepath.Abs(testkit.Input(path))
 	if err != nil {
 		t.Fatal(err)
 	}

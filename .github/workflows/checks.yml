@@ -30,6 +30,6 @@ jobs:
 
       - run: sudo .ci/runner
 
-      - run: sudo .ci/debian make "$TARGET" RACE=1
+      - run: sudo .ci/debian make "$TARGET" RACE=1 SHUFFLE=1
         env:
           TARGET: ${{ matrix.target }}

@@ -37,7 +37,7 @@ jobs:
 
       - run: sudo .ci/runner
 
-      - run: sudo .ci/debian make "$TARGET" PARTS="$PART" RACE="$RACE"
+      - run: sudo .ci/debian make "$TARGET" PARTS="$PART" RACE="$RACE" SHUFFLE=1
         env:
           TARGET: ${{ matrix.target }}
           PART: ${{ matrix.part }}
@@ -76,4 +76,4 @@ jobs:
 
       - run: sudo -u "$WHO" env PATH="$SEARCH_PATH" make demo
 
-      - run: sudo -u "$WHO" env PATH="$SEARCH_PATH" make test
+      - run: sudo -u "$WHO" env PATH="$SEARCH_PATH" make test SHUFFLE=1

@@ -32,20 +32,10 @@ var pythonDriver string
 
 const pythonExample = "../../examples/python"
 
-// pythonInterpreter returns a Python interpreter that has the package "cryptography". It
-// also reads the example's source files, so that go test discards cached results when they
-// change.
+// pythonInterpreter returns a Python interpreter that has the package "cryptography".
 func pythonInterpreter(t *testing.T) string {
 	t.Helper()
-	sources, err := filepath.Glob(filepath.Join(pythonExample, "*.py"))
-	if err != nil || len(sources) == 0 {
-		t.Fatalf("no example in %s: %v", pythonExample, err)
-	}
-	for _, source := range sources {
-		if _, err := os.ReadFile(source); err != nil {
-			t.Fatal(err)
-		}
-	}
+	testkit.Input(pythonExample)
 	python, err := findPython()
 	testkit.Check(t, err)
 	return python

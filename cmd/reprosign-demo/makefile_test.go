@@ -62,7 +62,7 @@ func TestMakeDemoFailsIfTheDemoFails(t *testing.T) {
 func checkoutWithDemo(t *testing.T, status int) string {
 	t.Helper()
 	dir := t.TempDir()
-	testkit.Check(t, os.Symlink(testkit.Path("Makefile"), filepath.Join(dir, "Makefile")))
+	testkit.Check(t, os.Symlink(testkit.Input(testkit.Path("Makefile")), filepath.Join(dir, "Makefile")))
 	// A shell writes the scripts. If this process had them open while a parallel test starts
 	// a program, running them could fail with "text file busy".
 	_, err := runShell(t, dir, fmt.Sprintf(`mkdir .ci bin

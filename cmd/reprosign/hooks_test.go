@@ -35,7 +35,7 @@ func (p *publisherFixture) mustTool(t *testing.T, name string, args ...string) {
 
 func hookPath(t *testing.T, name string) string {
 	t.Helper()
-	path, err := filepath.Abs("../../deploy/hooks/" + name)
+	path, err := filepath.Abs(testkit.Input("../../deploy/hooks/" + name))
 	testkit.Check(t, err)
 	return path
 }
@@ -45,7 +45,7 @@ func (p *publisherFixture) deb(t *testing.T, name string) string {
 	t.Helper()
 	write(t, filepath.Join(p.dir, name, "DEBIAN/control"), fmt.Appendf(nil,
 		"Package: %s\nVersion: 1\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A Person <person@example.org>\nDescription: %[1]s\n", name), nil)
-	p.mustTool(t, "dpkg-deb", "--build", name, name+"_1_amd64.deb")
+	p.mustTool(t, "dpkg-deb", "-Zgzip", "--build", name, name+"_1_amd64.deb")
 	return filepath.Join(p.dir, name+"_1_amd64.deb")
 }
 

@@ -31,8 +31,8 @@ var (
 	scratch      string
 	faultyModule = sync.OnceValues(func() (string, error) {
 		path := filepath.Join(scratch, "faults.so")
-		const script = `gcc -shared -fPIC -I "$(go list -m -f '{{.Dir}}' github.com/miekg/pkcs11)" -o "$0" testdata/faults.c -ldl`
-		if out, err := exec.Command("sh", "-c", script, path).CombinedOutput(); err != nil {
+		const script = `gcc -shared -fPIC -I "$(go list -m -f '{{.Dir}}' github.com/miekg/pkcs11)" -o "$0" "$1" -ldl`
+		if out, err := exec.Command("sh", "-c", script, path, testkit.Input("testdata/faults.c")).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%w\n%s", err, out)
 		}
 		return path, nil

@@ -18,7 +18,7 @@ import (
 
 func openVault(t *testing.T, options, secret string) *Device {
 	t.Helper()
-	return openDevice(t, testkit.Path("deploy/key-programs/vault-transit")+" "+options, func() string { return secret })
+	return openDevice(t, testkit.Input(testkit.Path("deploy/key-programs/vault-transit"))+" "+options, func() string { return secret })
 }
 
 func TestTheTokenGoesOnlyToATrustedServer(t *testing.T) {

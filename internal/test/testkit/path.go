@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -22,4 +23,14 @@ func findRoot() string {
 // Path returns the absolute path of a file of the source tree, such as "docs/README.md".
 func Path(elem ...string) string {
 	return filepath.Join(root, filepath.Join(elem...))
+}
+
+// Input returns path, and makes go test discard its cached result when that file, or a file below
+// that directory, changes. Go notices only the files that the test's own process reads, so call
+// Input for each file of the source tree that a test passes to another program.
+func Input(path string) string {
+	// Go records that a directory was opened, and later compares the sizes and times of its entries.
+	// A missing file is for the other program to report.
+	_ = filepath.WalkDir(path, func(string, fs.DirEntry, error) error { return nil })
+	return path
 }

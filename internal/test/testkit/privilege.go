@@ -63,7 +63,8 @@ func Require(t testing.TB, p Privilege) {
 		return
 	}
 	// go test shows skipped tests only with -v, so record the skip in a file that .ci/test
-	// reports.
+	// reports. Only a test that is skipped may read the variable: its value changes with each run,
+	// so go test uses no cached result of a package that has read it.
 	if path := os.Getenv("TEST_SKIPS"); path != "" {
 		file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 		Check(t, err)

@@ -25,8 +25,9 @@ var buildProgram = sync.OnceValues(func() (string, error) {
 	}
 	root := filepath.Dir(strings.TrimSpace(string(mod)))
 	path := filepath.Join(root, "bin", ".test-cgo", "reprosign-pkcs11")
+	source := testkit.Input(filepath.Join(root, "cmd", "reprosign-pkcs11"))
 	// Several test processes share the file. Without -buildvcs=false each commit would replace it.
-	build := exec.Command("flock", "cmd/reprosign-pkcs11", "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", path, "./cmd/reprosign-pkcs11")
+	build := exec.Command("flock", source, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", path, source)
 	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=1")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building reprosign-pkcs11: %w\n%s", err, out)
