@@ -32,6 +32,9 @@ var rcloneSettings = []string{
 	"RCLONE_S3_NO_HEAD=true",
 	// Nobody would see the password prompt for an encrypted configuration.
 	"RCLONE_ASK_PASSWORD=false",
+	// Otherwise rclone's terminal library builds a table of character widths at each start,
+	// which doubles the CPU time of a short call.
+	"TCELL_MINIMIZE=1",
 }
 
 // bucket is a [host] that rclone reads and writes, such as an S3 bucket or a local
