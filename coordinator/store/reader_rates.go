@@ -16,7 +16,11 @@ import (
 // public.
 func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
 	const doing = "reading whether releases were reproduced"
-	rows, err := r.pool.Query(ctx, `SELECT release, comparison, unclaimed FROM reproductions WHERE release = ANY($1)`, column(releases))
+	// Planning the view takes far longer than reading it. The subquery hides the array's length
+	// from the planner, which would otherwise make a new plan for each short array.
+	rows, err := r.pool.Query(ctx, `
+		SELECT release, comparison, unclaimed FROM reproductions
+		 WHERE release = ANY(ARRAY(SELECT unnest($1::bytea[])))`, column(releases))
 	if err != nil {
 		return nil, wrap(doing, err)
 	}
