@@ -4,7 +4,7 @@ package cycle_test
 import (
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 )
 
-func TestMain(m *testing.M) { boxtest.Main(m) }
+func TestMain(m *testing.M) { storetest.Main(m) }

@@ -24,6 +24,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/bustest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
@@ -45,6 +46,9 @@ type Installation struct {
 
 	Writer *store.Writer
 	Reader *store.Reader
+	// firstWriter is Writer until the first coordinator takes it. The sessions of a borrowed
+	// database have already planned the queries, which costs more than most tests do.
+	firstWriter *store.Writer
 
 	WitnessServers []*Witness
 
@@ -80,12 +84,12 @@ type Options struct {
 	Also          []signer.Certificate // additional certificates for the signer
 	// Change modifies the first policy before it is signed.
 	Change func(*policy.Policy)
-	DSN    string                                    // a migrated database; if empty, a new one is created
+	DSN    string                                    // a migrated database; if empty, see [storetest.Borrow]
 	Store  func(coordinator.Store) coordinator.Store // wraps the coordinator's store, to inject faults
 }
 
 // Start starts an installation that runs until the test ends. It returns once the
-// coordinator accepts requests.
+// coordinator accepts requests. The package's TestMain must call [storetest.Main].
 func Start(t *testing.T, o Options) *Installation {
 	t.Helper()
 	h := &Installation{
@@ -130,21 +134,11 @@ func Start(t *testing.T, o Options) *Installation {
 		h.WitnessServers = append(h.WitnessServers, h.StartWitness(t, key))
 	}
 
-	if h.DSN == "" {
-		h.DSN = boxtest.Database(t, Migrate)
-	}
+	h.openDatabase(t)
 	h.StartNATS(t, boxtest.Address(t), &h.Policy)
 	if t.Failed() {
 		t.FailNow()
 	}
-	if h.Reader, err = store.OpenReader(t.Context(), h.DSN); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(h.Reader.Close)
-	if h.Writer, err = store.OpenWriter(t.Context(), h.DSN, nil); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(h.Writer.Close)
 	for range max(o.Coordinators, 1) {
 		h.StartCoordinator(t)
 	}
@@ -161,6 +155,19 @@ func Start(t *testing.T, o Options) *Installation {
 		return bus.KindOf(err) == bus.KindInvalid
 	})
 	return h
+}
+
+// openDatabase sets h.Reader and h.Writer. If h.DSN is empty, it borrows a database.
+func (h *Installation) openDatabase(t *testing.T) {
+	t.Helper()
+	var db storetest.Database
+	if h.DSN == "" {
+		db = storetest.Borrow(t)
+	} else {
+		db = storetest.Open(t, h.DSN)
+	}
+	h.DSN, h.Reader, h.Writer = db.DSN, db.Reader, db.Writer
+	h.firstWriter = db.Writer
 }
 
 // Migrate creates the current schema in the database dsn.

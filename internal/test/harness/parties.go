@@ -18,15 +18,18 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// NewCoordinator creates a coordinator replica with its own bus connection and database
-// writer, and sets h.Tap. It does not start the replica.
+// NewCoordinator creates a coordinator replica with its own bus connection, and sets h.Tap.
+// No two replicas share a database writer. It does not start the replica.
 func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *sequencer.Sequencer, *bus.Conn) {
 	t.Helper()
 	conn := h.Connect(t, bus.Identity{Role: bus.RoleCoordinator, Name: h.Coordinator.Name()})
 	testkit.Check(t, conn.EnsureStreams(t.Context(), bus.StreamOptions{Replicas: 1}))
-	writer, err := store.OpenWriter(t.Context(), h.DSN, Logger(t))
-	testkit.Check(t, err)
-	t.Cleanup(writer.Close)
+	writer := h.firstWriter
+	h.firstWriter = nil
+	if writer == nil {
+		writer = testkit.Must(store.OpenWriter(t.Context(), h.DSN, Logger(t)))
+		t.Cleanup(writer.Close)
+	}
 	trust := h.Trust(t)
 	seq, err := sequencer.Open(h.logConfig(writer, trust, Logger(t)))
 	testkit.Check(t, err)

@@ -49,6 +49,7 @@ type host struct {
 }
 
 func newHost(v *vendor, kind hostKind) *host {
+	testkit.Input(hostScripts)
 	h := &host{vendor: v, kind: kind, address: v.path(repositoryDir)}
 	testkit.Check(v.t, os.Mkdir(v.path(repositoryDir), 0o755))
 	testkit.Check(v.t, os.WriteFile(v.path("refused"), nil, 0o644))
