@@ -2,9 +2,9 @@ package evidence_test
 
 import (
 	"crypto"
-	"crypto/rand"
-	"crypto/rsa"
+	"crypto/x509"
 	"encoding/binary"
+	"encoding/pem"
 	"strings"
 	"testing"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key/keytest"
 )
 
 // maxHashedForOldRPM is the longest hashed part that rpm before 4.17.1 verifies: it keeps the length in one byte.
@@ -40,12 +41,13 @@ func TestAShortSignatureFitsOldRPMAndNamesItsDecisionForEveryOrigin(t *testing.T
 	}
 	decision := attest.SHA256([]byte("decision"))
 	created := evidencetest.Issued.Time()
+	rsaKey, _ := pem.Decode(keytest.RSA4096PEM)
 	for keyType, test := range map[string]struct {
 		key     crypto.Signer
 		origins []string
 	}{
 		"Ed25519": {evidencetest.Ed25519("openpgp"), append(multiByte, ascii...)},
-		"RSA":     {testkit.Must(rsa.GenerateKey(rand.Reader, 4096)), []string{ascii[0], ascii[len(ascii)-1], multiByte[1]}},
+		"RSA":     {testkit.Must(x509.ParsePKCS8PrivateKey(rsaKey.Bytes)).(crypto.Signer), []string{ascii[0], ascii[len(ascii)-1], multiByte[1]}},
 	} {
 		certificate, err := openpgp.Certify(openpgp.NewCertificate{UserID: "stable <stable@example.org>", Created: created}, test.key)
 		testkit.Check(t, err)

@@ -2,6 +2,7 @@ package repoindex_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -42,8 +43,9 @@ func (m *memory) wantAsFirstTime(t *testing.T, list string) {
 		return nil
 	})
 	want, wantErr := readList(list)
-	if diff := cmp.Diff(want, got); diff != "" || fmt.Sprint(err) != fmt.Sprint(wantErr) {
-		t.Errorf("error %v, want %v; want - got +:\n%s", err, wantErr, diff)
+	// cmp takes seconds for a long list, so it only describes a failure.
+	if !reflect.DeepEqual(want, got) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+		t.Errorf("error %v, want %v; want - got +:\n%s", err, wantErr, cmp.Diff(want, got))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"strings"
 	"sync"
@@ -67,12 +68,9 @@ func workerOf(ts *testscript.TestScript) *worker {
 
 // run runs reprosign without input, and returns its exit status.
 func (w *worker) run(ts *testscript.TestScript, args []string) int {
-	// testscript has no API for its whole environment, so read it through a child process.
-	environ := filepath.Join(w.dir, "environ")
-	ts.Check(ts.Exec("/bin/cp", "-f", "/proc/self/environ", environ))
 	c := workerCall{
 		Args:    args,
-		Environ: strings.Split(strings.TrimSuffix(ts.ReadFile(environ), "\x00"), "\x00"),
+		Environ: scriptEnviron(ts),
 		Dir:     ts.MkAbs("."),
 		Stdout:  filepath.Join(w.dir, "stdout"),
 		Stderr:  filepath.Join(w.dir, "stderr"),
@@ -82,8 +80,19 @@ func (w *worker) run(ts *testscript.TestScript, args []string) int {
 	ts.Check(w.statuses.Decode(&status))
 	fmt.Fprint(ts.Stdout(), ts.ReadFile(c.Stdout))
 	fmt.Fprint(ts.Stderr(), ts.ReadFile(c.Stderr))
-	ts.Check(errors.Join(os.Remove(environ), os.Remove(c.Stdout), os.Remove(c.Stderr)))
+	ts.Check(errors.Join(os.Remove(c.Stdout), os.Remove(c.Stderr)))
 	return status
+}
+
+// scriptEnviron returns the environment that ts would give a process, with each variable once.
+// testscript has no API for it.
+func scriptEnviron(ts *testscript.TestScript) []string {
+	var cmd exec.Cmd
+	for _, variable := range reflect.ValueOf(ts).Elem().FieldByName("env").Seq2() {
+		cmd.Env = append(cmd.Env, variable.String())
+	}
+	cmd.Env = append(cmd.Env, "PWD="+ts.MkAbs("."))
+	return cmd.Environ()
 }
 
 // workerMain is the main function of a worker.

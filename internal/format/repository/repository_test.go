@@ -58,7 +58,7 @@ func deb(t *testing.T, name, version, architecture string) string {
 		"Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: A Person <person@example.org>\nDescription: %[1]s\n says so.\n .\n More.\n", name, version, architecture))
 	write(t, filepath.Join(dir, "p/usr/share", name), version)
 	file := filepath.Join(dir, fmt.Sprintf("%s_%s_%s.deb", name, version[strings.Index(version, ":")+1:], architecture))
-	if out, err := run(t, dir, "dpkg-deb", "--root-owner-group", "--build", "p", file); err != nil {
+	if out, err := run(t, dir, "dpkg-deb", "--root-owner-group", "-Zgzip", "--build", "p", file); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
 	return file
@@ -401,6 +401,11 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 	// pacman insists on root, even for directories that the user owns.
 	client := func(program string, args ...string) (string, error) {
 		return run(t, home, "fakeroot", append([]string{program, "--config", "pacman.conf"}, args...)...)
+	}
+	// Without a master key in pubring.gpg, pacman-key would take seconds to generate an RSA key.
+	write(t, filepath.Join(home, "gpg/pubring.gpg"), "")
+	if out, err := run(t, home, "fakeroot", "gpg", "--homedir", "gpg", "--batch", "--passphrase=", "--quick-generate-key", "master@example.org", "ed25519"); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
 	}
 	for _, c := range [][]string{
 		{"pacman-key", "--init"},
