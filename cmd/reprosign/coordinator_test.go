@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/status/reason"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -282,7 +283,7 @@ func (c *fakeCoordinator) Submit(_ context.Context, _ string, q bus.SubmitReques
 		err = c.fixture.Version.Admit(r)
 	}
 	if err != nil {
-		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
+		return bus.SubmitReply{Error: &bus.Error{Kind: bus.KindDenied, Message: err.Error(), Code: reason.OfError(err)}}
 	}
 	if q.Claim != nil && !q.Claim.Matches(r.Claim) {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, "the claim does not open the salted digest")}

@@ -97,7 +97,7 @@ func TestPublishStartsNoRepositoryUnnoticed(t *testing.T) {
 		t.Error("the directory was created")
 	}
 	for _, isNew := range []bool{true, false} {
-		if out := p.run(t, failure.OK, "publish", dir, hello); strings.Contains(out, "warning: starting a new repository in "+dir) != isNew {
+		if out := p.run(t, failure.OK, "publish", dir, hello); strings.Contains(out, "note: starting a new repository in "+dir) != isNew {
 			t.Errorf("new: %v, but it says:\n%s", isNew, out)
 		}
 	}
