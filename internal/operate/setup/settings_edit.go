@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -62,7 +61,9 @@ func (f *settingsFile) parse(saved []byte) {
 	f.values = nil
 	// The parser below checks only the syntax.
 	if err := toml.Unmarshal(text, &map[string]any{}); err != nil {
-		f.err = cmp.Or(f.err, config.ExplainTOML(f.path, text, err))
+		if f.err == nil {
+			f.err = config.ExplainTOML(f.path, text, err)
+		}
 		return
 	}
 	var p unstable.Parser
