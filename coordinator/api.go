@@ -49,7 +49,7 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 		items, err := c.items(ctx, *r.Items)
 		return bus.StatusReply{Items: items, Error: toBusError(err)}
 	}
-	if r.WaitFor != "" && !slices.Contains([]State{Agreed, Logged, Signed}, State(r.WaitFor)) {
+	if r.WaitFor != "" && !slices.Contains([]bus.State{bus.StateAgreed, bus.StateLogged, bus.StateSigned}, r.WaitFor) {
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, "invalid state to wait for, expected agreed, logged or signed")}
 	}
 	deadline := time.Now().Add(time.Duration(min(max(r.WaitSeconds, 0), bus.MaxWait)) * time.Second)
@@ -63,7 +63,7 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 		}
 		// Reply now if the client does not want to wait, if the release is final or has
 		// reached the wanted state, or if the time is up.
-		if r.WaitFor == "" || view.Final || reached(view.State, State(r.WaitFor)) || !time.Now().Before(deadline) {
+		if r.WaitFor == "" || view.Final || bus.Reached(view.State, r.WaitFor) || !time.Now().Before(deadline) {
 			// The evidence, the task (the release's request and opening) and the
 			// differences between builds are each added only if r asks for them.
 			reply := c.withDifferences(ctx, c.withTask(ctx, c.statusReply(ctx, view, r.Evidence), r.Task), view, r)
@@ -101,7 +101,7 @@ func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan s
 		case <-ctx.Done():
 			return bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")
 		}
-		if v.State != queued {
+		if v.State != bus.StateQueued {
 			return nil
 		}
 		changed = c.events.wait()
@@ -115,12 +115,12 @@ func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan s
 // queued and [bus.ListEnded], it lists requests that have no release instead, in the order
 // of [Reader.Queued].
 func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
-	if State(r.State) == queued || r.State == bus.ListEnded {
+	if r.State == bus.StateQueued || r.State == bus.ListEnded {
 		list, err := c.listQueued(ctx, r)
 		return list, toBusError(err)
 	}
 	found, err := c.reader.Releases(ctx, Filter{
-		Suite: r.Suite, Source: r.Source, State: State(r.State), Before: Position{Opened: r.Opened, Release: r.Release},
+		Suite: r.Suite, Source: r.Source, State: r.State, Before: Position{Opened: r.Opened, Release: r.Release},
 	}, bus.MaxList)
 	if err != nil {
 		return nil, toBusError(err)
@@ -130,13 +130,6 @@ func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.Releas
 		list[i] = releaseStatusOf(v)
 	}
 	return list, nil
-}
-
-// reached reports whether state is want or a later state in the sequence agreed, logged,
-// signed.
-func reached(state, want State) bool {
-	order := []State{Agreed, Logged, Signed}
-	return slices.Index(order, state) >= slices.Index(order, want)
 }
 
 // findView returns the release that r identifies. A request can lead to several releases
@@ -204,7 +197,7 @@ func (c *Coordinator) confirmDurable(ctx context.Context, v *View) error {
 		return nil
 	}
 	stored, err := c.store.Release(ctx, v.Release)
-	if err == nil && v.State == Signed && stored.State != Signed {
+	if err == nil && v.State == bus.StateSigned && stored.State != bus.StateSigned {
 		return bus.Errorf(bus.KindUnavailable, "the state of the release is changing; try again")
 	}
 	return err
@@ -213,7 +206,7 @@ func (c *Coordinator) confirmDurable(ctx context.Context, v *View) error {
 func releaseStatusOf(v *View) *bus.ReleaseStatus {
 	s := &bus.ReleaseStatus{
 		Release: v.Release, Request: v.Request, Attempt: v.Attempt, Newest: v.Newest, Suite: v.Suite, Source: v.Source,
-		Version: v.Version, Architecture: v.Architecture, State: string(v.State), Final: v.Final, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis,
+		Version: v.Version, Architecture: v.Architecture, State: v.State, Final: v.Final, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis,
 		PolicySerial: v.PolicySerial, Policy: v.Policy, Threshold: v.Threshold, Operators: v.Operators,
 		Opened: v.Opened, Deadline: v.Deadline, TreeSize: v.TreeSize, Votes: []bus.VoteStatus{},
 	}

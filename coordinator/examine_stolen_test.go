@@ -10,14 +10,15 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 type siteAfterTheft struct{ *fakeInstallation }
 
-func (siteAfterTheft) Counts(context.Context) (map[string]map[coordinator.State]int, error) {
-	return map[string]map[coordinator.State]int{"stable": {coordinator.Stolen: 2, coordinator.Signed: 5}}, nil
+func (siteAfterTheft) Counts(context.Context) (map[string]map[bus.State]int, error) {
+	return map[string]map[bus.State]int{"stable": {bus.StateStolen: 2, bus.StateSigned: 5}}, nil
 }
 
 func TestDoctorWarnsOfReleasesThatNeededAStolenKey(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 const (
@@ -70,7 +71,7 @@ func FindStuck(ctx context.Context, r Reader, p *policy.Policy, work map[string]
 			continue // a new policy has removed the suite, so the release is about to expire
 		}
 		expected, absent := expectedOperators(release, votes[release.Release], work, now)
-		if release.State != Held && expected >= suite.Threshold {
+		if release.State != bus.StateHeld && expected >= suite.Threshold {
 			continue
 		}
 		stuck.Count++
@@ -91,7 +92,7 @@ func FindStuck(ctx context.Context, r Reader, p *policy.Policy, work map[string]
 // process online. One that has never sent a heartbeat is absent only after unseenAfter.
 func (v *View) Stuck(work map[string]WorkView, now attest.Time) (stuck bool, absent []string) {
 	expected, absent := expectedOperators(Listed{Release: v.Release, Opened: v.Opened}, v.Votes, work, now)
-	return v.State == Building && expected < v.Threshold, absent
+	return v.State == bus.StateBuilding && expected < v.Threshold, absent
 }
 
 func releaseIDs(releases []Listed) []attest.Digest {
@@ -110,7 +111,7 @@ func oldestAndNewest(ctx context.Context, r Reader) (open []Listed, more bool, e
 	if err != nil || len(open) < stuckExamined {
 		return open, false, err
 	}
-	newest, err := r.Listing(ctx, Filter{State: Building}, stuckExamined)
+	newest, err := r.Listing(ctx, Filter{State: bus.StateBuilding}, stuckExamined)
 	newest = slices.DeleteFunc(newest, func(l Listed) bool { return slices.Contains(open, l) })
 	slices.Reverse(newest)
 	return append(open, newest...), len(newest) == stuckExamined, err

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // openReleases are releases that all have the same votes, oldest first.
@@ -77,9 +78,9 @@ func TestAReleaseIsStuckIfTooFewOperatorsCanBeExpectedToBuildIt(t *testing.T) {
 		"failed to build":        {view: policy.ViewBuildFailed, work: agent(running), why: "its reason"},
 		"held":                   {view: coordinator.Reported, held: true, why: "its reason"},
 	} {
-		release := coordinator.Listed{Release: id, Suite: "stable", State: coordinator.Building, Opened: now.Add(-c.age)}
+		release := coordinator.Listed{Release: id, Suite: "stable", State: bus.StateBuilding, Opened: now.Add(-c.age)}
 		if c.held {
-			release.State = coordinator.Held
+			release.State = bus.StateHeld
 		}
 		stuck, err := coordinator.FindStuck(t.Context(), openReleases{listed: []coordinator.Listed{release}, votes: []coordinator.VoteView{
 			{Rebuilder: "a1", Operator: "a", View: coordinator.Reported},

@@ -53,7 +53,7 @@ func (*fakeInstallation) Waits(context.Context, time.Duration) ([]health.Wait, e
 	return nil, nil
 }
 
-func (*fakeInstallation) Counts(context.Context) (map[string]map[coordinator.State]int, error) {
+func (*fakeInstallation) Counts(context.Context) (map[string]map[bus.State]int, error) {
 	return nil, nil
 }
 

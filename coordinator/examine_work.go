@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program/about"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -205,14 +206,14 @@ func ofStuck(s Stuck) health.Finding {
 // waitingReleases reports how many releases are being built, are held because operators
 // disagree, or wait for the log or for signatures. counts is indexed by suite and state,
 // and signing is the number of logged releases that wait for signatures.
-func waitingReleases(counts map[string]map[State]int, signing int) health.Finding {
+func waitingReleases(counts map[string]map[bus.State]int, signing int) health.Finding {
 	building := 0
 	held := 0
 	agreed := signing
 	for _, byState := range counts {
-		building = building + byState[Building]
-		held = held + byState[Held]
-		agreed = agreed + byState[Agreed]
+		building = building + byState[bus.StateBuilding]
+		held = held + byState[bus.StateHeld]
+		agreed = agreed + byState[bus.StateAgreed]
 	}
 	f := health.Finding{Level: health.OK, Topic: health.Releases, Text: "no release waits"}
 	if building+held+agreed > 0 {

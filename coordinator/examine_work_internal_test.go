@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program/about"
 )
@@ -51,7 +52,7 @@ func TestOnlyAStoppedRebuilderOfAnotherVersionMayBeTooOld(t *testing.T) {
 
 func TestALoggedReleaseWaitsOnlyIfItIsToBeSigned(t *testing.T) {
 	t.Parallel()
-	counts := map[string]map[State]int{"observed": {Logged: 3}, "stable": {Logged: 1}}
+	counts := map[string]map[bus.State]int{"observed": {bus.StateLogged: 3}, "stable": {bus.StateLogged: 1}}
 	if f := waitingReleases(counts, 1); f.Level != health.Note || !strings.Contains(f.Text, "1 wait for the signer") {
 		t.Errorf("got %+v, expected one waiting release", f)
 	}

@@ -15,7 +15,7 @@ import (
 // compares the two.
 
 // RebuiltFiles returns the rebuilt files of release id that contradict the publisher's
-// claim, if the release is in the state [Conflict]. Only the release's publisher may call
+// claim, if the release is in the state [bus.StateConflict]. Only the release's publisher may call
 // it.
 func (c api) RebuiltFiles(ctx context.Context, publisher string, id attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
 	files, err := c.rebuiltFiles(ctx, publisher, id)
@@ -44,7 +44,7 @@ func (c *Coordinator) rebuiltFiles(ctx context.Context, publisher string, id att
 	if request.Publisher != publisher {
 		return nil, bus.Errorf(bus.KindDenied, "only the publisher of a release gets its unsigned files")
 	}
-	if release.State != Conflict {
+	if release.State != bus.StateConflict {
 		return nil, nil
 	}
 	differing, err := c.contradictingClaim(ctx, id, request)

@@ -17,7 +17,7 @@ type oneConflict struct {
 }
 
 func (s oneConflict) Release(context.Context, attest.Digest) (*Release, error) {
-	return &Release{State: Conflict, Body: s.request}, nil
+	return &Release{State: bus.StateConflict, Body: s.request}, nil
 }
 
 func TestAnotherPublisherGetsNoRebuiltFiles(t *testing.T) {

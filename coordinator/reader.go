@@ -8,6 +8,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/status/search"
 	"github.com/reprosign/reprosign/internal/status/theft"
@@ -42,7 +43,7 @@ type Reader interface {
 	// deadline first.
 	NextDeadlines(ctx context.Context, limit int) ([]Listed, error)
 	// Counts returns how many releases of each suite are in each state.
-	Counts(ctx context.Context) (map[string]map[State]int, error)
+	Counts(ctx context.Context) (map[string]map[bus.State]int, error)
 
 	// The queue of release requests.
 

@@ -8,34 +8,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// State is a release's place in the signing cycle.
-type State string
-
-// The states of a release (docs/design/states.md).
-const (
-	Building  State = "building"
-	Agreed    State = "agreed" // decided by the signer, not yet under a checkpoint
-	Logged    State = "logged"
-	Signed    State = "signed"
-	Held      State = "held" // more dissent than the suite allows; the deadline ends it
-	Conflict  State = "conflict"
-	Expired   State = "expired"
-	Withdrawn State = "withdrawn"
-	// Stolen is only shown, never stored: the release is signed, or logged for good, but it needed a key
-	// that is declared stolen, and no other release has confirmed its files.
-	Stolen State = "stolen"
-)
-
-// Decided reports whether a release in this state has a logged or loggable
-// decision, so that its digests may be shown once it is logged.
-func (s State) Decided() bool { return s == Agreed || s == Logged || s == Signed }
-
 // Release is one opening as the store keeps it.
 type Release struct {
 	ID       attest.Digest
 	Request  attest.Digest
 	Attempt  int
-	State    State
+	State    bus.State
 	Reason   string // one sentence for people; holds no digest
 	Opening  *attest.Envelope
 	Body     *attest.Envelope // the request
@@ -127,7 +105,7 @@ type Case struct {
 type Transition struct {
 	// State is Building (keep waiting), Conflict, Held or Expired. With Close
 	// the vote set closes and the release waits for the signer.
-	State  State
+	State  bus.State
 	Close  bool
 	Set    attest.Digest // with Close: the agreed set, whose names are reserved in the suite
 	Reason string        // what may be said while the embargo lasts

@@ -35,9 +35,9 @@ const (
 type DeliveryState struct {
 	bus.Delivery
 
-	State     State  // of the release
-	Withdrawn string // the name of a withdrawn file of the release
-	Size      int64  // of the requested artifacts together, in bytes
+	State     bus.State // of the release
+	Withdrawn string    // the name of a withdrawn file of the release
+	Size      int64     // of the requested artifacts together, in bytes
 	// Lost is the name of an artifact that none of Builders could upload.
 	Lost     string
 	Builders []string // the rebuilders that built the agreed set
@@ -93,9 +93,9 @@ func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.
 	switch {
 	case err != nil:
 		return nil, toBusError(err)
-	case d.State == Withdrawn:
+	case d.State == bus.StateWithdrawn:
 		return nil, bus.Errorf(bus.KindConflict, "the release is withdrawn")
-	case d.State != Signed:
+	case d.State != bus.StateSigned:
 		return nil, bus.Errorf(bus.KindNotReady, "the release is not signed yet")
 	case d.Withdrawn != "":
 		return nil, bus.Errorf(bus.KindConflict, "%s is withdrawn", d.Withdrawn)

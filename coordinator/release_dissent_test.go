@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 var agreedSet, otherSet = attest.Digest{1}, attest.Digest{2}
@@ -89,7 +90,7 @@ func TestAnAgreedReleaseWaitsOnlyForEarlierDissentersThatCouldHoldIt(t *testing.
 		k.Earlier = c.earlier
 		k.Votes = append(k.Votes, c.now...)
 		got := coordinator.Judge(version, k, k.Opening.Opened)
-		if got.State != coordinator.Building {
+		if got.State != bus.StateBuilding {
 			t.Errorf("%s: the release is %s: %s", name, got.State, got.Reason)
 		}
 		if got.Close == c.waits {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/diagnosis"
 )
 
@@ -41,12 +42,12 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	version, known := c.trust.ByDigest(k.Opening.Policy)
 	if !known {
 		// Another replica has just stored this policy. This replica loads it when the notification arrives.
-		return Transition{State: Building, Reason: "waiting for the coordinator to load the policy", Due: at.Add(policyLag)}
+		return Transition{State: bus.StateBuilding, Reason: "waiting for the coordinator to load the policy", Due: at.Add(policyLag)}
 	}
 	t := Judge(version, k, at)
 	if newest := c.trust.Newest(); newest.Digest != version.Digest {
 		return Transition{
-			State: Expired, Retry: true, PolicyEnded: true, Views: t.Views, Diagnosis: t.Diagnosis,
+			State: bus.StateExpired, Retry: true, PolicyEnded: true, Views: t.Views, Diagnosis: t.Diagnosis,
 			Reason: supersededReason(version, newest), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther},
 		}
 	}
@@ -57,7 +58,7 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	if t.Close {
 		if err := c.checkAgreedSet(version, k, t.Set); err != nil {
 			return Transition{
-				State: Conflict, Views: t.Views, Diagnosis: t.Diagnosis,
+				State: bus.StateConflict, Views: t.Views, Diagnosis: t.Diagnosis,
 				Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonSuiteRefuses},
 			}
 		}
@@ -65,7 +66,7 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	// An attempt that expired early, before its deadline and the end of its policy, is
 	// retried only after a pause. It was probably ended by faults of machines, which need
 	// time to be fixed.
-	if t.State == Expired && at <= min(k.Opening.Deadline, version.Expires-1) {
+	if t.State == bus.StateExpired && at <= min(k.Opening.Deadline, version.Expires-1) {
 		t.Again = at.Add(pauseAfter(k.Opening.Attempt, c.retryAfter))
 	}
 	return t
@@ -84,7 +85,7 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	}
 	verdict := policy.Evaluate(k.Case, at)
 	t := Transition{
-		State: Building, Reason: withoutSecrets(verdict.Progress, nil), Explanation: verdict.Explanation, Due: verdict.Next, Retry: verdict.Retry,
+		State: bus.StateBuilding, Reason: withoutSecrets(verdict.Progress, nil), Explanation: verdict.Explanation, Due: verdict.Next, Retry: verdict.Retry,
 		ReasonCode: verdict.ProgressCode, ExplanationCode: verdict.ExplanationCode, Diagnosis: diagnosis.Of(k.Case),
 	}
 	t.ReasonCode.Detail = withoutSecrets(t.ReasonCode.Detail, nil)
@@ -104,13 +105,13 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	case policy.Waiting:
 		return foreseeDissenters(t, k, verdict.Next)
 	case policy.Held:
-		t.State = Held
+		t.State = bus.StateHeld
 	case policy.Conflict:
-		t.State = Conflict
+		t.State = bus.StateConflict
 	case policy.Expired:
-		t.State = Expired
+		t.State = bus.StateExpired
 	case policy.Withdrawn:
-		t.State = Withdrawn
+		t.State = bus.StateWithdrawn
 	case policy.Agreed:
 		// An operator that built other files in an earlier release of this build may still
 		// have to vote.

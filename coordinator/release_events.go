@@ -29,7 +29,7 @@ func (c *Coordinator) publishEvents(ctx context.Context) error {
 		published := make([]int64, len(events))
 		for i, e := range events {
 			published[i] = e.Sequence
-			batch[i] = bus.Event{Release: e.Release, Suite: e.Suite, State: string(e.State), At: e.At}
+			batch[i] = bus.Event{Release: e.Release, Suite: e.Suite, State: e.State, At: e.At}
 		}
 		if err := c.bus.PublishEvent(ctx, batch...); err != nil {
 			return err

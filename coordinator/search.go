@@ -98,7 +98,7 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 	return page, c.markStolen(ctx, page.List)
 }
 
-// markStolen sets the state [Stolen] on those of releases that the reader shows in that
+// markStolen sets the state [bus.StateStolen] on those of releases that the reader shows in that
 // state: finished releases that relied on a stolen key, and are neither withdrawn nor
 // confirmed by other releases of their suite. The store's items lack that state, because
 // only the reader computes it.
@@ -112,8 +112,8 @@ func (c *Coordinator) markStolen(ctx context.Context, releases []bus.Item) error
 	}
 	views, err := c.reader.ReleasesOf(ctx, ids)
 	for _, v := range views {
-		if v.State == Stolen {
-			releases[slices.Index(ids, v.Release)].State = string(Stolen)
+		if v.State == bus.StateStolen {
+			releases[slices.Index(ids, v.Release)].State = string(bus.StateStolen)
 		}
 	}
 	return err

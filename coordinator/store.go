@@ -732,6 +732,6 @@ type Event struct {
 	Sequence int64 // unique, not gapless, not in the order of commits
 	Release  attest.Digest
 	Suite    string
-	State    State
+	State    bus.State
 	At       attest.Time
 }

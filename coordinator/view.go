@@ -22,7 +22,7 @@ type View struct {
 	Version      string
 	Architecture string
 	Publisher    string
-	State        State
+	State        bus.State
 	Final        bool              // neither another state nor another attempt will come
 	Reason       string            // one sentence; contains no digest
 	Code         policy.ReasonCode // the machine-readable form of Reason
@@ -93,7 +93,7 @@ type SignatureView struct {
 type Filter struct {
 	Request                              attest.Digest
 	Suite, Source, Version, Architecture string
-	State                                State
+	State                                bus.State
 	Rebuilder                            string // an invited rebuilder
 	// LastTries leaves out each undecided release that was followed by another try, a later
 	// release of the same suite, source, version, architecture and part (a Debian source's

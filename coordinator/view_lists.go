@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -13,7 +14,7 @@ type PackageView struct {
 	Release attest.Digest
 	Suite   string
 	Source  string
-	State   State // of the release
+	State   bus.State // of the release
 	Opened  attest.Time
 	Newest  bool          // it is the newest version of this package in its suite and architecture
 	Policy  attest.Digest // of the release
@@ -60,7 +61,7 @@ type Listed struct {
 	Source       string
 	Version      string
 	Architecture string
-	State        State
+	State        bus.State
 	Opened       attest.Time
 	Deadline     attest.Time
 	Policy       attest.Digest

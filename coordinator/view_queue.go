@@ -15,10 +15,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// queued is the state that clients see for a request in the queue. It is never stored,
-// because the request has no release yet.
-const queued State = bus.StateQueued
-
 // viewOfRequest returns the newest release of request or, if it has no release, a view of
 // the request itself.
 func (c *Coordinator) viewOfRequest(ctx context.Context, request attest.Digest) (*View, error) {
@@ -71,7 +67,7 @@ func (c *Coordinator) viewOf(r backlog.Request) *View {
 	version := c.trust.Newest()
 	v := &View{
 		Release: r.Digest, Request: r.Digest, Newest: r.Digest, Attempt: 1, Suite: r.Suite, Source: r.Source, Version: r.Version,
-		Architecture: r.Architecture, Publisher: r.Publisher, State: State(r.State()), Final: !r.Waits, Reason: r.Reason(), Code: r.Code(),
+		Architecture: r.Architecture, Publisher: r.Publisher, State: r.State(), Final: !r.Waits, Reason: r.Reason(), Code: r.Code(),
 		PolicySerial: version.Serial, Policy: version.Digest, Opened: r.Stored, LogIndex: -1,
 	}
 	if suite, err := version.Suite(r.Suite); err == nil {

@@ -1,6 +1,9 @@
 package coordinator
 
-import "github.com/reprosign/reprosign/attest"
+import (
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
 
 // Update is an event of a release: a change of state, or progress within a state. Examples
 // of progress are that a rebuilder has answered, that the release waits for something else,
@@ -11,7 +14,7 @@ import "github.com/reprosign/reprosign/attest"
 type Update struct {
 	Sequence     int64
 	Release      attest.Digest
-	State        State
+	State        bus.State
 	At           attest.Time
 	Progress     bool // the state is the same as before
 	Suite        string
@@ -36,7 +39,7 @@ type Rebuild struct {
 	Version       string
 	Architecture  string
 	Result        Result
-	State         State // of the release
+	State         bus.State // of the release
 	Opened        attest.Time
 	Built         attest.Time   // when the release was decided or ended
 	HasLink       bool          // there is an attestation in rebuilderd's format
@@ -46,7 +49,7 @@ type Rebuild struct {
 	Comparison int
 }
 
-// OpenRelease is a release in the state [Building] or [Held].
+// OpenRelease is a release in the state [bus.StateBuilding] or [bus.StateHeld].
 type OpenRelease struct {
 	Build        int32 // as in [Rebuild]
 	Release      attest.Digest

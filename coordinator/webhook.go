@@ -18,7 +18,7 @@ type Notice struct {
 	Source       string
 	Version      string
 	Architecture string
-	State        State
+	State        bus.State
 	Reason       string        // the reason for State; empty if State is no longer the current state
 	Diagnosis    bus.Diagnosis // the release's problem as diagnosed now, not at the time At
 	At           attest.Time

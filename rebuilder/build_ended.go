@@ -65,13 +65,13 @@ func (a *Agent) status(ctx context.Context, release attest.Digest) *bus.ReleaseS
 // these states, and no statement counts in them. It returns false if s is nil, so that a
 // failed status request does not cost a vote.
 func hasEnded(s *bus.ReleaseStatus) bool {
-	return s != nil && (s.State == "withdrawn" || s.State == "expired")
+	return s != nil && (s.State == bus.StateWithdrawn || s.State == bus.StateExpired)
 }
 
 // isDecided reports whether the outcome of a release is settled, so that a vote can only
 // confirm it or dissent late.
 func isDecided(s *bus.ReleaseStatus) bool {
-	return s != nil && slices.Contains([]string{"agreed", "logged", "signed", "stolen", "conflict"}, s.State)
+	return s != nil && slices.Contains([]bus.State{bus.StateAgreed, bus.StateLogged, bus.StateSigned, bus.StateStolen, bus.StateConflict}, s.State)
 }
 
 // ended asks the coordinator whether release was withdrawn or has expired. It returns false
@@ -96,7 +96,7 @@ func (a *Agent) nextAttempt(ctx context.Context, status *bus.ReleaseStatus) (*jo
 		status, task = reply.Release, reply.Task
 	}
 	// Final means that the request gets no further attempt.
-	if hasEnded(status) && (status.Final || status.State == "withdrawn") {
+	if hasEnded(status) && (status.Final || status.State == bus.StateWithdrawn) {
 		return nil, errEnded
 	}
 	if hasEnded(status) || task == nil {

@@ -34,7 +34,7 @@ func (s *states) Status(_ context.Context, q bus.StatusRequest) (bus.StatusReply
 	if !ok {
 		return bus.StatusReply{}, bus.Errorf(bus.KindUnavailable, "database is away")
 	}
-	return bus.StatusReply{Release: &bus.ReleaseStatus{Release: q.Release, State: state.(string)}}, nil
+	return bus.StatusReply{Release: &bus.ReleaseStatus{Release: q.Release, State: bus.State(state.(string))}}, nil
 }
 
 // wantNothingAbout fails if there is a statement about a release. It builds another release first,

@@ -181,7 +181,7 @@ func (r *run) uploadWanted(ctx context.Context) error {
 		if seconds < 1 {
 			break
 		}
-		if _, err := r.Bus.Status(ctx, bus.StatusRequest{Release: release, WaitFor: "logged", WaitSeconds: seconds}); err != nil {
+		if _, err := r.Bus.Status(ctx, bus.StatusRequest{Release: release, WaitFor: bus.StateLogged, WaitSeconds: seconds}); err != nil {
 			return fmt.Errorf("asking for the state of release %s: %w", release.Short(), err)
 		}
 	}

@@ -197,5 +197,5 @@ func (a *Agent) isFinished(ctx context.Context, release attest.Digest) (bool, er
 	if err != nil {
 		return false, fmt.Errorf("asking whether release %s is finished: %w", release.Short(), err)
 	}
-	return hasEnded(reply.Release) || slices.Contains([]string{"signed", "stolen", "conflict"}, reply.Release.State), nil
+	return hasEnded(reply.Release) || slices.Contains([]bus.State{bus.StateSigned, bus.StateStolen, bus.StateConflict}, reply.Release.State), nil
 }

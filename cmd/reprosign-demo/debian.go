@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
@@ -70,7 +71,7 @@ func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 func (d *demo) debianRelease(environment bool) *release {
 	own, _ := setup.DebianRelease() // empty on another distribution
 	r := &release{
-		name: debianName, suite: repositorySuite, wantState: "signed", backend: "debian", kinds: []string{packaging.Deb},
+		name: debianName, suite: repositorySuite, wantState: bus.StateSigned, backend: "debian", kinds: []string{packaging.Deb},
 		environment: environment, compared: environment || own == d.archives[0].Release, source: d.debianSource,
 	}
 	r.story = "A real Debian package, built from Debian's source. Here the policy allows no dissent.\n"

@@ -62,7 +62,7 @@ func runDemo(t *testing.T, want []string, flags ...string) summary {
 	testkit.Check(t, json.Unmarshal(testkit.Must(os.ReadFile(filepath.Join(dir, summaryFile))), &s, json.RejectUnknownMembers(true)))
 	var got []string
 	for _, r := range s.Releases {
-		got = append(got, r.Name+" "+r.State)
+		got = append(got, r.Name+" "+string(r.State))
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("releases (-want +got):\n%s", diff)

@@ -74,13 +74,13 @@ func (d *demo) release(ctx context.Context, r *release) error {
 	for _, v := range status.Votes {
 		entry.Votes[v.Rebuilder] = v.View
 	}
-	if status.State == "signed" {
+	if status.State == bus.StateSigned {
 		if err := d.collect(ctx, r, status, &entry); err != nil {
 			return err
 		}
 		d.signed = cmp.Or(d.signed, r)
 	}
-	if r.compared && status.State == "conflict" && d.builtTheSame(r) {
+	if r.compared && status.State == bus.StateConflict && d.builtTheSame(r) {
 		// The rebuilders agree with each other, but not with Debian's file. That is no
 		// fault: Debian does not build a package again when its tools are updated.
 		d.skip("apt install", errors.New("these build tools give another file than Debian published, so nothing is signed"))
@@ -129,7 +129,7 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releaseTimeout, d.workspace.resultPath(logsDir)))
 	defer cancel()
 	lastViews := map[string]string{}
-	var printedState string
+	var printedState bus.State
 	var finalSince time.Time
 	for {
 		reply, err := d.publisher.Status(ctx, bus.StatusRequest{Release: r.id})
@@ -184,11 +184,11 @@ func blockingRebuilder(status *bus.ReleaseStatus) string {
 func progressLine(status *bus.ReleaseStatus, waiting []string) string {
 	switch {
 	case len(waiting) > 0:
-		return status.State + ", waiting for " + strings.Join(waiting, ", ")
+		return string(status.State) + ", waiting for " + strings.Join(waiting, ", ")
 	case status.Reason != "":
-		return status.State + ": " + status.Reason
+		return string(status.State) + ": " + status.Reason
 	}
-	return status.State
+	return string(status.State)
 }
 
 // printVotes prints an event for each rebuilder that has a new result, and records the
@@ -223,10 +223,10 @@ func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, lastViews map[s
 
 // signingStates are the states that every signed release passes through, in order. Polling
 // may miss some.
-var signingStates = []string{"building", "agreed", "logged", "signed"}
+var signingStates = []bus.State{bus.StateBuilding, bus.StateAgreed, bus.StateLogged, bus.StateSigned}
 
 // printStates prints what happened since the release was seen in state before.
-func (d *demo) printStates(r *release, before string, status *bus.ReleaseStatus) {
+func (d *demo) printStates(r *release, before bus.State, status *bus.ReleaseStatus) {
 	reached := slices.Index(signingStates, status.State)
 	if reached < 0 {
 		d.screen.notable("verdict", "%s: %s", status.State, status.Reason)
@@ -235,13 +235,13 @@ func (d *demo) printStates(r *release, before string, status *bus.ReleaseStatus)
 	// slices.Index returns -1 if before is empty, so the first call starts at "building".
 	for _, state := range signingStates[slices.Index(signingStates, before)+1 : reached+1] {
 		switch state {
-		case "building":
+		case bus.StateBuilding:
 			d.screen.event("rebuilders", "check the request against their own copy of the policy, and build")
-		case "agreed":
+		case bus.StateAgreed:
 			d.screen.event(signerName, "checked every vote and signed its decision")
-		case "logged":
+		case bus.StateLogged:
 			d.screen.event("log", "contains the decision, which is now public; only now may the HSM sign")
-		case "signed":
+		case bus.StateSigned:
 			r.signedAfter = d.screen.elapsed()
 			d.screen.good("HSM", "signed %s", words.Count(len(status.Artifacts), "file"))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // The Go program that the demo releases. reprosign depends on its module, so after
@@ -40,7 +41,7 @@ const (
 func (d *demo) goReleases() []*release {
 	rebuild := func(version, story string) *release {
 		return &release{
-			name: goProgram, suite: "go-programs", version: version, wantState: "signed", backend: "golang", kinds: []string{packaging.Executable},
+			name: goProgram, suite: "go-programs", version: version, wantState: bus.StateSigned, backend: "golang", kinds: []string{packaging.Executable},
 			maxDissent: 1, story: story, source: d.goSource,
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // release describes one of the demo's releases, and records its progress.
@@ -17,8 +18,8 @@ type release struct {
 	name      string
 	suite     string
 	version   string
-	story     string // introduction that is printed before the release
-	wantState string // expected final state
+	story     string    // introduction that is printed before the release
+	wantState bus.State // expected final state
 
 	backend string
 	kinds   []string // kinds of files that the suite signs, such as deb

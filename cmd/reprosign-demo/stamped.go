@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // The program that nobody can reproduce, because stampedBuild, the script that builds it,
@@ -29,7 +30,7 @@ exec cc -O2 -DBUILT="\"$(date +%s.%N)\"" -o "$REPROSIGN_OUT/timestamped" "$1"
 
 func (d *demo) stampedRelease() *release {
 	return &release{
-		name: stampedName, suite: "experiments", version: "1.0", wantState: "conflict", backend: "command", kinds: []string{packaging.Executable},
+		name: stampedName, suite: "experiments", version: "1.0", wantState: bus.StateConflict, backend: "command", kinds: []string{packaging.Executable},
 		programs: []attest.Digest{attest.SHA256([]byte(stampedBuild))}, source: d.stampedSource,
 		story: "A program that contains the time of its build, as many do. No two builds are equal, so the rebuilders cannot\n" +
 			"agree, and the HSM signs nothing.",

@@ -12,6 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // summary is the content of summary.json. Paths are relative to that file's directory.
@@ -38,7 +39,7 @@ type releaseSummary struct {
 	Suite     string            `json:"suite"`
 	Version   string            `json:"version"`
 	Release   string            `json:"release"`
-	State     string            `json:"state"`
+	State     bus.State         `json:"state"`
 	Reason    string            `json:"reason"`
 	Votes     map[string]string `json:"votes"`
 	Evidence  string            `json:"evidence,omitzero"`

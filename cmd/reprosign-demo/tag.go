@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -36,7 +37,7 @@ scripts = {greeting = "greeting:main"}
 
 func (d *demo) taggedRelease() *release {
 	return &release{
-		name: projectName, suite: "releases", version: projectVersion, wantState: "signed", backend: attest.GitBackend,
+		name: projectName, suite: "releases", version: projectVersion, wantState: bus.StateSigned, backend: attest.GitBackend,
 		kinds: []string{packaging.Wheel, packaging.Sdist, packaging.File}, environment: true, source: d.taggedSource,
 		story: "A Python project in Git, without any recipe. The policy names the key of its maintainer, and each rebuilder checks\n" +
 			"that this key signed the tag. Then each installs Python, which takes a minute or two, and builds a source\n" +

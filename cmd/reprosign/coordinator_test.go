@@ -52,7 +52,7 @@ var _ bus.Coordinator = (*fakeCoordinator)(nil)
 // scenario determines the responses of a fakeCoordinator.
 type scenario struct {
 	release  *evidencetest.Release // the newest attempt; nil if no release is known
-	state    string
+	state    bus.State
 	final    bool
 	evidence []byte
 	source   string // if set, a false source name to report

@@ -105,7 +105,7 @@ func (a *app) explain(ctx context.Context, target query.Target) (query.Explanati
 	// file.
 	switch {
 	case err != nil:
-	case x.Release != nil && x.Release.State == "building":
+	case x.Release != nil && x.Release.State == bus.StateBuilding:
 		a.warnOfMissingRebuilders(ctx, conn, x.Release)
 	// Another file was signed under the name of the user's file.
 	case x.DiffersFrom != nil:
@@ -118,7 +118,7 @@ func (a *app) explain(ctx context.Context, target query.Target) (query.Explanati
 			x.Differences.NotCompared = "" // this text would advise running the current command
 		}
 	// The log has a decision to sign the user's file.
-	case target.File != "" && x.Release != nil && x.Release.State == "signed" && !x.Uncovered:
+	case target.File != "" && x.Release != nil && x.Release.State == bus.StateSigned && !x.Uncovered:
 		a.addUncountedNote(ctx, conn, &x, target.File)
 	}
 	return x, err
@@ -219,9 +219,9 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	release := x.Release
 	state := query.Verdict(release.State, release.Insecure)
 	switch {
-	case release.State == "signed", release.State == "withdrawn", release.State == "stolen":
+	case release.State == bus.StateSigned, release.State == bus.StateWithdrawn, release.State == bus.StateStolen:
 		a.Printf("%s: %s", release.Title(), state)
-	case release.State == "conflict" && reason.Ended{Reason: release.Reason, Code: release.Code, Differences: x.Differences}.BuildFailed():
+	case release.State == bus.StateConflict && reason.Ended{Reason: release.Reason, Code: release.Code, Differences: x.Differences}.BuildFailed():
 		a.Printf("%s: the build failed; its state is %s", release.Title(), state)
 	default:
 		a.Printf("%s: not signed; its state is %s", release.Title(), state)
@@ -235,7 +235,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	// Group the rebuilders by their votes. A held release still waits for votes: it is not
 	// signed because more operators dissent than the policy allows.
 	pendingLabel := "no answer from"
-	if release.State == "building" || release.State == "held" {
+	if release.State == bus.StateBuilding || release.State == bus.StateHeld {
 		pendingLabel = "waiting for"
 	}
 	differingLabel := "built different files"
@@ -265,7 +265,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		a.printDifferences(x.Differences)
 	}
 	// Print the deadline of an open release, unless the reason above has named it.
-	if !release.Final && release.State == "building" && !reason.NamesDeadline(release.Reason) {
+	if !release.Final && release.State == bus.StateBuilding && !reason.NamesDeadline(release.Reason) {
 		a.Printf("  the deadline of this attempt is %v", release.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)
@@ -275,7 +275,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	// x.Uncovered means that the user's file is in no decided release. The release shown is
 	// then only related to the file.
 	switch {
-	case release.State != "signed":
+	case release.State != bus.StateSigned:
 		a.Hintf("%s", release.Advice())
 	case x.Uncovered && x.IsExempt():
 		a.Hintf(exemptHint)

@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) fetchCommand() *cobra.Command {
-	w := waitFlags{WaitOptions: publisher.WaitOptions{Until: "signed"}}
+	w := waitFlags{WaitOptions: publisher.WaitOptions{Until: bus.StateSigned}}
 	cmd := &cobra.Command{
 		Use:   "fetch RELEASE…",
 		Short: "Download the files of releases, with their signatures and evidence",
@@ -74,7 +74,7 @@ func (a *app) checkOut(w *waitFlags) error {
 	case w.OutDir == "" && w.BinarySignatures:
 		return failure.Usagef("--binary-signatures requires --out")
 	case w.OutDir == "":
-	case w.Until != "signed":
+	case w.Until != bus.StateSigned:
 		return failure.Usagef("--out is for a release that is signed; leave out --for=%s", w.Until)
 	case a.settings.Role != string(bus.RolePublisher):
 		return failure.Usagef("role is %q; only publishers download files", a.settings.Role)

@@ -19,6 +19,7 @@ import (
 	domain "github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -30,7 +31,7 @@ func exportOf(t *testing.T, packages ...string) string {
 	for _, text := range packages {
 		f := strings.Fields(text)
 		line, err := json.Marshal(dashboard.Package{
-			Kind: f[0], Name: f[1], Version: f[2], Architecture: f[3], Result: domain.Result(f[4]), State: domain.State(f[5]),
+			Kind: f[0], Name: f[1], Version: f[2], Architecture: f[3], Result: domain.Result(f[4]), State: bus.State(f[5]),
 			Suite: "stable", Release: attest.SHA256([]byte(text)), Newest: true,
 		})
 		testkit.Check(t, err)

@@ -22,7 +22,19 @@ import (
 
 // releaseStates are the values that --state accepts. See docs/design/states.md for their
 // meanings.
-var releaseStates = []string{"building", "held", "agreed", "logged", "signed", "conflict", "expired", "withdrawn", "stolen", bus.StateQueued}
+var releaseStates = []bus.State{
+	bus.StateBuilding, bus.StateHeld, bus.StateAgreed, bus.StateLogged, bus.StateSigned,
+	bus.StateConflict, bus.StateExpired, bus.StateWithdrawn, bus.StateStolen, bus.StateQueued,
+}
+
+// stateNames converts states to the values of a flag.
+func stateNames(states ...bus.State) []string {
+	names := make([]string, len(states))
+	for i, state := range states {
+		names[i] = string(state)
+	}
+	return names
+}
 
 // listDocument is the JSON output of reprosign list.
 type listDocument struct {
@@ -61,11 +73,11 @@ This command prints what the server answers. To verify the evidence, use reprosi
   reprosign list --rests-on rebuilder:gamma --since 1200 -o ids`,
 		Args: cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
-			if err := console.OneOf("state", filter.State, releaseStates...); filter.State != "" && err != nil {
+			if err := console.OneOf("state", string(filter.State), stateNames(releaseStates...)...); filter.State != "" && err != nil {
 				return err
 			}
 			if len(keys) > 0 {
-				return a.listDependents(ctx, admin.Reliance{Keys: keys, Suite: filter.Suite, Source: filter.Source, State: filter.State}, since, output)
+				return a.listDependents(ctx, admin.Reliance{Keys: keys, Suite: filter.Suite, Source: filter.Source, State: string(filter.State)}, since, output)
 			}
 			var err error
 			if filter.Since, err = parseSince(since, time.Now()); err != nil {
@@ -77,12 +89,12 @@ This command prints what the server answers. To verify the evidence, use reprosi
 	f := cmd.Flags()
 	f.StringVar(&filter.Suite, "suite", "", "only releases of this suite")
 	f.StringVar(&filter.Source, "source", "", "only releases of this source")
-	f.StringVar(&filter.State, "state", "", "only releases in this state, such as building, logged (shown as decided on the dashboard) or signed")
+	f.StringVar((*string)(&filter.State), "state", "", "only releases in this state, such as building, logged (shown as decided on the dashboard) or signed")
 	f.StringVar(&since, "since", "", "only releases opened since a date such as 2027-03-01, a time in RFC 3339, or a duration such as 7d")
 	f.IntVar(&filter.Limit, "limit", bus.MaxList, "how many releases to list; 0 lists all")
 	f.StringArrayVar(&keys, "rests-on", nil, "list everything that depends on this `KEY`; may be given several times")
 	cmd.MarkFlagsMutuallyExclusive("rests-on", "limit")
-	console.Complete(cmd, "state", releaseStates...)
+	console.Complete(cmd, "state", stateNames(releaseStates...)...)
 	console.OutputFlag(cmd, &output, "text", "json", "ids")
 	a.addSettingFlags(cmd, append(busSettings, "dashboard")...)
 	return cmd
@@ -136,7 +148,7 @@ func (a *app) listFrom(ctx context.Context, list query.Lister, filter query.Filt
 	if len(releases) == 0 && filter.Suite != "" {
 		a.hintAtSuites(filter.Suite)
 	}
-	if output == "text" && (filter.State == "" || filter.State == "building") {
+	if output == "text" && (filter.State == "" || filter.State == bus.StateBuilding) {
 		a.hintAtQueue(ctx, list, filter)
 	}
 	return nil

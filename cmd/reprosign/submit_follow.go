@@ -41,7 +41,7 @@ type submitDocument struct {
 	Release attest.Digest `json:"release,omitzero"`
 	Request attest.Digest `json:"request,omitzero"`
 	Attempt int           `json:"attempt,omitzero"`
-	State   string        `json:"state,omitzero"`
+	State   bus.State     `json:"state,omitzero"`
 	Final   bool          `json:"final,omitzero"`
 	Reason  string        `json:"reason,omitzero"`
 	Policy  attest.Digest `json:"policy,omitzero"`
@@ -132,7 +132,7 @@ func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, batch pu
 // as the rebuilders do, and submitting it again.
 func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.WaitResult) error {
 	release := r.Release
-	if s.dsc == "" || release == nil || release.State != "conflict" || release.Code.Kind != policy.ReasonClaimDiffers {
+	if s.dsc == "" || release == nil || release.State != bus.StateConflict || release.Code.Kind != policy.ReasonClaimDiffers {
 		return r.Err
 	}
 	outDir := "built-" + release.Version
@@ -173,7 +173,7 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, s
 	case release != nil && release.State == bus.StateQueued:
 		a.Donef("%s is queued: %s", release.Title(), release.Reason)
 		a.Hintf("%s", release.Advice())
-	case release != nil && release.State != "building":
+	case release != nil && release.State != bus.StateBuilding:
 		a.Notef("%s is %s; %s", release.Title(), release.State, release.Advice())
 	case release != nil || errors.Is(statusErr, query.ErrUnknown): // opened a moment ago, and not shown yet
 		a.Donef("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",

@@ -9,9 +9,13 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
+
+// awaitableStates are the values of --for.
+var awaitableStates = stateNames(bus.StateAgreed, bus.StateLogged, bus.StateSigned)
 
 // waitFlags holds the flags of commands that wait for releases.
 type waitFlags struct {
@@ -92,10 +96,10 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 }
 
 func (w *waitFlags) define(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&w.Until, "for", "signed", "state to wait for: agreed, logged or signed")
+	cmd.Flags().StringVar((*string)(&w.Until), "for", string(bus.StateSigned), "state to wait for: agreed, logged or signed")
 	cmd.Flags().StringVar(&w.EvidenceDir, "evidence", "", "directory to store verified evidence bundles in, as RELEASE.evidence.json; created if it does not exist")
 	cmd.Flags().StringVar(&w.OutDir, "out", "", "directory to store the files in, with their signatures and evidence, as reprosign fetch does")
-	console.Complete(cmd, "for", "agreed", "logged", "signed")
+	console.Complete(cmd, "for", awaitableStates...)
 	w.defineTimeoutAndOutputFlags(cmd)
 }
 
@@ -110,7 +114,7 @@ func (w *waitFlags) defineTimeoutAndOutputFlags(cmd *cobra.Command) {
 // is verified. That file is required only with --for=signed; otherwise the result is zero
 // if none is configured.
 func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
-	if err := console.OneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
+	if err := console.OneOf("for", string(w.Until), awaitableStates...); err != nil {
 		return evidence.Trust{}, err
 	}
 	if w.output == "github" && a.getenv("GITHUB_OUTPUT") == "" {
@@ -121,7 +125,7 @@ func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 	}
 	a.ShortIDs = true
 	a.setDeadline(&w.timeout)
-	if w.Until != "signed" && a.settings.Trust == "" {
+	if w.Until != bus.StateSigned && a.settings.Trust == "" {
 		return evidence.Trust{}, nil
 	}
 	return a.trust()

@@ -30,7 +30,7 @@ const retryAfter = 60
 // the command's exit status.
 type waitDocument struct {
 	Schema  string               `json:"schema"`
-	For     string               `json:"for"`
+	For     bus.State            `json:"for"`
 	Exit    int                  `json:"exit"`
 	Results []waitResultDocument `json:"results"`
 }
@@ -179,7 +179,7 @@ func (a *app) writeGitHubOutput(doc waitDocument) error {
 		title, state := r.Target, "unknown"
 		notes := append([]string{r.Error}, r.Caveats...)
 		if r.Release != nil {
-			title, state = r.Release.Title(), r.Release.State
+			title, state = r.Release.Title(), string(r.Release.State)
 			notes = append(notes, r.Release.Diagnosis.Text, r.Release.Cause, r.Release.Page)
 			ids = append(ids, r.Release.Release.String())
 		}

@@ -46,7 +46,7 @@ const (
 type Store interface {
 	// ClaimAnchors leases up to limit release decisions that are in the published log and
 	// have no anchor, starting with those that have been due the longest. It skips
-	// decisions whose release never became [coordinator.Logged]. The leases need no fencing: if two
+	// decisions whose release never became [bus.StateLogged]. The leases need no fencing: if two
 	// replicas anchor the same decision, they find the same entry, or the first stored
 	// anchor wins.
 	ClaimAnchors(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Unanchored, error)

@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/status/standing"
@@ -55,6 +56,6 @@ func (blankReader) NewestOf(context.Context, attest.Digest) (attest.Digest, erro
 	return attest.Digest{}, coordinator.ErrNotFound
 }
 
-func (blankReader) LastTryCounts(context.Context) (map[string]map[coordinator.State]int, error) {
-	return map[string]map[coordinator.State]int{}, nil
+func (blankReader) LastTryCounts(context.Context) (map[string]map[bus.State]int, error) {
+	return map[string]map[bus.State]int{}, nil
 }

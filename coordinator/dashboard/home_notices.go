@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/status/reason"
 	"github.com/reprosign/reprosign/internal/status/standing"
@@ -235,7 +236,7 @@ func dissentNotices(o *overview, storedDissent lateDissent, now attest.Time) []N
 	for _, r := range o.releases {
 		// Skip a release that was not accepted (signed or logged), or that was opened too
 		// long ago.
-		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticeWindow) <= now {
+		if r.State != bus.StateSigned && r.State != bus.StateLogged || r.Opened.Add(noticeWindow) <= now {
 			continue
 		}
 		var dissenters []string

@@ -207,25 +207,25 @@ type look struct {
 	Tone string // a class of the style sheet
 }
 
-func lookOfState(s coordinator.State) look {
+func lookOfState(s bus.State) look {
 	switch s {
-	case coordinator.Signed:
+	case bus.StateSigned:
 		return look{"check", "signed", "good"}
-	case coordinator.Logged:
+	case bus.StateLogged:
 		return look{"book", "decided", "near"}
-	case coordinator.Agreed:
+	case bus.StateAgreed:
 		return look{"book", "agreed", "near"}
-	case coordinator.Building:
+	case bus.StateBuilding:
 		return look{"dots", "building", "calm"}
-	case coordinator.Held:
+	case bus.StateHeld:
 		return look{"pause", "held", "notice"}
-	case coordinator.Conflict:
+	case bus.StateConflict:
 		return look{"unequal", "conflict", "notice"}
-	case coordinator.Expired:
+	case bus.StateExpired:
 		return look{"clock", "expired", "calm"}
-	case coordinator.Withdrawn:
+	case bus.StateWithdrawn:
 		return look{"back", "withdrawn", "calm"}
-	case coordinator.Stolen:
+	case bus.StateStolen:
 		return look{"back", "stolen key", "notice"}
 	}
 	return look{"dots", string(s), "calm"}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -128,7 +129,7 @@ type schemas object
 
 // enums lists the allowed values of the enumeration types.
 var enums = map[reflect.Type]any{
-	reflect.TypeFor[coordinator.State]():  states,
+	reflect.TypeFor[bus.State]():          states,
 	reflect.TypeFor[standing.Rating]():    slices.Concat(standing.Ratings, []standing.Rating{standing.Refused}),
 	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown, coordinator.ResultFailed, coordinator.ResultWaiting},
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -44,7 +45,7 @@ type badgeContent struct {
 	// whether the rebuilders agreed
 	result coordinator.Result
 	// of the release
-	state    coordinator.State
+	state    bus.State
 	insecure bool
 	// whether two builds confirm the agreed files
 	compared standing.Comparison
@@ -97,7 +98,7 @@ func (b *Board) badge(r *http.Request) (any, error) {
 		})
 		// A stolen key outweighs any other result of the same version.
 		if i := slices.IndexFunc(found, func(other badgeContent) bool {
-			return other.state == coordinator.Stolen && other.version == shown.version
+			return other.state == bus.StateStolen && other.version == shown.version
 		}); i >= 0 {
 			shown = found[i]
 		}
@@ -164,7 +165,7 @@ func (b *Board) badgesOfPublished(ctx context.Context, published []standing.Publ
 	compared, err := b.reader.Reproductions(ctx, ids)
 	var found []badgeContent
 	for _, v := range published {
-		c := badgeContent{version: v.Version, result: resultsOfRatings[v.Rating], state: coordinator.State(v.State), insecure: v.Insecure, rating: v.Rating}
+		c := badgeContent{version: v.Version, result: resultsOfRatings[v.Rating], state: bus.State(v.State), insecure: v.Insecure, rating: v.Rating}
 		if v.Version != "" && len(v.Releases) == 0 {
 			found = append(found, c)
 		}
@@ -211,9 +212,9 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 // a withdrawal or a stolen key hides the result of the builds.
 func (c badgeContent) words() (text, color string) {
 	switch {
-	case c.state == coordinator.Withdrawn, c.rating == standing.RatedWithdrawn:
+	case c.state == bus.StateWithdrawn, c.rating == standing.RatedWithdrawn:
 		return "withdrawn " + c.version, badgeNotice
-	case c.state == coordinator.Stolen:
+	case c.state == bus.StateStolen:
 		return "stolen key: " + c.version, badgeNotice
 	case c.rating == standing.RatedPublisherDiffers, c.rating == standing.RatedNotRebuilt:
 		return lookOfRating(c.rating).Word + ": " + c.version, badgeCalm

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -51,7 +52,7 @@ type Package struct {
 	Source       string             `json:"source"`
 	Result       coordinator.Result `json:"result"` // equal if enough operators built this file
 	Release      attest.Digest      `json:"release"`
-	State        coordinator.State  `json:"state"` // of the release
+	State        bus.State          `json:"state"` // of the release
 	Opened       attest.Time        `json:"opened"`
 	Newest       bool               `json:"newest"` // it is the newest version of this package in its suite and architecture
 	// Published is the reproducibility rating of the source's published version, if the

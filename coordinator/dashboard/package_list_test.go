@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -33,9 +34,9 @@ func TestPackagesAreListedWithWhatIsKnownOfThem(t *testing.T) {
 	d := h.differing("world")
 	h.catalogue()
 	want := []dashboard.Package{
-		{Name: "hello", Version: "1.0", Architecture: "amd64", File: "hello_1.0_amd64.deb", SHA256: b.artifacts[1].SHA256, Source: "hello", Result: coordinator.ResultEqual, Release: n.ID, State: coordinator.Signed},
-		{Name: "hello-doc", Version: "1.0", Architecture: "all", File: "hello-doc_1.0_all.deb", SHA256: b.artifacts[0].SHA256, Source: "hello", Result: coordinator.ResultEqual, Release: n.ID, State: coordinator.Signed},
-		{Name: "world", Version: "2.0", Architecture: "amd64", File: "world_2.0_amd64.deb", Source: "world", Result: coordinator.ResultDiffers, Release: d.ID, State: coordinator.Conflict},
+		{Name: "hello", Version: "1.0", Architecture: "amd64", File: "hello_1.0_amd64.deb", SHA256: b.artifacts[1].SHA256, Source: "hello", Result: coordinator.ResultEqual, Release: n.ID, State: bus.StateSigned},
+		{Name: "hello-doc", Version: "1.0", Architecture: "all", File: "hello-doc_1.0_all.deb", SHA256: b.artifacts[0].SHA256, Source: "hello", Result: coordinator.ResultEqual, Release: n.ID, State: bus.StateSigned},
+		{Name: "world", Version: "2.0", Architecture: "amd64", File: "world_2.0_amd64.deb", Source: "world", Result: coordinator.ResultDiffers, Release: d.ID, State: bus.StateConflict},
 	}
 	for i := range want {
 		want[i].Kind, want[i].Suite, want[i].Newest, want[i].Counted = "deb", "stable", true, want[i].Result

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -51,15 +52,15 @@ type Latest struct {
 
 // PackageBuild is a release of a package.
 type PackageBuild struct {
-	Release      attest.Digest     `json:"release"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	State        coordinator.State `json:"state"`
-	Opened       attest.Time       `json:"opened"`
-	Part         string            `json:"part,omitzero"` // "any" or "all" if it builds only the architecture-dependent or -independent packages of a Debian source
-	Insecure     bool              `json:"insecure"`      // its policy is marked as insecure
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	State        bus.State     `json:"state"`
+	Opened       attest.Time   `json:"opened"`
+	Part         string        `json:"part,omitzero"` // "any" or "all" if it builds only the architecture-dependent or -independent packages of a Debian source
+	Insecure     bool          `json:"insecure"`      // its policy is marked as insecure
 	// Comparison says whether two builds agree. On the page of a binary package it is about that file.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
 }
@@ -212,7 +213,7 @@ func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBui
 		// The standing replaces the builds of its suite and architecture, except for a
 		// withdrawn build of another version.
 		builds = slices.DeleteFunc(builds, func(n PackageBuild) bool {
-			return n.Suite == s.Suite && n.Architecture == s.Architecture && (n.State != coordinator.Withdrawn || n.Version == s.Version)
+			return n.Suite == s.Suite && n.Architecture == s.Architecture && (n.State != bus.StateWithdrawn || n.Version == s.Version)
 		})
 		ids = append(ids, s.Releases...)
 	}

@@ -38,7 +38,7 @@ type queuedRequest struct {
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
 	Publisher    string        `json:"publisher"`
-	State        string        `json:"state"`
+	State        bus.State     `json:"state"`
 	// Final is true if the request has left the queue without a release.
 	Final     bool        `json:"final"`
 	Reason    string      `json:"reason"`
@@ -60,8 +60,9 @@ func (b *Board) queue(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := backlog.Filter{Suite: q["suite"], Source: q["source"], Ended: q["state"] == bus.ListEnded}
-	if !f.Ended && q["state"] != "" && q["state"] != bus.StateQueued {
+	state := bus.State(q["state"])
+	f := backlog.Filter{Suite: q["suite"], Source: q["source"], Ended: state == bus.ListEnded}
+	if !f.Ended && state != "" && state != bus.StateQueued {
 		return nil, badRequest("The parameter state must be queued or ended.")
 	}
 	for name, digest := range map[string]*attest.Digest{"request": &f.Digest, "after": &f.After} {

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
@@ -89,7 +90,7 @@ type Reader interface {
 	Tries(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]attest.Digest, error)
 	// LastTryCounts counts the releases by suite and state, without those that a later try
 	// has replaced.
-	LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error)
+	LastTryCounts(ctx context.Context) (map[string]map[bus.State]int, error)
 	// Reproductions returns whether each of releases was reproduced. It omits releases
 	// whose decision is not public.
 	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 const (
@@ -171,7 +172,7 @@ func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.D
 			Release: r.Release, Source: r.Source, Version: r.Version, Architecture: r.Architecture, Suite: r.Suite,
 			View: own.View, Cause: own.Cause, Opened: r.Opened, At: own.At, Compared: !own.Statement.IsZero(),
 		}
-		a.ended = r.State != coordinator.Building && r.State != coordinator.Held
+		a.ended = r.State != bus.StateBuilding && r.State != bus.StateHeld
 		a.alone = !slices.ContainsFunc(votes[r.Release], func(v coordinator.VoteView) bool { return v.Rebuilder != p.Name && v.Set == own.Set })
 		if !own.At.IsZero() {
 			a.Took = policy.Seconds(own.At - min(own.At, r.Opened))

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // silentAfter is how long a rebuilder may leave a release unanswered before it is shown as
@@ -131,7 +132,7 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 			// The rebuilder has not answered this release. The releases come newest
 			// first, so WaitingSince ends as the opening of the oldest one that waits.
 			if v.At.IsZero() {
-				if r.State == coordinator.Building || r.State == coordinator.Held {
+				if r.State == bus.StateBuilding || r.State == bus.StateHeld {
 					s.Waiting, s.WaitingSince = s.Waiting+1, r.Opened
 				}
 				// A rebuilder of the newest policy is silent if another rebuilder has

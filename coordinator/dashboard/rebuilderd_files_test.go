@@ -124,10 +124,10 @@ type linked struct{ distribution }
 
 func (*linked) Rebuilds(context.Context) ([]coordinator.Rebuild, error) {
 	return []coordinator.Rebuild{
-		{ID: 1, Build: 7, Name: "hello", Suite: "stable", Result: coordinator.ResultEqual, State: coordinator.Signed, HasLink: true},
+		{ID: 1, Build: 7, Name: "hello", Suite: "stable", Result: coordinator.ResultEqual, State: bus.StateSigned, HasLink: true},
 		{ID: 2, Build: 8, Name: "hello", Suite: "testing", Result: coordinator.ResultDiffers, Comparison: 1},
-		{ID: 3, Build: 7, Name: "hello-doc", Result: coordinator.ResultEqual, State: coordinator.Signed, HasLink: true},
-		{ID: 4, Build: 9, Name: "withdrawn", Result: coordinator.ResultEqual, State: coordinator.Withdrawn, HasLink: true, Comparison: 1},
+		{ID: 3, Build: 7, Name: "hello-doc", Result: coordinator.ResultEqual, State: bus.StateSigned, HasLink: true},
+		{ID: 4, Build: 9, Name: "withdrawn", Result: coordinator.ResultEqual, State: bus.StateWithdrawn, HasLink: true, Comparison: 1},
 	}, nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -286,7 +287,7 @@ func (d *distribution) Rebuilds(context.Context) ([]coordinator.Rebuild, error) 
 	for i := range packages {
 		packages[i] = coordinator.Rebuild{
 			ID: int32(i + 1), Build: int32(i/2 + 1), Suite: "stable", Source: fmt.Sprintf("source-%05d", i/2), SourceVersion: "1.0-1", BuiltFor: "amd64",
-			Kind: "deb", Name: fmt.Sprintf("package-%05d", i), Version: "1.0-1", Architecture: "amd64", Result: coordinator.ResultEqual, State: coordinator.Signed,
+			Kind: "deb", Name: fmt.Sprintf("package-%05d", i), Version: "1.0-1", Architecture: "amd64", Result: coordinator.ResultEqual, State: bus.StateSigned,
 		}
 	}
 	return packages, nil

@@ -31,13 +31,13 @@ type Summary struct {
 	// the number of attempts at the request so far
 	Attempts int `json:"attempts"`
 	// the release of the newest attempt
-	Newest       attest.Digest     `json:"newest"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	Publisher    string            `json:"publisher"`
-	State        coordinator.State `json:"state"`
+	Newest       attest.Digest `json:"newest"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Publisher    string        `json:"publisher"`
+	State        bus.State     `json:"state"`
 	// neither another state nor another attempt will come
 	Final    bool              `json:"final"`
 	Reason   string            `json:"reason"` // why it is in this state, as the coordinator says
@@ -240,7 +240,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 	out.Votes, out.Columns, out.More = voteMatrix(v, sets, out.published...)
 	out.Builds = groupBuilds(out.Votes)
 	// For an open release, show what the missing rebuilders are doing.
-	if v.State == coordinator.Building || v.State == coordinator.Held {
+	if v.State == bus.StateBuilding || v.State == bus.StateHeld {
 		out.Missing = pendingRebuilders(out.Votes)
 		work, err := b.reader.Work(r.Context())
 		if err != nil {

@@ -92,7 +92,7 @@ func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
 // checkNotWithdrawn returns errFileWithdrawn if the release v or the file with the digest
 // sum is withdrawn.
 func (b *Board) checkNotWithdrawn(ctx context.Context, v *coordinator.View, sum attest.Digest) error {
-	if v.State == coordinator.Withdrawn {
+	if v.State == bus.StateWithdrawn {
 		return errFileWithdrawn
 	}
 	withdrawal, err := b.withdrawalOf(ctx, sum)

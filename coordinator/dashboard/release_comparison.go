@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -40,13 +41,13 @@ func lookOfComparison(c standing.Comparison) look {
 // isUnconfirmed reports whether a logged or signed release needs a warning because not all
 // its files were reproduced. It is false if c is unknown, and in other states, where a
 // withdrawal or a stolen key matters more.
-func isUnconfirmed(state coordinator.State, c standing.Comparison) bool {
-	return c != "" && c != standing.Reproduced && (state == coordinator.Logged || state == coordinator.Signed)
+func isUnconfirmed(state bus.State, c standing.Comparison) bool {
+	return c != "" && c != standing.Reproduced && (state == bus.StateLogged || state == bus.StateSigned)
 }
 
 // toneOf returns the style class for the color of a release: that of its comparison if that
 // is a warning, and otherwise that of its state.
-func toneOf(state coordinator.State, c standing.Comparison) string {
+func toneOf(state bus.State, c standing.Comparison) string {
 	if isUnconfirmed(state, c) {
 		return lookOfComparison(c).Tone
 	}
@@ -54,7 +55,7 @@ func toneOf(state coordinator.State, c standing.Comparison) string {
 }
 
 // wordsOf returns the state of a release in words, with its comparison if that is a warning.
-func wordsOf(state coordinator.State, c standing.Comparison) string {
+func wordsOf(state bus.State, c standing.Comparison) string {
 	if isUnconfirmed(state, c) {
 		return lookOfState(state).Word + "; " + lookOfComparison(c).Word
 	}

@@ -18,18 +18,18 @@ import (
 
 // Differences holds the contents of the page that says why the builds of a release differ.
 type Differences struct {
-	Schema       string            `json:"schema"`
-	Release      attest.Digest     `json:"release"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	State        coordinator.State `json:"state"`
-	Reason       string            `json:"reason"`
-	Git          *evidence.Git     `json:"git,omitzero"`
-	Insecure     bool              `json:"insecure"` // its policy is marked as insecure
-	Diagnosis    bus.Diagnosis     `json:"diagnosis,omitzero"`
-	NextStep     string            `json:"nextStep,omitzero"` // advice for a release that ended unsigned or rests on a stolen key
+	Schema       string        `json:"schema"`
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	State        bus.State     `json:"state"`
+	Reason       string        `json:"reason"`
+	Git          *evidence.Git `json:"git,omitzero"`
+	Insecure     bool          `json:"insecure"` // its policy is marked as insecure
+	Diagnosis    bus.Diagnosis `json:"diagnosis,omitzero"`
+	NextStep     string        `json:"nextStep,omitzero"` // advice for a release that ended unsigned or rests on a stolen key
 
 	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // the build's inputs besides the files of its Git tag
 

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
@@ -177,15 +178,15 @@ func plainFileName(name string) string {
 
 // Found is the response to a lookup by SHA-256: the artifact and its release.
 type Found struct {
-	Schema   string            `json:"schema"`
-	State    coordinator.State `json:"state"`
-	Release  attest.Digest     `json:"release"`
-	Suite    string            `json:"suite"`
-	Source   string            `json:"source"`
-	Version  string            `json:"version"`
-	Insecure bool              `json:"insecure"` // the release's policy is marked as insecure
-	Artifact Artifact          `json:"artifact"`
-	Evidence string            `json:"evidence,omitzero"`
+	Schema   string        `json:"schema"`
+	State    bus.State     `json:"state"`
+	Release  attest.Digest `json:"release"`
+	Suite    string        `json:"suite"`
+	Source   string        `json:"source"`
+	Version  string        `json:"version"`
+	Insecure bool          `json:"insecure"` // the release's policy is marked as insecure
+	Artifact Artifact      `json:"artifact"`
+	Evidence string        `json:"evidence,omitzero"`
 	// Warning is set if the rebuilders did not agree on this file.
 	Warning string `json:"warning,omitzero"`
 }

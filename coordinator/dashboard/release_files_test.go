@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 func TestWhoeverHasADifferingFileIsTold(t *testing.T) {
@@ -24,11 +24,11 @@ func TestWhoeverHasADifferingFileIsTold(t *testing.T) {
 	for _, c := range []struct {
 		file    attest.Artifact
 		release attest.Digest
-		state   coordinator.State
+		state   bus.State
 		warning string
 	}{
-		{other.artifacts[0], n.ID, coordinator.Signed, "This is not the file that the rebuilders agreed on. At least one of them built it for the release of hello 1.0 (amd64) in stable."},
-		{build(t, "b", "world_2.0_amd64.deb").artifacts[0], apart.ID, coordinator.Conflict, "The rebuilders did not agree on this file. At least one of them built it for the release of world 2.0 (amd64) in stable."},
+		{other.artifacts[0], n.ID, bus.StateSigned, "This is not the file that the rebuilders agreed on. At least one of them built it for the release of hello 1.0 (amd64) in stable."},
+		{build(t, "b", "world_2.0_amd64.deb").artifacts[0], apart.ID, bus.StateConflict, "The rebuilders did not agree on this file. At least one of them built it for the release of world 2.0 (amd64) in stable."},
 	} {
 		found := decode[dashboard.Found](h, "/api/v1/artifacts/"+c.file.SHA256.String())
 		if found.Warning != c.warning || found.Release != c.release || found.State != c.state || found.Artifact.Artifact != c.file || len(found.Artifact.Signatures) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -35,9 +36,9 @@ var listParameters = parameters{
 }
 
 // states are all states of a release, in the order pages show them.
-var states = []coordinator.State{
-	coordinator.Signed, coordinator.Logged, coordinator.Agreed, coordinator.Building,
-	coordinator.Held, coordinator.Conflict, coordinator.Expired, coordinator.Withdrawn, coordinator.Stolen,
+var states = []bus.State{
+	bus.StateSigned, bus.StateLogged, bus.StateAgreed, bus.StateBuilding,
+	bus.StateHeld, bus.StateConflict, bus.StateExpired, bus.StateWithdrawn, bus.StateStolen,
 }
 
 // List holds the contents of the page that lists releases, which the API also serves as
@@ -53,12 +54,12 @@ type List struct {
 	// Next is the query part of the URL of the next page, empty on the last page.
 	Next string `json:"next,omitzero"`
 	// The filters of the list. Empty fields have no effect.
-	Suite        string            `json:"suite,omitzero"`
-	State        coordinator.State `json:"state,omitzero"`
-	Source       string            `json:"source,omitzero"`
-	Version      string            `json:"version,omitzero"`
-	Architecture string            `json:"architecture,omitzero"`
-	Rebuilder    string            `json:"rebuilder,omitzero"`
+	Suite        string    `json:"suite,omitzero"`
+	State        bus.State `json:"state,omitzero"`
+	Source       string    `json:"source,omitzero"`
+	Version      string    `json:"version,omitzero"`
+	Architecture string    `json:"architecture,omitzero"`
+	Rebuilder    string    `json:"rebuilder,omitzero"`
 	// Result filters by the outcome of a package's newest version, and Published by the
 	// outcome of its published version.
 	Result    coordinator.Result `json:"result,omitzero"`
@@ -73,8 +74,8 @@ type List struct {
 
 // Count is the number of releases in a state.
 type Count struct {
-	State coordinator.State `json:"state"`
-	N     int               `json:"n"`
+	State bus.State `json:"state"`
+	N     int       `json:"n"`
 }
 
 // list serves one page of the releases that match the request's [listParameters].
@@ -140,7 +141,7 @@ func (b *Board) list(r *http.Request) (any, error) {
 func filterOf(q query) (f coordinator.Filter, err error) {
 	f = coordinator.Filter{
 		Suite: q["suite"], Source: q["source"], Version: q["version"], Architecture: q["architecture"],
-		State: coordinator.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]), Published: standing.Rating(q["published"]),
+		State: bus.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]), Published: standing.Rating(q["published"]),
 	}
 	if f.Published != "" && f.Published != standing.Refused && !slices.Contains(standing.Ratings, f.Published) {
 		return f, badRequest("The parameter published must be reproduced, not-reproduced, publisher-differs, failed, built-once, withdrawn or refused.")
@@ -188,8 +189,8 @@ func (b *Board) addVotes(ctx context.Context, releases []Summary) error {
 }
 
 // setCounts sets l.Suites and l.Counts from the numbers of releases by suite and state.
-func (l *List) setCounts(counts map[string]map[coordinator.State]int) {
-	sum := map[coordinator.State]int{}
+func (l *List) setCounts(counts map[string]map[bus.State]int) {
+	sum := map[bus.State]int{}
 	for suite, byState := range counts {
 		l.Suites = append(l.Suites, suite)
 		if l.Suite != "" && l.Suite != suite {
@@ -208,7 +209,7 @@ func (l *List) setCounts(counts map[string]map[coordinator.State]int) {
 // Only returns the query part of the URL that shows only releases in this state. If the
 // list shows only this state already, the URL shows all states. Either way, the URL drops
 // the filters "result" and "published".
-func (l List) Only(state coordinator.State) string {
+func (l List) Only(state bus.State) string {
 	if state == l.State {
 		state = ""
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -74,7 +75,7 @@ func TestListIsNarrowedByItsQuery(t *testing.T) {
 	}
 	l := decode[dashboard.List](h, "/api/v1/releases")
 	for _, c := range l.Counts {
-		want := map[coordinator.State]int{coordinator.Signed: 1, coordinator.Building: 2}[c.State]
+		want := map[bus.State]int{bus.StateSigned: 1, bus.StateBuilding: 2}[c.State]
 		if c.N != want {
 			t.Errorf("%d are %s, want %d", c.N, c.State, want)
 		}

@@ -16,24 +16,24 @@ import (
 // it fails and is not final, another attempt follows.
 func headOf(v *coordinator.View) string {
 	switch v.State {
-	case coordinator.Signed:
+	case bus.StateSigned:
 		return "Signed"
-	case coordinator.Agreed:
+	case bus.StateAgreed:
 		return "Agreed"
-	case coordinator.Logged:
+	case bus.StateLogged:
 		return "Decided"
-	case coordinator.Building:
+	case bus.StateBuilding:
 		return "Waiting"
-	case coordinator.Held:
+	case bus.StateHeld:
 		return "Held"
-	case coordinator.Conflict, coordinator.Expired:
+	case bus.StateConflict, bus.StateExpired:
 		if !v.Final {
 			return "This attempt ended"
 		}
 		return "Not signed"
-	case coordinator.Withdrawn:
+	case bus.StateWithdrawn:
 		return "Withdrawn"
-	case coordinator.Stolen:
+	case bus.StateStolen:
 		return "Rests on a stolen key"
 	}
 	return string(v.State)
@@ -51,12 +51,12 @@ func sentenceOf(v *coordinator.View) string {
 // "". git is true for a release from a Git tag, and found describes how the builds differ;
 // it may be nil.
 func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
-	if v.State == coordinator.Stolen {
+	if v.State == bus.StateStolen {
 		return reason.AfterTheft
 	}
 	// There is no advice if the release can still change, if it is not the newest
 	// attempt, or if it ended neither in a conflict nor by expiry.
-	if !v.Final || v.Newest != v.Release || v.State != coordinator.Conflict && v.State != coordinator.Expired {
+	if !v.Final || v.Newest != v.Release || v.State != bus.StateConflict && v.State != bus.StateExpired {
 		return ""
 	}
 	return reason.Ended{Release: v.Release, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis, Git: git, Differences: found}.NextStep()
@@ -72,7 +72,7 @@ const (
 // no rebuilder could build it. If the log of a failed build is available, it then also sets
 // r.FailedBy and r.LogEnd.
 func (b *Board) addFailure(ctx context.Context, r *Release) error {
-	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
+	r.Failed = r.State == bus.StateConflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
 	if !r.Failed {
 		return nil
 	}

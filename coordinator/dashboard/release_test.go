@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/reason"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -32,7 +32,7 @@ func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
 	}
 
 	r := decode[dashboard.Release](h, "/api/v1"+path)
-	if r.State != coordinator.Signed || r.Sentence != sentence || !r.Disclosed || len(r.Artifacts) != 2 || r.Decision == nil {
+	if r.State != bus.StateSigned || r.Sentence != sentence || !r.Disclosed || len(r.Artifacts) != 2 || r.Decision == nil {
 		t.Fatalf("JSON twin: %+v", r)
 	}
 	views := map[string]policy.View{}

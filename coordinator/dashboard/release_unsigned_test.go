@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -32,7 +33,7 @@ func TestEvidenceOfAReleaseThatIsNotSignedIsNotTakenForMore(t *testing.T) {
 	for _, u := range claimed {
 		testkit.Check(t, h.writer.StoreUnsigned(t.Context(), u.Release, []byte(`{"evidence":"unsigned"}`)))
 	}
-	for id, state := range map[attest.Digest]coordinator.State{logged.ID: coordinator.Logged, withdrawn.ID: coordinator.Withdrawn} {
+	for id, state := range map[attest.Digest]bus.State{logged.ID: bus.StateLogged, withdrawn.ID: bus.StateWithdrawn} {
 		page := h.page("/releases/" + id.String())
 		wantText(t, page, "This release is not signed", "It proves nothing about the files")
 		wantNoText(t, page, "--trust trust.json", "gpg --verify", "Check it yourself", "<b>Signed:</b>")

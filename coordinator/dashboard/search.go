@@ -39,9 +39,6 @@ type Search struct {
 	Approvals []Approved `json:"approvals,omitzero"`
 }
 
-// StateOf returns the state of a match as templates need it.
-func (Search) StateOf(m bus.Match) coordinator.State { return coordinator.State(m.State) }
-
 // queryKind is the form of a search query, which determines where it is looked up.
 type queryKind int
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // FileReleases lists the releases whose logged decision includes a certain file, the last
@@ -17,14 +17,14 @@ type FileReleases struct {
 
 // FileRelease is one of [FileReleases].
 type FileRelease struct {
-	Release      attest.Digest     `json:"release"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	State        coordinator.State `json:"state"`
-	Reason       string            `json:"reason"`
-	Insecure     bool              `json:"insecure"` // the release's policy is marked as insecure
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	State        bus.State     `json:"state"`
+	Reason       string        `json:"reason"`
+	Insecure     bool          `json:"insecure"` // the release's policy is marked as insecure
 }
 
 var sha512Parameters = parameters{"suite": "only releases of this suite"}

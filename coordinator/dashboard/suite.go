@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -98,7 +99,7 @@ func (b *Board) suite(r *http.Request) (any, error) {
 			return nil, cmp.Or[error](err, errNoSuite)
 		}
 	}
-	for _, state := range []coordinator.State{coordinator.Held, coordinator.Building} {
+	for _, state := range []bus.State{bus.StateHeld, bus.StateBuilding} {
 		open, err := b.listed(r.Context(), coordinator.Filter{Suite: name, State: state, LastTries: true}, openOfSuite)
 		if err != nil {
 			return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 const (
@@ -114,7 +115,7 @@ func (b *Board) packageFeed(r *http.Request) (any, error) {
 func outcomes(found []*coordinator.View) []feedEvent {
 	var all []feedEvent
 	for _, v := range found {
-		if v.Final || v.State == coordinator.Signed {
+		if v.Final || v.State == bus.StateSigned {
 			all = append(all, feedEvent{v, "", string(v.State), lookOfState(v.State).Word, cmp.Or(v.EndedAt, v.SignedAt, v.LoggedAt)})
 		}
 	}

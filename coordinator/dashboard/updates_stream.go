@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Limits of the streams of server-sent events.
@@ -77,16 +78,16 @@ func newStream(reader Reader) *stream {
 
 // Update is the JSON form of an update of a release in a stream.
 type Update struct {
-	Number       int64             `json:"number"`
-	Change       string            `json:"change"` // "state", or "progress" if the state is the same as before
-	At           attest.Time       `json:"at"`
-	Release      attest.Digest     `json:"release"`
-	State        coordinator.State `json:"state"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	Insecure     bool              `json:"insecure,omitzero"` // the release's policy is marked as insecure
+	Number       int64         `json:"number"`
+	Change       string        `json:"change"` // "state", or "progress" if the state is the same as before
+	At           attest.Time   `json:"at"`
+	Release      attest.Digest `json:"release"`
+	State        bus.State     `json:"state"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Insecure     bool          `json:"insecure,omitzero"` // the release's policy is marked as insecure
 }
 
 func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]event, error) {

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -124,7 +125,7 @@ func TestReleasesCanBeFollowedAndNothingIsMissedInBetween(t *testing.T) {
 	h.announce()
 	for _, f := range []*follower{all, suite} {
 		for _, source := range []string{"hello", "world"} {
-			if u := f.next(); u.Source != source || u.Change != "state" || u.State != coordinator.Building || u.Suite != "stable" {
+			if u := f.next(); u.Source != source || u.Change != "state" || u.State != bus.StateBuilding || u.Suite != "stable" {
 				t.Errorf("got %+v, want the opening of %s", u, source)
 			}
 		}
@@ -143,7 +144,7 @@ func TestReleasesCanBeFollowedAndNothingIsMissedInBetween(t *testing.T) {
 	answer(world.ID, 0)
 	answer(hello.ID, 1)
 	for range 3 {
-		if u := all.next(); u.Change != "progress" || u.State != coordinator.Building {
+		if u := all.next(); u.Change != "progress" || u.State != bus.StateBuilding {
 			t.Errorf("got %+v, want an answer of a rebuilder", u)
 		}
 	}
@@ -211,10 +212,10 @@ func (r *told) Releases(context.Context, coordinator.Filter, int) ([]*coordinato
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.listed++
-	return []*coordinator.View{{Source: r.sources, State: coordinator.Building}}, nil
+	return []*coordinator.View{{Source: r.sources, State: bus.StateBuilding}}, nil
 }
 
-func (r *told) Counts(context.Context) (map[string]map[coordinator.State]int, error) { return nil, nil }
+func (r *told) Counts(context.Context) (map[string]map[bus.State]int, error) { return nil, nil }
 
 func (r *told) Parts(context.Context, []attest.Digest) (map[attest.Digest]string, error) {
 	return nil, nil

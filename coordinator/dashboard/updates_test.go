@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -28,7 +29,7 @@ func TestEachAnswerOfARebuilderIsAnUpdate(t *testing.T) {
 	h.evaluate()
 	h.announce()
 	found, last := h.updates(0)
-	if len(found) == 0 || found[0].Source != "hello" || found[0].State != coordinator.Building {
+	if len(found) == 0 || found[0].Source != "hello" || found[0].State != bus.StateBuilding {
 		t.Fatalf("after the opening: %+v", found)
 	}
 	for i, answer := range []func(i int){
@@ -39,7 +40,7 @@ func TestEachAnswerOfARebuilderIsAnUpdate(t *testing.T) {
 		answer(i)
 		h.evaluate()
 		found, last = h.updates(last)
-		if len(found) != 1 || !found[0].Progress || found[0].Release != r.ID || found[0].State != coordinator.Building {
+		if len(found) != 1 || !found[0].Progress || found[0].Release != r.ID || found[0].State != bus.StateBuilding {
 			t.Errorf("after answer %d: %+v, want one update with the same state", i+1, found)
 		}
 	}

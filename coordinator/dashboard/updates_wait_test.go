@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -25,8 +26,8 @@ func (c *counted) Releases(context.Context, coordinator.Filter, int) ([]*coordin
 	return nil, nil
 }
 
-func (c *counted) Counts(context.Context) (map[string]map[coordinator.State]int, error) {
-	return map[string]map[coordinator.State]int{"stable": {coordinator.Signed: int(c.n.Load())}}, nil
+func (c *counted) Counts(context.Context) (map[string]map[bus.State]int, error) {
+	return map[string]map[bus.State]int{"stable": {bus.StateSigned: int(c.n.Load())}}, nil
 }
 
 func (c *counted) Policies(context.Context) ([]*attest.Envelope, error) { return nil, nil }

@@ -72,8 +72,8 @@ type Store interface {
 	// returned.
 	Committed(ctx context.Context) (tree coordinator.Tree, published bool, err error)
 	// Publish stores note, the signed checkpoint of a committed tree. In the same
-	// transaction, it moves the releases in the state [coordinator.Agreed] whose decisions the
-	// checkpoint newly covers to [coordinator.Logged], and creates their signing jobs.
+	// transaction, it moves the releases in the state [bus.StateAgreed] whose decisions the
+	// checkpoint newly covers to [bus.StateLogged], and creates their signing jobs.
 	//
 	// Publishing the same tree again changes nothing, even with different cosignatures. A
 	// different tree of the same size returns [coordinator.ErrForked].

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -20,7 +21,7 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 
 	tasks, err := w.writer.UnpublishedTasks(t.Context(), 10)
 	testkit.Check(t, err)
-	if len(tasks) != 1 || tasks[0].ID != r.ID || tasks[0].State != coordinator.Building {
+	if len(tasks) != 1 || tasks[0].ID != r.ID || tasks[0].State != bus.StateBuilding {
 		t.Fatalf("unpublished tasks %+v, want the release", tasks)
 	}
 	testkit.Check(t, w.writer.TasksPublished(t.Context(), []attest.Digest{r.ID}))
@@ -59,14 +60,14 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 			t.Fatalf("deciding: refused %v, %v", refused, err)
 		}
 	}
-	if got := w.state(r.ID); got != coordinator.Agreed {
+	if got := w.state(r.ID); got != bus.StateAgreed {
 		t.Fatalf("state %s, want agreed", got)
 	}
 	if jobs := w.jobs(); len(jobs) != 0 {
 		t.Fatal("a signing job is open before the decision is in the log")
 	}
 	w.publish()
-	if got := w.state(r.ID); got != coordinator.Logged {
+	if got := w.state(r.ID); got != bus.StateLogged {
 		t.Fatalf("state %s, want logged", got)
 	}
 
@@ -88,7 +89,7 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 	}
 	w.publish()
 	v := w.view(r.ID)
-	if v.State != coordinator.Signed || !v.Final || len(v.Artifacts) != 2 || len(v.Artifacts[0].Signatures) != 2 || !v.HasEvidence {
+	if v.State != bus.StateSigned || !v.Final || len(v.Artifacts) != 2 || len(v.Artifacts[0].Signatures) != 2 || !v.HasEvidence {
 		t.Errorf("view %+v", v)
 	}
 	views := map[string]policy.View{}
@@ -101,14 +102,14 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 	if found, err := w.reader.ByArtifact(t.Context(), b.artifacts[1].SHA256); err != nil || found != r.ID {
 		t.Errorf("release of the artifact: %s, %v", found, err)
 	}
-	assertEvents(t, w, r.ID, coordinator.Building, coordinator.Agreed, coordinator.Logged, coordinator.Signed)
+	assertEvents(t, w, r.ID, bus.StateBuilding, bus.StateAgreed, bus.StateLogged, bus.StateSigned)
 }
 
-func assertEvents(t *testing.T, w *fixture, release attest.Digest, want ...coordinator.State) {
+func assertEvents(t *testing.T, w *fixture, release attest.Digest, want ...bus.State) {
 	t.Helper()
 	events, err := w.writer.UnpublishedEvents(t.Context(), 1000)
 	testkit.Check(t, err)
-	var got []coordinator.State
+	var got []bus.State
 	var sequences []int64
 	for _, e := range events {
 		if e.Release == release {
@@ -172,7 +173,7 @@ func TestExpiredReleaseIsRetriedAsOftenAsItsSuiteAllows(t *testing.T) {
 		}
 		r := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 2, retries: 1, attempt: attempt, deadline: -time.Hour})
 		testkit.Check(t, w.writer.Open(t.Context(), r))
-		if n := w.evaluate(); n != 1 || w.state(r.ID) != coordinator.Expired {
+		if n := w.evaluate(); n != 1 || w.state(r.ID) != bus.StateExpired {
 			t.Fatalf("attempt %d: %d evaluated, state %s", attempt, n, w.state(r.ID))
 		}
 		if final := w.view(r.ID).Final; final != (attempt == 2) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -54,7 +55,7 @@ func TestACommitWithoutAnAnswerCountsNoVoteAndMakesNoSignatureTwice(t *testing.T
 	if n := w.count(countSignatures); n != 1 {
 		t.Errorf("%d signatures after two tries, want 1", n)
 	}
-	if s := w.state(release.ID); s != coordinator.Signed {
+	if s := w.state(release.ID); s != bus.StateSigned {
 		t.Errorf("release is %s, want signed", s)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -115,7 +116,7 @@ func TestAnotherSignatureOfTheSameBytesIsRefused(t *testing.T) {
 		if err := w.writer.FinishJob(t.Context(), w.made(forgetful)); !errors.Is(err, coordinator.ErrExists) {
 			t.Errorf("another signature: %v, want ErrExists", err)
 		}
-		if said, state := w.count(`SELECT count(*) FROM signatures_made`), w.state(r.ID); said != 1 || state != coordinator.Logged {
+		if said, state := w.count(`SELECT count(*) FROM signatures_made`), w.state(r.ID); said != 1 || state != bus.StateLogged {
 			t.Errorf("%d statements of signatures and state %s, want 1 and logged", said, state)
 		}
 		testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(job)))

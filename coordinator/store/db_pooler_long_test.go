@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -84,7 +85,7 @@ func TestLongTheStoreWorksThroughAPoolerOfSessions(t *testing.T) {
 	w.decide(r.ID, fingerprint)
 	w.publish()
 	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
-	if v := w.view(r.ID); v.State != coordinator.Signed {
+	if v := w.view(r.ID); v.State != bus.StateSigned {
 		t.Errorf("release is %s, want signed", v.State)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -270,7 +271,7 @@ func TestDecidedFileNameKeepsItsContentAndSource(t *testing.T) {
 		w.evaluate()
 		release, err := w.writer.Release(t.Context(), next.ID)
 		testkit.Check(t, err)
-		if release.State != coordinator.Conflict || !strings.Contains(release.Reason, test.why) {
+		if release.State != bus.StateConflict || !strings.Contains(release.Reason, test.why) {
 			t.Errorf("%s with %s: %s, %q; want a conflict that says %q", test.source, test.content, release.State, release.Reason, test.why)
 		}
 	}
@@ -289,7 +290,7 @@ func TestReservedNameWaitsAndIsFreedWhenItsReleaseEnds(t *testing.T) {
 	w.evaluate()
 	w.ingest(w.vote(next.ID, "alpha", c), w.vote(next.ID, "beta", c))
 	w.evaluate()
-	if r, err := w.writer.Release(t.Context(), next.ID); err != nil || r.Closed || r.State != coordinator.Building {
+	if r, err := w.writer.Release(t.Context(), next.ID); err != nil || r.Closed || r.State != bus.StateBuilding {
 		t.Fatalf("release that wants a reserved name: %+v, %v; want it to wait", r, err)
 	} else if !strings.Contains(r.Reason, "a file of the same name") || strings.Contains(r.Reason, "hello.deb") {
 		t.Errorf("reason %q; want it without the name", r.Reason)
@@ -345,7 +346,7 @@ func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
 		if err := w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)); !errors.Is(err, coordinator.ErrExists) {
 			t.Errorf("the same withdrawal again: %v, want ErrExists", err)
 		}
-		if got := w.state(r.ID); got != coordinator.Withdrawn {
+		if got := w.state(r.ID); got != bus.StateWithdrawn {
 			t.Fatalf("state %s, want withdrawn", got)
 		}
 		owner := w.connect("")

@@ -28,10 +28,10 @@ func TestE2EWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
 	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 28))
 	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
-	if got := w.state(w.closed("publisher-1", "1.8", b)); got != coordinator.Conflict {
+	if got := w.state(w.closed("publisher-1", "1.8", b)); got != bus.StateConflict {
 		t.Errorf("its own next release is %s", got)
 	}
-	if got := w.state(w.closed("publisher-2", "1.8", b)); got != coordinator.Building {
+	if got := w.state(w.closed("publisher-2", "1.8", b)); got != bus.StateBuilding {
 		t.Errorf("another publisher's is %s", got)
 	}
 }
@@ -47,7 +47,7 @@ func TestE2EReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *tes
 		releases = append(releases, r.ID)
 	}
 	_, err := w.writer.EvaluateDue(t.Context(), 10, func(c coordinator.Case, _ attest.Time) coordinator.Transition {
-		state := map[attest.Digest]coordinator.State{releases[0]: coordinator.Conflict, releases[1]: coordinator.Expired}[c.Release]
+		state := map[attest.Digest]bus.State{releases[0]: bus.StateConflict, releases[1]: bus.StateExpired}[c.Release]
 		return coordinator.Transition{State: state, Reason: "the reason given then"}
 	})
 	testkit.Check(t, err)
@@ -56,12 +56,12 @@ func TestE2EReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *tes
 	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 28))
 	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
-	if n := w.reword(coordinator.Transition{State: coordinator.Conflict}); n != 2 {
+	if n := w.reword(coordinator.Transition{State: bus.StateConflict}); n != 2 {
 		t.Errorf("%d releases told anew, want 2", n)
 	}
 	for i, want := range []told{
-		{coordinator.Conflict, "nobody was late", policy.ViewPending},
-		{coordinator.Expired, "the reason given then; no attempt is left", policy.ViewPending},
+		{bus.StateConflict, "nobody was late", policy.ViewPending},
+		{bus.StateExpired, "the reason given then; no attempt is left", policy.ViewPending},
 	} {
 		if diff := cmp.Diff(want, w.told(releases[i])); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
@@ -115,7 +115,7 @@ func TestE2EReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 		t.Errorf("last tries: %+v, %v; want only the further try", listed, err)
 	}
 	counts, err := w.reader.LastTryCounts(t.Context())
-	if diff := cmp.Diff(map[coordinator.State]int{coordinator.Building: 3}, counts[suite]); err != nil || diff != "" {
+	if diff := cmp.Diff(map[bus.State]int{bus.StateBuilding: 3}, counts[suite]); err != nil || diff != "" {
 		t.Errorf("last tries by state: %v (-want +got):\n%s", err, diff)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -285,14 +286,14 @@ func judge(threshold int) func(coordinator.Case, attest.Time) coordinator.Transi
 			if v.Outcome == attest.Built && !void[v.Rebuilder] {
 				agree[v.Set]++
 				if agree[v.Set] >= threshold {
-					return coordinator.Transition{State: coordinator.Building, Close: true, Set: v.Set, Reason: "enough agree", Explanation: "alpha and beta agree", Views: views}
+					return coordinator.Transition{State: bus.StateBuilding, Close: true, Set: v.Set, Reason: "enough agree", Explanation: "alpha and beta agree", Views: views}
 				}
 			}
 		}
 		if at > c.Opening.Deadline {
-			return coordinator.Transition{State: coordinator.Expired, Reason: "deadline passed", Explanation: "alpha alone agrees", Views: views, Retry: true}
+			return coordinator.Transition{State: bus.StateExpired, Reason: "deadline passed", Explanation: "alpha alone agrees", Views: views, Retry: true}
 		}
-		return coordinator.Transition{State: coordinator.Building, Reason: "waiting", Views: views, Due: c.Opening.Deadline.Add(time.Second)}
+		return coordinator.Transition{State: bus.StateBuilding, Reason: "waiting", Views: views, Due: c.Opening.Deadline.Add(time.Second)}
 	}
 }
 
@@ -389,7 +390,7 @@ func (w *fixture) jobs() []coordinator.Job {
 	return j
 }
 
-func (w *fixture) state(release attest.Digest) coordinator.State {
+func (w *fixture) state(release attest.Digest) bus.State {
 	w.t.Helper()
 	r, err := w.writer.Release(w.t.Context(), release)
 	testkit.Check(w.t, err)

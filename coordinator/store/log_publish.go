@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Publish stores note, the signed checkpoint of tree. In the same transaction, it moves the
@@ -58,7 +59,7 @@ func (w *Writer) PublishSeen(ctx context.Context, tree coordinator.Tree, note []
 				logged = append(logged, k.Release)
 			case errors.Is(err, policy.ErrTooLate):
 				late = append(late, move{release: k.Release, Transition: coordinator.Transition{
-					State: coordinator.Expired, Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther}, Retry: true,
+					State: bus.StateExpired, Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther}, Retry: true,
 				}})
 			default:
 				return fmt.Errorf("confirming the decision on %s: %w", k.Release, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -77,12 +78,12 @@ func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
 	for range 2 { // again changes nothing
 		testkit.Check(t, w.publishSeen(key, at, confirm))
 	}
-	for source, want := range map[string]coordinator.State{"early": coordinator.Logged, "late": coordinator.Expired, "last": coordinator.Expired} {
+	for source, want := range map[string]bus.State{"early": bus.StateLogged, "late": bus.StateExpired, "last": bus.StateExpired} {
 		v := w.view(decided[source])
 		if v.State != want {
 			t.Errorf("%s: state %s, want %s", source, v.State, want)
 		}
-		if want == coordinator.Expired && !strings.Contains(v.Reason, "seen at midnight") {
+		if want == bus.StateExpired && !strings.Contains(v.Reason, "seen at midnight") {
 			t.Errorf("%s: reason %q", source, v.Reason)
 		}
 		// Its opening came under the same checkpoint.
@@ -117,7 +118,7 @@ func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
 	w.decide(release.ID, fingerprint)
 	const reason = "decided, waiting for cosignatures: 1 of 2 witnesses, beta unreachable"
 	testkit.Check(t, w.writer.Await(t.Context(), reason))
-	if v := w.view(release.ID); v.State != coordinator.Agreed || v.Reason != reason {
+	if v := w.view(release.ID); v.State != bus.StateAgreed || v.Reason != reason {
 		t.Errorf("state %s, reason %q", v.State, v.Reason)
 	}
 	if v := w.view(building.ID); v.Reason == reason {
@@ -125,7 +126,7 @@ func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
 	}
 	w.publish()
 	testkit.Check(t, w.writer.Await(t.Context(), reason))
-	if v := w.view(release.ID); v.State != coordinator.Logged || v.Reason == reason {
+	if v := w.view(release.ID); v.State != bus.StateLogged || v.Reason == reason {
 		t.Errorf("state %s, reason %q", v.State, v.Reason)
 	}
 }
@@ -172,7 +173,7 @@ func TestADecisionThatIsTheFirstEntryOfItsCheckpointIsLogged(t *testing.T) {
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 	w.decide(r.ID, fingerprint)
 	w.publish()
-	if got := w.state(r.ID); got != coordinator.Logged {
+	if got := w.state(r.ID); got != bus.StateLogged {
 		t.Errorf("state %s, want logged", got)
 	}
 }

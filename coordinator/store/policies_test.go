@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -40,7 +41,7 @@ func TestNoDecisionIsStoredUnderAnEndedPolicy(t *testing.T) {
 	d := w.decidable(3)
 	d[0].Expires = attest.At(w.now())
 	for i := range 2 { // by expiry, then by succession
-		if refused, err := w.writer.Decide(t.Context(), d[i:i+1]); err != nil || len(refused) != 1 || w.state(d[i].Release) != coordinator.Expired {
+		if refused, err := w.writer.Decide(t.Context(), d[i:i+1]); err != nil || len(refused) != 1 || w.state(d[i].Release) != bus.StateExpired {
 			t.Fatalf("decision %d: refused %v, %v", i, refused, err)
 		}
 		w.addPolicy(uint64(2 + i))
@@ -98,7 +99,7 @@ func TestAReleaseIsJudgedAgainSoonIfItsJudgeMissedANewPolicy(t *testing.T) {
 	w.addPolicy(2)
 
 	judged, err := w.writer.EvaluateDue(t.Context(), 1, func(coordinator.Case, attest.Time) coordinator.Transition {
-		return coordinator.Transition{State: coordinator.Building, Due: r.Opening.Deadline}
+		return coordinator.Transition{State: bus.StateBuilding, Due: r.Opening.Deadline}
 	})
 	testkit.Check(t, err)
 

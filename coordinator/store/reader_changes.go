@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // fileIsReproduced is the format string of an SQL condition that two builds agree on the
@@ -51,7 +52,7 @@ func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limi
 	type signed struct {
 		coordinator.ChangedPackage
 
-		state coordinator.State
+		state bus.State
 	}
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (signed, error) {
 		var s signed
@@ -59,10 +60,10 @@ func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limi
 		return s, err
 	})
 	if err == nil {
-		err = markStolen(ctx, r, found, func(s *signed) (attest.Digest, *coordinator.State) { return s.Release, &s.state })
+		err = markStolen(ctx, r, found, func(s *signed) (attest.Digest, *bus.State) { return s.Release, &s.state })
 	}
 	// A release that needed a stolen key is no evidence that its package reproduces.
-	found = slices.DeleteFunc(found, func(s signed) bool { return s.state != coordinator.Signed })
+	found = slices.DeleteFunc(found, func(s signed) bool { return s.state != bus.StateSigned })
 	list := coordinator.ChangedPackages{Count: len(found)}
 	for _, s := range found[:min(len(found), limit)] {
 		list.Packages = append(list.Packages, s.ChangedPackage)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -84,7 +85,7 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		from = "rated_standings"
 	case f.Result != "":
 		from = "standings"
-	case !f.LastTries || f.State.Decided() || f.State == coordinator.Stolen:
+	case !f.LastTries || f.State.Decided() || f.State == bus.StateStolen:
 	case f.State != "":
 		c.add("NOT followed") // matches the predicate of the index listing_last_in_state
 	default:
@@ -167,30 +168,30 @@ func (r *Reader) queryListed(ctx context.Context, from string, args ...any) ([]c
 		return l, err
 	})
 	if err == nil {
-		err = markStolen(ctx, r, found, func(l *coordinator.Listed) (attest.Digest, *coordinator.State) { return l.Release, &l.State })
+		err = markStolen(ctx, r, found, func(l *coordinator.Listed) (attest.Digest, *bus.State) { return l.Release, &l.State })
 	}
 	return found, wrap("looking for releases", err)
 }
 
 // Counts returns how many releases of each suite are in each state.
-func (r *Reader) Counts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
+func (r *Reader) Counts(ctx context.Context) (map[string]map[bus.State]int, error) {
 	return r.sumCounts(ctx, "release_counts")
 }
 
 // sumCounts sums the counts in the relation from by suite and state. It counts releases that
-// needed a stolen key under [coordinator.Stolen].
-func (r *Reader) sumCounts(ctx context.Context, from string) (map[string]map[coordinator.State]int, error) {
+// needed a stolen key under [bus.StateStolen].
+func (r *Reader) sumCounts(ctx context.Context, from string) (map[string]map[bus.State]int, error) {
 	rows, err := r.pool.Query(ctx, `SELECT suite, state, sum(n)::bigint FROM `+from+` GROUP BY suite, state HAVING sum(n) <> 0`)
 	if err != nil {
 		return nil, wrap("counting releases", err)
 	}
-	counts := map[string]map[coordinator.State]int{}
+	counts := map[string]map[bus.State]int{}
 	var suite string
-	var state coordinator.State
+	var state bus.State
 	var n int
 	_, err = pgx.ForEachRow(rows, []any{&suite, &state, &n}, func() error {
 		if counts[suite] == nil {
-			counts[suite] = map[coordinator.State]int{}
+			counts[suite] = map[bus.State]int{}
 		}
 		counts[suite][state] = n
 		return nil

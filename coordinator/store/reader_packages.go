@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // conditions collects the parts of a WHERE clause with their arguments.
@@ -86,7 +87,7 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 		return p, err
 	})
 	if err == nil {
-		err = markStolen(ctx, r, found, func(p *coordinator.PackageView) (attest.Digest, *coordinator.State) { return p.Release, &p.State })
+		err = markStolen(ctx, r, found, func(p *coordinator.PackageView) (attest.Digest, *bus.State) { return p.Release, &p.State })
 	}
 	return found, wrap("listing packages", err)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -55,7 +55,7 @@ func (r *Reader) PublishedVersions(ctx context.Context, f standing.PublishedFilt
 	type withState struct {
 		standing.PublishedVersion
 
-		state coordinator.State
+		state bus.State
 	}
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (withState, error) {
 		var v withState
@@ -68,7 +68,7 @@ func (r *Reader) PublishedVersions(ctx context.Context, f standing.PublishedFilt
 	if err != nil {
 		return nil, wrap(doing, err)
 	}
-	err = markStolen(ctx, r, found, func(v *withState) (attest.Digest, *coordinator.State) { return v.Release, &v.state })
+	err = markStolen(ctx, r, found, func(v *withState) (attest.Digest, *bus.State) { return v.Release, &v.state })
 	versions := make([]standing.PublishedVersion, len(found))
 	for i, v := range found {
 		versions[i] = v.PublishedVersion

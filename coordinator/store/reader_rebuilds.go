@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // PackagesChanged returns the time of the last change to the list of packages. Every change
@@ -38,7 +39,7 @@ func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 		return b, err
 	})
 	if err == nil {
-		err = markStolen(ctx, r, found, func(b *coordinator.Rebuild) (attest.Digest, *coordinator.State) { return b.Release, &b.State })
+		err = markStolen(ctx, r, found, func(b *coordinator.Rebuild) (attest.Digest, *bus.State) { return b.Release, &b.State })
 	}
 	return found, wrap("listing the newest packages", err)
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -51,7 +51,7 @@ func TestAWithdrawalOfAFileChangesTheListForOtherProgramsAtOnce(t *testing.T) {
 	w.catalogue()
 	before, err := w.reader.PackagesChanged(t.Context())
 	testkit.Check(t, err)
-	want := func(state coordinator.State) {
+	want := func(state bus.State) {
 		t.Helper()
 		after, err := w.reader.PackagesChanged(t.Context())
 		testkit.Check(t, err)
@@ -63,7 +63,7 @@ func TestAWithdrawalOfAFileChangesTheListForOtherProgramsAtOnce(t *testing.T) {
 	}
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
 	testkit.Check(t, err)
-	want(coordinator.Withdrawn)
+	want(bus.StateWithdrawn)
 	testkit.Check(t, w.lift(1, withdrawal))
-	want(coordinator.Logged)
+	want(bus.StateLogged)
 }

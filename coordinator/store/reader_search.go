@@ -7,7 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/search"
 )
@@ -81,7 +80,7 @@ func (r *Reader) queryMatches(ctx context.Context, sql string, args ...any) ([]s
 	}
 	// Show the state "stolen" for releases that needed a key which was later declared
 	// stolen.
-	return found, wrap(doing, markStolen(ctx, r, found, func(m *search.Row) (attest.Digest, *string) { return m.Release, &m.State }))
+	return found, wrap(doing, markStolen(ctx, r, found, func(m *search.Row) (attest.Digest, *bus.State) { return m.Release, &m.State }))
 }
 
 // describeMatches fills in the release's details for each match, and sorts the matches
@@ -121,7 +120,7 @@ func scanDescribed(row pgx.CollectableRow) (m search.Row, err error) {
 	err = row.Scan(digest{&m.Release}, digest{&m.Request}, &m.Suite, &m.Source, &m.Version, &m.Architecture, &m.Part, &m.State, timestamp{&m.Opened},
 		digest{&m.Policy}, &m.Disclosed, &withdrawn)
 	if withdrawn {
-		m.State = string(coordinator.Withdrawn)
+		m.State = bus.StateWithdrawn
 	}
 	return m, err
 }

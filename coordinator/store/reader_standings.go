@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Standings returns the standing (the current result) of up to limit packages, most
@@ -31,7 +32,7 @@ func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int)
 	})
 	// Show the state Stolen for releases that depend on a key that was declared stolen.
 	if err == nil {
-		err = markStolen(ctx, r, found, func(s *coordinator.Standing) (attest.Digest, *coordinator.State) { return s.Release, &s.State })
+		err = markStolen(ctx, r, found, func(s *coordinator.Standing) (attest.Digest, *bus.State) { return s.Release, &s.State })
 	}
 	return found, wrap("listing the newest versions of packages", err)
 }
@@ -62,6 +63,6 @@ func (r *Reader) Tries(ctx context.Context, releases []attest.Digest) (map[attes
 }
 
 // LastTryCounts is [Reader.Counts] without the releases that a later try has replaced.
-func (r *Reader) LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
+func (r *Reader) LastTryCounts(ctx context.Context) (map[string]map[bus.State]int, error) {
 	return r.sumCounts(ctx, `(SELECT suite, state, n FROM release_counts UNION ALL SELECT suite, state, -n FROM replaced_counts) c`)
 }

@@ -129,7 +129,7 @@ func (r *Reader) allDoubtfulFiles(ctx context.Context) ([]doubtfulFile, uint64, 
 	return files, t.serial, err
 }
 
-// showStolen sets the state [coordinator.Stolen] in the views of decided, final releases
+// showStolen sets the state [bus.StateStolen] in the views of decided, final releases
 // that needed a stolen key. If other releases of the same suite have confirmed all files,
 // the state stays, and only the reason mentions the key. Call it after [showWithdrawn],
 // because withdrawal takes precedence.
@@ -152,7 +152,7 @@ func (r *Reader) showStolen(ctx context.Context, q querier, views ...*coordinato
 		switch {
 		case !doubtful:
 		case f.confirmedBy.IsZero():
-			v.State = coordinator.Stolen
+			v.State = bus.StateStolen
 			v.Reason = f.Cause.String()
 			v.Code = policy.ReasonCode{Kind: policy.ReasonOther}
 		default:
@@ -162,13 +162,13 @@ func (r *Reader) showStolen(ctx context.Context, q querier, views ...*coordinato
 	return nil
 }
 
-// stolenRelease is a release in the state [coordinator.Stolen].
+// stolenRelease is a release in the state [bus.StateStolen].
 type stolenRelease struct {
 	suite  string
-	stored coordinator.State // logged or signed
+	stored bus.State // logged or signed
 }
 
-// stolenAmong returns the releases in doubts that are shown as [coordinator.Stolen]: those
+// stolenAmong returns the releases in doubts that are shown as [bus.StateStolen]: those
 // that are finished, not withdrawn and not confirmed. It deletes the confirmed releases
 // from doubts.
 func (r *Reader) stolenAmong(ctx context.Context, doubts map[attest.Digest]doubtfulFile) (map[attest.Digest]stolenRelease, error) {
@@ -193,7 +193,7 @@ func (r *Reader) stolenAmong(ctx context.Context, doubts map[attest.Digest]doubt
 	return found, err
 }
 
-// allStolen returns all releases in the state [coordinator.Stolen].
+// allStolen returns all releases in the state [bus.StateStolen].
 func (r *Reader) allStolen(ctx context.Context) (map[attest.Digest]stolenRelease, error) {
 	files, _, err := r.allDoubtfulFiles(ctx)
 	if err != nil {
@@ -204,10 +204,10 @@ func (r *Reader) allStolen(ctx context.Context) (map[attest.Digest]stolenRelease
 
 // markStolen is like [Reader.showStolen] for the rows of a list, and changes only the
 // state. The function fields returns a row's release and a pointer to its state.
-func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []Row, fields func(*Row) (attest.Digest, *State)) error {
+func markStolen[Row any](ctx context.Context, r *Reader, rows []Row, fields func(*Row) (attest.Digest, *bus.State)) error {
 	var decided []attest.Digest
 	for i := range rows {
-		if release, state := fields(&rows[i]); coordinator.State(*state).Decided() {
+		if release, state := fields(&rows[i]); state.Decided() {
 			decided = append(decided, release)
 		}
 	}
@@ -222,28 +222,28 @@ func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []R
 	for i := range rows {
 		release, state := fields(&rows[i])
 		if _, isStolen := stolen[release]; isStolen {
-			*state = State(coordinator.Stolen)
+			*state = bus.StateStolen
 		}
 	}
 	return err
 }
 
 // addState adds to c the condition that a release is in the given state. This is the stored
-// state, which ignores withdrawn files. The database does not store [coordinator.Stolen],
+// state, which ignores withdrawn files. The database does not store [bus.StateStolen],
 // so such releases are included or excluded by id. An empty state adds no condition.
-func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.State) error {
-	if state != coordinator.Stolen {
+func (r *Reader) addState(ctx context.Context, c *conditions, state bus.State) error {
+	if state != bus.StateStolen {
 		c.equal([2]string{"state", string(state)})
 	}
 	// A release that is shown as stolen is stored as signed or logged, so the other states
 	// need no adjustment.
-	if state != coordinator.Stolen && state != coordinator.Signed && state != coordinator.Logged {
+	if state != bus.StateStolen && state != bus.StateSigned && state != bus.StateLogged {
 		return nil
 	}
 	stolen, err := r.allStolen(ctx)
 	ids := column(slices.Collect(maps.Keys(stolen)))
 	switch {
-	case state == coordinator.Stolen:
+	case state == bus.StateStolen:
 		c.add("id = ANY($%d)", ids)
 	case len(stolen) > 0:
 		c.add("id <> ALL($%d)", ids)
@@ -251,14 +251,14 @@ func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.
 	return err
 }
 
-// countStolen moves the releases that are shown as [coordinator.Stolen] from the counts of
+// countStolen moves the releases that are shown as [bus.StateStolen] from the counts of
 // their stored states to the count of that state.
-func (r *Reader) countStolen(ctx context.Context, counts map[string]map[coordinator.State]int) error {
+func (r *Reader) countStolen(ctx context.Context, counts map[string]map[bus.State]int) error {
 	stolen, err := r.allStolen(ctx)
 	for _, s := range stolen {
 		if byState := counts[s.suite]; byState[s.stored] > 0 { // its state may have changed since the count
 			byState[s.stored]--
-			byState[coordinator.Stolen]++
+			byState[bus.StateStolen]++
 		}
 	}
 	return err

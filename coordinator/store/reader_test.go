@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -21,7 +22,7 @@ func TestReleasesAreListedPageByPage(t *testing.T) {
 	w := newFixture(t)
 	ids := w.many(25, rules{invited: operators("alpha", "beta"), threshold: 2})
 	seen := map[attest.Digest]int{}
-	f := coordinator.Filter{Suite: suite, State: coordinator.Building}
+	f := coordinator.Filter{Suite: suite, State: bus.StateBuilding}
 	pages := 0
 	for {
 		page, err := w.reader.Releases(t.Context(), f, 10)
@@ -44,7 +45,7 @@ func TestReleasesAreListedPageByPage(t *testing.T) {
 		t.Errorf("releases of one source: %v, %v", one, err)
 	}
 	counts, err := w.reader.Counts(t.Context())
-	if err != nil || counts[suite][coordinator.Building] != len(ids) {
+	if err != nil || counts[suite][bus.StateBuilding] != len(ids) {
 		t.Errorf("counts %v, %v", counts, err)
 	}
 }
@@ -71,7 +72,7 @@ func TestEmbargoOfAnAttemptEndsWithTheLastAttempt(t *testing.T) {
 	conflict := func(retry bool) func(coordinator.Case, attest.Time) coordinator.Transition {
 		return func(coordinator.Case, attest.Time) coordinator.Transition {
 			return coordinator.Transition{
-				State: coordinator.Conflict, Reason: "no set can reach the threshold", Explanation: "gamma differs", Retry: retry,
+				State: bus.StateConflict, Reason: "no set can reach the threshold", Explanation: "gamma differs", Retry: retry,
 				Views: []policy.View{policy.ViewAgrees, policy.ViewAgrees, policy.ViewDiffers},
 			}
 		}

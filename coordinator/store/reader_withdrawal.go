@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // isWithdrawn is the SQL condition that the release of the artifact a is withdrawn, or has
@@ -70,17 +71,17 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 		}
 		why, isLifted := lifted[v.Release]
 		switch {
-		case isCovered && (v.State == coordinator.Logged || v.State == coordinator.Signed),
-			isCovered && isLifted && v.State == coordinator.Withdrawn: // lifted, and then withdrawn again
-			v.State = coordinator.Withdrawn
+		case isCovered && (v.State == bus.StateLogged || v.State == bus.StateSigned),
+			isCovered && isLifted && v.State == bus.StateWithdrawn: // lifted, and then withdrawn again
+			v.State = bus.StateWithdrawn
 			v.Final = true
 			v.Withdrawn = c.String()
 			v.Reason = c.String()
-		case isLifted && v.State == coordinator.Withdrawn:
+		case isLifted && v.State == bus.StateWithdrawn:
 			suffix := "; the admins lifted this, its files may be signed in new releases: " + why
 			v.Withdrawn, v.Reason = v.Withdrawn+suffix, v.Reason+suffix
 		}
-		if v.State == coordinator.Withdrawn { // the reason is free text
+		if v.State == bus.StateWithdrawn { // the reason is free text
 			v.Code = policy.ReasonCode{Kind: policy.ReasonOther}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -22,7 +23,7 @@ func TestARefusedReleaseIsOpenedAgainOnlyUnderANewerPolicy(t *testing.T) {
 			w.addPolicy(2)
 		}
 		testkit.Check(t, w.writer.RefuseJob(t.Context(), j, why))
-		if v := w.view(j.Release); v.State != coordinator.Expired || v.Final == superseded || !strings.HasPrefix(v.Reason, why) {
+		if v := w.view(j.Release); v.State != bus.StateExpired || v.Final == superseded || !strings.HasPrefix(v.Reason, why) {
 			t.Errorf("superseded %t: %s, final %t: %s", superseded, v.State, v.Final, v.Reason)
 		}
 		if err := w.writer.FinishJob(t.Context(), w.made(j)); !errors.Is(err, coordinator.ErrTooLate) {
@@ -96,7 +97,7 @@ func TestACodeIsUnderTheSameEmbargoAsItsSentence(t *testing.T) {
 	w.count(`UPDATE releases SET due_at = now() RETURNING 1`)
 	testkit.Must(w.writer.EvaluateDue(t.Context(), 1, func(coordinator.Case, attest.Time) coordinator.Transition {
 		return coordinator.Transition{
-			State: coordinator.Expired, Retry: true,
+			State: bus.StateExpired, Retry: true,
 			Reason: "public", ReasonCode: policy.ReasonCode{Detail: "\f" + r.ID.String()},
 			Explanation: "secret", ExplanationCode: policy.ReasonCode{Differ: true},
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -18,7 +19,7 @@ func TestTheCoordinatorDatesABackdatedVoteByItsArrival(t *testing.T) {
 	var finished attest.Time
 	_, err := w.writer.EvaluateDue(t.Context(), 1, func(k coordinator.Case, _ attest.Time) coordinator.Transition {
 		finished = k.Votes[0].Finished
-		return coordinator.Transition{State: coordinator.Building}
+		return coordinator.Transition{State: bus.StateBuilding}
 	})
 	testkit.Check(t, err)
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -83,7 +84,7 @@ func TestFilesAreKnownByNameOnceTheirReleaseIsInTheLog(t *testing.T) {
 			File: "hello_1.0_amd64.deb", Kind: "deb", Name: "hello", Version: "1:1.0", Architecture: "amd64",
 			Result: coordinator.ResultEqual, SHA256: agreed.artifacts[0].SHA256,
 		},
-		Release: r.ID, Suite: suite, Source: "hello", State: coordinator.Logged, Newest: true, Policy: w.policy,
+		Release: r.ID, Suite: suite, Source: "hello", State: bus.StateLogged, Newest: true, Policy: w.policy,
 	}}
 	if diff := cmp.Diff(want, w.packages(coordinator.PackageFilter{Name: "hello", Newest: true}), cmpopts.IgnoreFields(coordinator.PackageView{}, "ID", "Opened")); diff != "" {
 		t.Errorf("packages (-want +got):\n%s", diff)
@@ -195,19 +196,19 @@ func TestPackagesOfWithdrawnFilesAreListedAsWithdrawn(t *testing.T) {
 		testkit.Check(t, err)
 		return n
 	}
-	want := func(state coordinator.State) {
+	want := func(state bus.State) {
 		t.Helper()
 		if found := w.packages(coordinator.PackageFilter{}); len(found) != 1 || found[0].Release != second || found[0].State != state {
 			t.Errorf("got %+v, want %s in release %s", found, state, second.Short())
 		}
 	}
-	want(coordinator.Logged)
+	want(bus.StateLogged)
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
 	testkit.Check(t, err)
-	want(coordinator.Withdrawn)
+	want(bus.StateWithdrawn)
 	before := last()
 	testkit.Check(t, w.lift(1, withdrawal))
-	want(coordinator.Logged)
+	want(bus.StateLogged)
 	if now := last(); now <= before {
 		t.Errorf("the newest change is %d after the lift, %d before it", now, before)
 	}

@@ -91,7 +91,7 @@ func TestATagMayBeMovedAfterItsReleaseEndedUndecided(t *testing.T) {
 	w.wantMoved(abandoned, failed.String())
 	w.ingest(w.report(failed, "alpha", attest.BuildFailed), w.report(failed, "beta", attest.BuildFailed))
 	_, err = w.writer.EvaluateDue(t.Context(), 10, func(coordinator.Case, attest.Time) coordinator.Transition {
-		return coordinator.Transition{State: coordinator.Conflict, Reason: "failed to build"}
+		return coordinator.Transition{State: bus.StateConflict, Reason: "failed to build"}
 	})
 	testkit.Check(t, err)
 	w.withdrawAsAdmin(w.openTagged(w.tagged(3, nil)))

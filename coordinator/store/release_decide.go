@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // ClaimUndecided leases up to limit releases whose set of votes is closed, so that the
@@ -162,7 +163,7 @@ func expireIfPolicyEnded(ctx context.Context, tx pgx.Tx, held heldPolicy, due []
 		}
 		refused = append(refused, v.Release)
 		ended = append(ended, move{release: v.Release, Transition: coordinator.Transition{
-			State: coordinator.Expired, Reason: reason, ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther}, Retry: true, PolicyEnded: true,
+			State: bus.StateExpired, Reason: reason, ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther}, Retry: true, PolicyEnded: true,
 		}})
 	}
 	return timely, refused, ended.apply(ctx, tx)
@@ -342,7 +343,7 @@ func (w *Writer) Expire(ctx context.Context, release attest.Digest, fence int64,
 			return fenced(err)
 		}
 		end := transitions{{release: release, Transition: coordinator.Transition{
-			State: coordinator.Expired, Reason: attest.CleanReason(reason), ReasonCode: policy.ReasonCode{Kind: kind}, Retry: retry, PolicyEnded: superseded,
+			State: bus.StateExpired, Reason: attest.CleanReason(reason), ReasonCode: policy.ReasonCode{Kind: kind}, Retry: retry, PolicyEnded: superseded,
 		}}}
 		return end.apply(ctx, tx)
 	})

@@ -35,7 +35,7 @@ func (w *Writer) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, li
 			       (SELECT COALESCE(sum(size), 0)::bigint FROM artifacts WHERE release = r.id AND name = ANY($2)),
 			       ARRAY(SELECT DISTINCT rebuilder FROM statements WHERE release = r.id AND set_digest = r.agreed_set ORDER BY rebuilder)
 			  FROM releases r WHERE r.id = $1`, q.Release[:], q.Names).Scan(&d.State, &d.Withdrawn, &d.Size, &d.Builders)
-		if err != nil || d.State != coordinator.Signed || d.Withdrawn != "" || d.Size > limit {
+		if err != nil || d.State != bus.StateSigned || d.Withdrawn != "" || d.Size > limit {
 			return err
 		}
 		missing, err := describeDelivery(ctx, tx, q, &d)

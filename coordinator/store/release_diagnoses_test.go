@@ -17,14 +17,14 @@ var (
 	publisherDiffers = bus.Diagnosis{Kind: bus.PublisherDiffers, Text: "The publisher differs."}
 )
 
-func judging(state coordinator.State, found bus.Diagnosis) func(coordinator.Case, attest.Time) coordinator.Transition {
+func judging(state bus.State, found bus.Diagnosis) func(coordinator.Case, attest.Time) coordinator.Transition {
 	return func(coordinator.Case, attest.Time) coordinator.Transition {
 		return coordinator.Transition{State: state, Reason: "builds differ", Explanation: "alpha differs", Diagnosis: found}
 	}
 }
 
 // diagnosed returns a release to which the vote of alpha has given a state and a diagnosis.
-func (w *fixture) diagnosed(state coordinator.State, found bus.Diagnosis) attest.Digest {
+func (w *fixture) diagnosed(state bus.State, found bus.Diagnosis) attest.Digest {
 	w.t.Helper()
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 1})
 	w.ingest(w.vote(r.ID, "alpha", build(w.t, "content", "hello.deb")))
@@ -39,7 +39,7 @@ func (w *fixture) diagnoseLateVote(release attest.Digest, rebuilder string, foun
 	w.ingest(w.vote(release, rebuilder, build(w.t, "content", "hello.deb")))
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET reword_at = now() WHERE reword_at IS NOT NULL`) // as if time had passed
 	testkit.Check(w.t, err)
-	_, err = w.writer.Reword(w.t.Context(), 10, judging(coordinator.Conflict, found))
+	_, err = w.writer.Reword(w.t.Context(), 10, judging(bus.StateConflict, found))
 	testkit.Check(w.t, err)
 }
 
@@ -55,7 +55,7 @@ func TestADiagnosisIsSecretUntilTheEmbargoEnds(t *testing.T) {
 	w := newFixture(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
-	release := w.diagnosed(coordinator.Held, publisherDiffers)
+	release := w.diagnosed(bus.StateHeld, publisherDiffers)
 	if got := w.view(release).Diagnosis; got.Kind != "" {
 		t.Errorf("a held release shows %+v", got)
 	}
@@ -77,7 +77,7 @@ func TestWebhooksHearOfAConflictAgainWhenALateVoteChangesItsDiagnosis(t *testing
 	w := newFixture(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
-	release := w.diagnosed(coordinator.Conflict, tooFewBuilds)
+	release := w.diagnosed(bus.StateConflict, tooFewBuilds)
 	if n := <-h.got; n.Diagnosis != tooFewBuilds {
 		t.Errorf("after the first vote: %s", n.text)
 	}
@@ -96,7 +96,7 @@ func TestWebhooksHearOfAConflictAgainWhenALateVoteChangesItsDiagnosis(t *testing
 func TestOnlyAnAdminsWithdrawalEndsTheWarningOfASuspect(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	release := w.diagnosed(coordinator.Conflict, publisherDiffers)
+	release := w.diagnosed(bus.StateConflict, publisherDiffers)
 
 	_, err := w.withdraw(attest.Withdrawal{Release: release, Role: attest.RolePublisher, By: "publisher-1", OnlyRelease: true})
 	testkit.Check(t, err)
@@ -122,7 +122,7 @@ func TestAClaimedFileIsFoundIfNoRebuilderBuiltItAndTheEmbargoIsOver(t *testing.T
 	r := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 1})
 	testkit.Check(t, w.writer.Open(t.Context(), r))
 	w.ingest(w.vote(r.ID, "alpha", rebuilt))
-	_, err = w.writer.EvaluateDue(t.Context(), 10, judging(coordinator.Held, tooFewBuilds))
+	_, err = w.writer.EvaluateDue(t.Context(), 10, judging(bus.StateHeld, tooFewBuilds))
 	testkit.Check(t, err)
 	if _, err := w.writer.Contradicting(t.Context(), claimed[1].SHA256); !errors.Is(err, coordinator.ErrNotFound) {
 		t.Errorf("under the embargo: %v", err)
@@ -152,7 +152,7 @@ func TestOneRebuildMakesAPublicBuildASuspectOnlyIfItIsFromGit(t *testing.T) {
 		release := w.openTagged(s)
 		rebuilt := build(t, "content", "hello.deb")
 		w.ingest(w.vote(release, "alpha", rebuilt), w.vote(release, "beta", rebuilt))
-		_, err := w.writer.EvaluateDue(t.Context(), 10, judging(coordinator.Conflict, tooFewBuilds))
+		_, err := w.writer.EvaluateDue(t.Context(), 10, judging(bus.StateConflict, tooFewBuilds))
 		testkit.Check(t, err)
 		if isSuspect := w.suspects() > 0; isSuspect != isFromGit {
 			t.Errorf("from Git: %t; suspect: %t", isFromGit, isSuspect)
@@ -163,7 +163,7 @@ func TestOneRebuildMakesAPublicBuildASuspectOnlyIfItIsFromGit(t *testing.T) {
 func TestABuildThatVariesMakesNoMachineASuspect(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	w.diagnosed(coordinator.Conflict, bus.Diagnosis{Kind: bus.NotReproducible, Text: "All differ."})
+	w.diagnosed(bus.StateConflict, bus.Diagnosis{Kind: bus.NotReproducible, Text: "All differ."})
 	if n := w.suspects(); n != 0 {
 		t.Errorf("%d suspects, want none", n)
 	}

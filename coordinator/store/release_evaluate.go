@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // reservationPause is the time until a release is evaluated again if another undecided
@@ -99,7 +100,7 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 				views := moves[i].Views
 				moves[i].Transition = p.transition(attest.At(now))
 				moves[i].Views = views
-				if moves[i].State == coordinator.Building {
+				if moves[i].State == bus.StateBuilding {
 					moves[i].Reason = reasonNameTaken
 				}
 			}
@@ -158,15 +159,15 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		codes[i] = reasonCodes{t.Reason: t.ReasonCode}
 		// The explanation replaces the reason once the embargo is over. It is stored only
 		// if the votes close, or if the release ends in conflict or expires.
-		if t.Close || t.State == coordinator.Conflict || t.State == coordinator.Expired {
+		if t.Close || t.State == bus.StateConflict || t.State == bus.StateExpired {
 			explanations[i] = t.Explanation
 			codes[i][t.Explanation] = t.ExplanationCode
 		}
 		switch {
 		case t.Close:
-			states[i], sets[i] = string(coordinator.Building), t.Set[:]
+			states[i], sets[i] = string(bus.StateBuilding), t.Set[:]
 			topics.add(coordinator.TopicDecide)
-		case t.State == coordinator.Building || t.State == coordinator.Held:
+		case t.State == bus.StateBuilding || t.State == bus.StateHeld:
 			// GREATEST in the statement below ignores NULL, so a transition without a due
 			// time is evaluated again after a second instead of never. A deadline must not
 			// be missed.

@@ -28,7 +28,7 @@ func (w *fixture) end(release attest.Digest, again bool) {
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, release[:])
 	testkit.Check(w.t, err)
 	_, err = w.writer.EvaluateDue(w.t.Context(), 10, func(coordinator.Case, attest.Time) coordinator.Transition {
-		return coordinator.Transition{State: coordinator.Expired, Reason: "they differ", Retry: again}
+		return coordinator.Transition{State: bus.StateExpired, Reason: "they differ", Retry: again}
 	})
 	testkit.Check(w.t, err)
 }

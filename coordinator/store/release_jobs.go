@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // jobKey is the primary key of a signing job.
@@ -188,7 +189,7 @@ func (w *Writer) RefuseJob(ctx context.Context, j coordinator.Job, reason string
 			return err
 		}
 		end := transitions{{release: j.Release, Transition: coordinator.Transition{
-			State: coordinator.Expired, Reason: reason, Explanation: reason, Retry: superseded, PolicyEnded: superseded,
+			State: bus.StateExpired, Reason: reason, Explanation: reason, Retry: superseded, PolicyEnded: superseded,
 			ExplanationCode: policy.ReasonCode{Kind: policy.ReasonSignerRefuses},
 		}}}
 		if err := end.apply(ctx, tx); err != nil {

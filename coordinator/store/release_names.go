@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
@@ -57,13 +58,13 @@ type problem struct {
 func (p problem) transition(now attest.Time) coordinator.Transition {
 	if p.permanent {
 		return coordinator.Transition{
-			State:      coordinator.Conflict,
+			State:      bus.StateConflict,
 			Reason:     fmt.Sprintf("agreed, but %s%s", p.why, p.advice),
 			ReasonCode: p.code(),
 		}
 	}
 	return coordinator.Transition{
-		State: coordinator.Building, Due: now.Add(reservationPause),
+		State: bus.StateBuilding, Due: now.Add(reservationPause),
 		Reason: fmt.Sprintf("agreed, waiting because %s", p.why),
 	}
 }

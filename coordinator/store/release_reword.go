@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Reword updates the explanations of up to limit releases, and returns how many it
@@ -21,7 +22,7 @@ func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.C
 	err = w.txAsync(ctx, "updating explanations after late statements", func(tx pgx.Tx) error {
 		type settled struct {
 			id     attest.Digest
-			state  coordinator.State
+			state  bus.State
 			closed bool
 			at     time.Time
 		}
@@ -56,7 +57,7 @@ func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.C
 			// Take the new explanation only if the result matches what happened: the votes
 			// closed and the release has not expired since, or the judge arrives at the
 			// stored state.
-			if t.Close && s.closed && s.state != coordinator.Expired || !t.Close && t.State == s.state {
+			if t.Close && s.closed && s.state != bus.StateExpired || !t.Close && t.State == s.state {
 				explanations[i] = &t.Explanation
 				codes[i] = reasonCodes{t.Explanation: t.ExplanationCode}
 			}

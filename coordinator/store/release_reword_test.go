@@ -9,12 +9,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // told is what a release's page says, beside its state.
 type told struct {
-	State  coordinator.State
+	State  bus.State
 	Reason string
 	Gamma  policy.View
 }
@@ -52,7 +53,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 	w.decide(r.ID, fingerprint)
 	w.publish()
 	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
-	if diff := cmp.Diff(told{coordinator.Signed, "alpha and beta agree", policy.ViewPending}, w.told(r.ID)); diff != "" {
+	if diff := cmp.Diff(told{bus.StateSigned, "alpha and beta agree", policy.ViewPending}, w.told(r.ID)); diff != "" {
 		t.Errorf("signed (-want +got):\n%s", diff)
 	}
 	w.ingest(w.vote(r.ID, "gamma", build(t, "other", "file.deb")))
@@ -64,7 +65,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 	if n := w.reword(coordinator.Transition{Close: true}); n != 1 {
 		t.Fatalf("%d releases told anew, want 1", n)
 	}
-	if diff := cmp.Diff(told{coordinator.Signed, "gamma was late", policy.ViewDiffers}, w.told(r.ID)); diff != "" {
+	if diff := cmp.Diff(told{bus.StateSigned, "gamma was late", policy.ViewDiffers}, w.told(r.ID)); diff != "" {
 		t.Errorf("after a late vote (-want +got):\n%s", diff)
 	}
 	if n := w.reword(coordinator.Transition{Close: true}); n != 0 {
@@ -98,7 +99,7 @@ func TestTheNextAttemptWaitsForItsTime(t *testing.T) {
 	w.ingest(w.report(r.ID, "alpha", attest.InfraError), w.report(r.ID, "beta", attest.InfraError))
 	again := attest.At(w.now()).Add(time.Hour)
 	_, err := w.writer.EvaluateDue(t.Context(), 10, func(coordinator.Case, attest.Time) coordinator.Transition {
-		return coordinator.Transition{State: coordinator.Expired, Reason: "disks are full", Retry: true, Again: again}
+		return coordinator.Transition{State: bus.StateExpired, Reason: "disks are full", Retry: true, Again: again}
 	})
 	testkit.Check(t, err)
 	if v, want := w.view(r.ID), "disks are full; attempt 2 follows at "+again.Time().Format("15:04 UTC"); v.Reason != want || v.Final || v.Disclosed {

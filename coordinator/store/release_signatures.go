@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // FinishJob stores the signer's answer to a signing job, which signs one release with one
@@ -49,7 +50,7 @@ func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 // lockJob ends the job's lease, or returns [coordinator.ErrTooLate] if the release is no
 // longer in the state Logged.
 func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err error) {
-	var releaseState coordinator.State
+	var releaseState bus.State
 	b := &pgx.Batch{}
 	b.Queue(`SELECT state FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]).
 		QueryRow(func(row pgx.Row) error { return row.Scan(&releaseState) })
@@ -61,7 +62,7 @@ func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err 
 	if done {
 		return true, nil
 	}
-	if releaseState != coordinator.Logged {
+	if releaseState != bus.StateLogged {
 		return false, coordinator.ErrTooLate
 	}
 	return false, releaseLease(j).end(ctx, tx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
@@ -148,7 +149,7 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 	var number int
 	var t standing.Try
 	var request attest.Request
-	var state coordinator.State
+	var state bus.State
 	var willRetry, differs bool
 	columns := []any{
 		&number, digest{&t.Release}, timestamp{&t.Opened}, digest{&t.Policy}, asPayload(&request, attest.ParseRequest), &state, &willRetry, &differs, &t.RebuildsAgree,
@@ -156,7 +157,7 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 	_, err = pgx.ForEachRow(rows, columns, func() error {
 		t.Version = versions[number-1]
 		t.Result = resultOf(state, willRetry, differs)
-		t.Signed = state == coordinator.Signed
+		t.Signed = state == bus.StateSigned
 		t.Recipe = request.Recipe
 		t.Claimed = !request.Claim.IsZero()
 		t.MeasuresPublished = reproduced.MeasuresPublished(request)
@@ -181,11 +182,11 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 // another attempt will be opened. The result is then Waiting, because it is still secret
 // whether builds differ. It is also Waiting for any attempt that is not logged, signed,
 // expired or in conflict.
-func resultOf(state coordinator.State, willRetry, differs bool) standing.Result {
+func resultOf(state bus.State, willRetry, differs bool) standing.Result {
 	switch {
-	case state == coordinator.Logged || state == coordinator.Signed:
+	case state == bus.StateLogged || state == bus.StateSigned:
 		return standing.Equal
-	case willRetry || state != coordinator.Conflict && state != coordinator.Expired:
+	case willRetry || state != bus.StateConflict && state != bus.StateExpired:
 		return standing.Waiting
 	case differs:
 		return standing.Differs

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -89,7 +90,7 @@ func TestDecisionsThatDoNotCountAreShownToo(t *testing.T) {
 	testkit.Check(t, w.publishSeen(key, attest.At(w.now()), func(coordinator.Case, attest.Decision, policy.Seen) error {
 		return fmt.Errorf("%w: seen at midnight", policy.ErrTooLate)
 	}))
-	if w.state(withdrawn) != coordinator.Withdrawn || w.state(late) != coordinator.Expired {
+	if w.state(withdrawn) != bus.StateWithdrawn || w.state(late) != bus.StateExpired {
 		t.Fatalf("states %s and %s", w.state(withdrawn), w.state(late))
 	}
 	for _, u := range w.unsigned(0, time.Minute) {

@@ -65,7 +65,7 @@ func (w *Writer) NextUpload(ctx context.Context, o coordinator.Offered) (next *b
 // chooseUpload returns the next file that the rebuilder should upload, from among those in
 // its own statement. It returns [pgx.ErrNoRows] if none is needed.
 func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
-	var state coordinator.State
+	var state bus.State
 	// After the retention period, copies are deleted. A rebuilder that still has the files
 	// must not upload them again without a request.
 	var withinRetention bool
@@ -78,9 +78,9 @@ func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a atte
 	// for a request.
 	unsolicited := o.Leaving && o.FromGit && withinRetention
 	switch {
-	case state == coordinator.Logged || state == coordinator.Signed:
+	case state == bus.StateLogged || state == bus.StateSigned:
 		return agreedUpload(ctx, tx, o, unsolicited)
-	case unsolicited && slices.Contains([]coordinator.State{coordinator.Building, coordinator.Held, coordinator.Agreed}, state):
+	case unsolicited && slices.Contains([]bus.State{bus.StateBuilding, bus.StateHeld, bus.StateAgreed}, state):
 		return embargoedUpload(ctx, tx, o)
 	}
 	return a, pgx.ErrNoRows

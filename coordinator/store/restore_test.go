@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -45,7 +44,7 @@ func (w *fixture) loggedWith(version string, b built) attest.Digest {
 func (w *fixture) wantWithdrawnBeforeRestore(release attest.Digest) {
 	w.t.Helper()
 	v := w.view(release)
-	if v.State != coordinator.Withdrawn {
+	if v.State != bus.StateWithdrawn {
 		w.t.Fatalf("%s is shown as %s, want withdrawn", v.Version, v.State)
 	}
 	if !v.Final {
@@ -69,12 +68,12 @@ func TestALostWithdrawalStopsItsSignedReleaseAndOthersWithItsFiles(t *testing.T)
 	w.logLost(lost)
 	w.wantWithdrawnBeforeRestore(own)
 	w.wantWithdrawnBeforeRestore(other)
-	if got := w.state(w.closed("publisher-1", "1.9", b)); got != coordinator.Conflict {
+	if got := w.state(w.closed("publisher-1", "1.9", b)); got != bus.StateConflict {
 		t.Errorf("a new release with the file is %s, want conflict", got)
 	}
 
 	testkit.Check(t, w.lift(1, lost.ID()))
-	if got := w.view(other).State; got != coordinator.Signed {
+	if got := w.view(other).State; got != bus.StateSigned {
 		t.Errorf("after the lift, the other release is %s, want signed", got)
 	}
 	if got := w.view(own).Reason; !strings.Contains(got, "the admins lifted this") {
@@ -113,7 +112,7 @@ func TestOneLiftOfALostAndASignedWithdrawalHasADecidedReleaseSigned(t *testing.T
 	testkit.Check(t, err)
 
 	testkit.Check(t, w.lift(1, lost.ID(), repeated))
-	if got := w.view(waiting).State; got != coordinator.Logged {
+	if got := w.view(waiting).State; got != bus.StateLogged {
 		t.Errorf("after the lift, the release is %s, want logged", got)
 	}
 	if jobs := w.jobs(); len(jobs) != 1 {

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -129,7 +130,7 @@ func TestADecisionThatLedToNothingCanBeDisputedToo(t *testing.T) {
 	testkit.Check(t, err)
 	testkit.Check(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
 	w.publish()
-	if got := w.view(r.ID); got.State != coordinator.Withdrawn || got.LogIndex >= 0 {
+	if got := w.view(r.ID); got.State != bus.StateWithdrawn || got.LogIndex >= 0 {
 		t.Fatalf("release %+v, want one that was withdrawn before its decision was logged", got)
 	}
 	d, err := w.writer.Disputed(t.Context(), r.ID, "gamma")
@@ -157,7 +158,7 @@ func TestADisputeWaitsForTheEndOfTheEmbargo(t *testing.T) {
 		testkit.Check(t, w.publishSeen(key, attest.At(w.now()), func(coordinator.Case, attest.Decision, policy.Seen) error {
 			return fmt.Errorf("%w: seen at midnight", policy.ErrTooLate)
 		}))
-		if got := w.state(r.ID); got != coordinator.Expired {
+		if got := w.state(r.ID); got != bus.StateExpired {
 			t.Fatalf("state %s, want expired", got)
 		}
 		_, err := w.writer.Disputed(t.Context(), r.ID, "gamma")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -57,13 +58,13 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 	for name, test := range map[string]struct {
 		withdrawal attest.Withdrawal
 		publisher  string // of the next release
-		want       coordinator.State
+		want       bus.State
 	}{
-		"withdrawn by an admin":            {attest.Withdrawal{Role: attest.RoleAdmin, By: "alice"}, other, coordinator.Conflict},
-		"by its publisher":                 {attest.Withdrawal{Role: attest.RolePublisher, By: own}, own, coordinator.Conflict},
-		"by another publisher":             {attest.Withdrawal{Role: attest.RolePublisher, By: own}, other, coordinator.Building},
-		"not withdrawn, but its release":   {attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", OnlyRelease: true}, own, coordinator.Building},
-		"by an admin called like somebody": {attest.Withdrawal{Role: attest.RoleAdmin, By: own}, other, coordinator.Conflict},
+		"withdrawn by an admin":            {attest.Withdrawal{Role: attest.RoleAdmin, By: "alice"}, other, bus.StateConflict},
+		"by its publisher":                 {attest.Withdrawal{Role: attest.RolePublisher, By: own}, own, bus.StateConflict},
+		"by another publisher":             {attest.Withdrawal{Role: attest.RolePublisher, By: own}, other, bus.StateBuilding},
+		"not withdrawn, but its release":   {attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", OnlyRelease: true}, own, bus.StateBuilding},
+		"by an admin called like somebody": {attest.Withdrawal{Role: attest.RoleAdmin, By: own}, other, bus.StateConflict},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t)
@@ -77,7 +78,7 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 			if got := w.state(second); got != test.want {
 				t.Fatalf("the next release with the file is %s, want %s", got, test.want)
 			}
-			if test.want == coordinator.Building {
+			if test.want == bus.StateBuilding {
 				return
 			}
 			by := string(test.withdrawal.Role) + " " + test.withdrawal.By
@@ -90,10 +91,10 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 			}
 			testkit.Check(t, w.lift(1, withdrawal))
 			third := w.closed(test.publisher, "1.9", more)
-			if got := w.state(third); got != coordinator.Building {
+			if got := w.state(third); got != bus.StateBuilding {
 				t.Errorf("after the withdrawal was lifted: %s", got)
 			}
-			if got := w.state(first); got != coordinator.Withdrawn {
+			if got := w.state(first); got != bus.StateWithdrawn {
 				t.Errorf("the withdrawn release is %s", got)
 			}
 		})
@@ -129,7 +130,7 @@ func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 		t.Errorf("%d releases are brought to the signer again", len(again))
 	}
 	for _, release := range []attest.Digest{waiting, asked} {
-		if got := w.state(release); got != coordinator.Conflict {
+		if got := w.state(release); got != bus.StateConflict {
 			t.Errorf("it is %s, want conflict", got)
 		}
 	}
@@ -140,14 +141,14 @@ func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 		t.Errorf("%d signing jobs with the file are brought to the signer again", len(jobs))
 	}
 	// Decided before: it waits, and says for what.
-	if v := w.view(decided); v.State != coordinator.Withdrawn || !v.Final || !strings.Contains(v.Reason, "the file hello.deb was withdrawn by admin alice") {
+	if v := w.view(decided); v.State != bus.StateWithdrawn || !v.Final || !strings.Contains(v.Reason, "the file hello.deb was withdrawn by admin alice") {
 		t.Errorf("it is shown as %s, final %v: %s", v.State, v.Final, v.Reason)
 	}
 	testkit.Check(t, w.lift(1, withdrawal))
 	if jobs := w.jobs(); len(jobs) != 1 || jobs[0].Release != decided {
 		t.Errorf("after the withdrawal was lifted: %+v", jobs)
 	}
-	if v := w.view(decided); v.State != coordinator.Logged {
+	if v := w.view(decided); v.State != bus.StateLogged {
 		t.Errorf("it is shown as %s", v.State)
 	}
 }
@@ -197,7 +198,7 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 			testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(j)))
 		}
 	}
-	wantFile := func(release attest.Digest, state coordinator.State, reason string) {
+	wantFile := func(release attest.Digest, state bus.State, reason string) {
 		t.Helper()
 		id, err := w.reader.ByArtifact(t.Context(), b.artifacts[0].SHA256)
 		testkit.Check(t, err)
@@ -215,19 +216,19 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 	sign(first)
 	second := w.closed("publisher-2", "1.7", b)
 	sign(second)
-	wantFile(first, coordinator.Signed, "alpha and beta agree")
+	wantFile(first, bus.StateSigned, "alpha and beta agree")
 
 	_, err := w.withdraw(attest.Withdrawal{Role: attest.RolePublisher, By: "publisher-1", Release: first})
 	testkit.Check(t, err)
-	wantFile(second, coordinator.Signed, "alpha and beta agree")
+	wantFile(second, bus.StateSigned, "alpha and beta agree")
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
 	testkit.Check(t, err)
-	wantFile(first, coordinator.Withdrawn, "withdrawn: malware")
+	wantFile(first, bus.StateWithdrawn, "withdrawn: malware")
 	others, err := w.reader.Releases(t.Context(), coordinator.Filter{Request: w.view(second).Request}, 1)
-	if err != nil || others[0].State != coordinator.Withdrawn {
+	if err != nil || others[0].State != bus.StateWithdrawn {
 		t.Errorf("the list shows it as %s, %v", others[0].State, err)
 	}
-	if v := w.view(second); v.State != coordinator.Withdrawn || v.Withdrawn != "the file hello.deb was withdrawn by admin alice with hello 1.7: malware" {
+	if v := w.view(second); v.State != bus.StateWithdrawn || v.Withdrawn != "the file hello.deb was withdrawn by admin alice with hello 1.7: malware" {
 		t.Errorf("the other release with the file is shown as %s: %s", v.State, v.Withdrawn)
 	}
 
@@ -237,7 +238,7 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 		t.Errorf("there is to withdraw and to lift: %+v", found)
 	}
 	testkit.Check(t, w.lift(1, withdrawal))
-	wantFile(second, coordinator.Signed, "alpha and beta agree")
+	wantFile(second, bus.StateSigned, "alpha and beta agree")
 	for about, want := range map[attest.Digest]int{withdrawal: 0, first: 1, second: 0} {
 		found, err := w.writer.Withdrawable(t.Context(), about)
 		testkit.Check(t, err)
@@ -245,7 +246,7 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 			t.Errorf("%d withdrawals stand, want %d", len(found.Withdrawals), want)
 		}
 	}
-	if v := w.view(first); v.State != coordinator.Withdrawn {
+	if v := w.view(first); v.State != bus.StateWithdrawn {
 		t.Errorf("the withdrawn release is shown as %s", v.State)
 	}
 }
@@ -316,7 +317,7 @@ func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *test
 		t.Errorf("withdrawn twice: %v", err)
 	}
 	const why = "the file hello.deb was withdrawn by admin alice: malware"
-	if v := w.view(w.closed("publisher-1", "1.7", b)); v.State != coordinator.Conflict || !v.Final || v.Reason != "agreed, but "+why {
+	if v := w.view(w.closed("publisher-1", "1.7", b)); v.State != bus.StateConflict || !v.Final || v.Reason != "agreed, but "+why {
 		t.Errorf("a release with the file is %s, final %t: %s", v.State, v.Final, v.Reason)
 	}
 	testkit.Check(t, w.lift(1, withdrawal))
@@ -328,7 +329,7 @@ func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *test
 	w.publish()
 	_, err = w.withdrawFile(file, now+2)
 	testkit.Check(t, err)
-	if v := w.view(decided); v.State != coordinator.Withdrawn || v.Reason != why {
+	if v := w.view(decided); v.State != bus.StateWithdrawn || v.Reason != why {
 		t.Errorf("a release that was decided before is shown as %s: %s", v.State, v.Reason)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -24,7 +25,7 @@ func TestAReleaseTakesNoSignatureWhileAnotherReleasesWithdrawalCoversItsFile(t *
 	testkit.Check(t, w.writer.RetryJob(t.Context(), job, "not signed yet", w.now()))
 	testkit.Check(t, w.lift(1, withdrawal))
 	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
-	if got := w.state(job.Release); got != coordinator.Signed {
+	if got := w.state(job.Release); got != bus.StateSigned {
 		t.Errorf("after the lift, the release is %s, want signed", got)
 	}
 }

@@ -18,18 +18,18 @@ const (
 
 // releaseBody is the JSON body of a notice about a release.
 type releaseBody struct {
-	Schema       string            `json:"schema"`
-	Release      attest.Digest     `json:"release"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	State        coordinator.State `json:"state"`
-	Reason       string            `json:"reason,omitzero"`
-	Diagnosis    bus.Diagnosis     `json:"diagnosis,omitzero"`
-	At           attest.Time       `json:"at"`
-	Insecure     bool              `json:"insecure,omitzero"`
-	Link         string            `json:"link,omitzero"`
+	Schema       string        `json:"schema"`
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	State        bus.State     `json:"state"`
+	Reason       string        `json:"reason,omitzero"`
+	Diagnosis    bus.Diagnosis `json:"diagnosis,omitzero"`
+	At           attest.Time   `json:"at"`
+	Insecure     bool          `json:"insecure,omitzero"`
+	Link         string        `json:"link,omitzero"`
 }
 
 // approvedBody is the JSON body of a notice about a file or tag that people have approved
@@ -43,7 +43,7 @@ type approvedBody struct {
 	Name     string              `json:"name"`
 	Source   string              `json:"source,omitzero"`
 	SHA256   attest.Digest       `json:"sha256"`
-	Result   coordinator.State   `json:"result"`
+	Result   bus.State           `json:"result"`
 	Reason   string              `json:"reason,omitzero"`
 	At       attest.Time         `json:"at"`
 	Insecure bool                `json:"insecure,omitzero"`

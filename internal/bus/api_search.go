@@ -41,7 +41,7 @@ type Match struct {
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
 	Part         string        `json:"part,omitzero"` // "any" or "all" if it builds only the architecture-specific or the architecture-independent packages of a Debian source
-	State        string        `json:"state"`
+	State        State         `json:"state"`
 	Opened       attest.Time   `json:"opened"`
 	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked as insecure
 	Doubtful     bool          `json:"doubtful,omitzero"` // a part of the package URL could not be checked

@@ -3,7 +3,6 @@ package bus
 import (
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -213,16 +212,6 @@ func (c *Conn) statusOnce(ctx context.Context, q StatusRequest) (StatusReply, er
 	}
 	r, err := callRetrying[StatusReply](ctx, c, subjectStatus, timeout, q)
 	return r, replyError(err, r.Error)
-}
-
-// stateOrder is the order of the states that every signed release passes.
-var stateOrder = []string{"building", "agreed", "logged", "signed"}
-
-// Reached reports whether state equals wanted, or comes after it in the order building,
-// agreed, logged, signed.
-func Reached(state, wanted string) bool {
-	i := slices.Index(stateOrder, wanted)
-	return state == wanted || i >= 0 && slices.Index(stateOrder, state) > i
 }
 
 // Proof returns the proof, in canonical JSON, that the decision at the given log index was

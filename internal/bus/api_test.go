@@ -288,7 +288,7 @@ func TestReachedFollowsTheWayOfASignedRelease(t *testing.T) {
 		{"signed", "conflict", false},
 		{"", "signed", false},
 	} {
-		if got := bus.Reached(test.state, test.wanted); got != test.want {
+		if got := bus.Reached(bus.State(test.state), bus.State(test.wanted)); got != test.want {
 			t.Errorf("Reached(%q, %q): got %v", test.state, test.wanted, got)
 		}
 	}

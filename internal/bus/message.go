@@ -33,7 +33,7 @@ type Vote struct {
 type Event struct {
 	Release attest.Digest `json:"release"`
 	Suite   string        `json:"suite"`
-	State   string        `json:"state"`
+	State   State         `json:"state"`
 	At      attest.Time   `json:"at"`
 }
 
@@ -152,12 +152,9 @@ type SubmitRequest struct {
 	SignedIndex *IndexPiece `json:"signedIndex,omitzero"`
 }
 
-// StateQueued is the state of a request that has no release yet. Its digest stands for the release's id.
-const StateQueued = "queued"
-
 // ListEnded stands in place of a state in a [ListRequest]. It selects the requests that have ended
 // without a release, newest first.
-const ListEnded = "ended"
+const ListEnded State = "ended"
 
 // SubmitReply names the newest release of the request, or the accepted policy's digest. If the
 // request is queued, Release is the request's digest.
@@ -231,8 +228,8 @@ type StatusRequest struct {
 	Revoked bool `json:"revoked,omitzero"`
 	// WaitFor and WaitSeconds let the answer wait, for at most MaxWait, until
 	// the release has reached the state or can no longer reach it.
-	WaitFor     string `json:"waitFor,omitzero"`
-	WaitSeconds int    `json:"waitSeconds,omitzero"`
+	WaitFor     State `json:"waitFor,omitzero"`
+	WaitSeconds int   `json:"waitSeconds,omitzero"`
 }
 
 // ListRequest narrows a list of releases, which begins with the newest. Empty members
@@ -240,7 +237,7 @@ type StatusRequest struct {
 type ListRequest struct {
 	Suite  string `json:"suite,omitzero"`
 	Source string `json:"source,omitzero"`
-	State  string `json:"state,omitzero"`
+	State  State  `json:"state,omitzero"`
 	// Opened and Release identify the last release that was listed so far. The list continues after it.
 	Opened  attest.Time   `json:"opened,omitzero"`
 	Release attest.Digest `json:"release,omitzero"`
@@ -293,7 +290,7 @@ type ReleaseStatus struct {
 	Source       string            `json:"source"`
 	Version      string            `json:"version"`
 	Architecture string            `json:"architecture"`
-	State        string            `json:"state"`
+	State        State             `json:"state"`
 	Final        bool              `json:"final"`  // no later state and no further attempt will come
 	Reason       string            `json:"reason"` // one sentence: why it is in this state
 	Code         policy.ReasonCode `json:"code,omitzero,omitempty"`

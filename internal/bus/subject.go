@@ -36,15 +36,15 @@ const (
 	subjectLog      = "log.v1.read"
 )
 
-func taskSubject(rebuilder, suite string) string { return "task." + rebuilder + "." + suite }
-func voteSubject(rebuilder string) string        { return "vote." + rebuilder }
-func receiptSubject(rebuilder string) string     { return "receipt." + rebuilder }
-func eventSubject(suite, state string) string    { return "event." + suite + "." + state }
-func submitSubject(publisher string) string      { return "api.v1.submit." + publisher }
-func monitorSubject(monitor string) string       { return "api.v1.monitor." + monitor }
-func receiptsSubject(rebuilder string) string    { return "api.v1.receipts." + rebuilder }
-func complainSubject(rebuilder string) string    { return "api.v1.complain." + rebuilder }
-func explainSubject(rebuilder string) string     { return "api.v1.explain." + rebuilder }
+func taskSubject(rebuilder, suite string) string    { return "task." + rebuilder + "." + suite }
+func voteSubject(rebuilder string) string           { return "vote." + rebuilder }
+func receiptSubject(rebuilder string) string        { return "receipt." + rebuilder }
+func eventSubject(suite string, state State) string { return "event." + suite + "." + string(state) }
+func submitSubject(publisher string) string         { return "api.v1.submit." + publisher }
+func monitorSubject(monitor string) string          { return "api.v1.monitor." + monitor }
+func receiptsSubject(rebuilder string) string       { return "api.v1.receipts." + rebuilder }
+func complainSubject(rebuilder string) string       { return "api.v1.complain." + rebuilder }
+func explainSubject(rebuilder string) string        { return "api.v1.explain." + rebuilder }
 
 func tasksConsumer(rebuilder string) string    { return "reb-" + rebuilder }
 func receiptsConsumer(rebuilder string) string { return "rcpt-" + rebuilder }

@@ -75,7 +75,7 @@ func (c *Client) CompareWholeClaim(ctx context.Context, release *query.Release, 
 func (c *Client) compareClaim(ctx context.Context, release *query.Release, paths []string, isWholeClaim bool) (comparisons []Comparison, err error) {
 	defer c.Progress.Idle()
 	var rebuilt []bus.RebuiltFile
-	if release.State == "conflict" {
+	if release.State == bus.StateConflict {
 		rebuilt, err = c.awaitRebuilt(ctx, release)
 		if err != nil {
 			return nil, err
@@ -162,7 +162,7 @@ func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]b
 // signedCounterpart returns the artifact of release that corresponds to path, which is one
 // of paths. It returns nil if there is none, or if release is not signed.
 func signedCounterpart(release *query.Release, path string, paths []string) *query.Artifact {
-	if release.State != "signed" {
+	if release.State != bus.StateSigned {
 		return nil
 	}
 	var signed []string

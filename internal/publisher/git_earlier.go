@@ -79,7 +79,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 	// retryInputs has one more value than there are earlier releases, so at least one of
 	// its values is unused.
 	retryInputs := inputsOfTries(userInputs, len(earlier)+len(outdated)+1)
-	hasAgreement := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
+	hasAgreement := func(e earlierRelease) bool { return bus.Reached(e.status.State, bus.StateAgreed) }
 	// An equivalent release is one that this command may have requested before: it has the
 	// same publisher, claim and kind of build environment, and no other inputs.
 	isEquivalent := func(e earlierRelease) bool {
@@ -92,7 +92,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 		// The rebuilders have agreed, and r has no claim or the same claim.
 		func(e earlierRelease) bool { return hasAgreement(e) && (r.Claim == nil || e.request.Claim == claim) },
 		// The release is signed, even with another claim. resume then compares the files.
-		func(e earlierRelease) bool { return e.status.State == "signed" },
+		func(e earlierRelease) bool { return e.status.State == bus.StateSigned },
 		// An equivalent release is still in progress.
 		func(e earlierRelease) bool { return e.mayProceed(c.Key) && isEquivalent(e) },
 		// The release is withdrawn, and a restarted job must not undo that. This applies to
@@ -100,7 +100,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 		// is set). It does not apply to an undecided release that was held because
 		// rebuilders disagreed. The job may have withdrawn that one itself.
 		func(e earlierRelease) bool {
-			return e.status.State == "withdrawn" && (isEquivalent(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
+			return e.status.State == bus.StateWithdrawn && (isEquivalent(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
 		},
 	} {
 		if at := slices.IndexFunc(earlier, isReusable); at >= 0 {
@@ -111,7 +111,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 
 	// Nothing can be reused. Tell the user why a new release is requested.
 	failed := slices.DeleteFunc(earlier, func(e earlierRelease) bool { return !query.Describe(e.status).EndedUnsigned() })
-	if len(failed) > 0 && failed[0].status.State == "stolen" {
+	if len(failed) > 0 && failed[0].status.State == bus.StateStolen {
 		c.Progress.Notef("release %v of this commit depends on a stolen key; requesting a new release", failed[0].status.Release)
 	} else if len(failed) > 0 {
 		c.Progress.Notef("release %v of this commit was not signed (%s); requesting a new release", failed[0].status.Release, failed[0].status.State)
@@ -154,13 +154,13 @@ func commitPackOf(q attest.Request) attest.Digest {
 // is an unfinished release of this publisher, resume submits it again as urgent.
 func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Claim) (*Submitted, error) {
 	s := e.status
-	if claim != nil && e.request.Claim != claim.Digest() && s.State == "signed" {
+	if claim != nil && e.request.Claim != claim.Digest() && s.State == bus.StateSigned {
 		if err := c.checkClaimMatches(ctx, s, claim); err != nil {
 			return nil, err
 		}
 	}
 	c.Progress.Notef("this commit was requested at %v; continuing with that release", s.Opened)
-	if s.State == "withdrawn" && s.LogIndex == nil {
+	if s.State == bus.StateWithdrawn && s.LogIndex == nil {
 		c.Progress.Hintf("it was withdrawn before its decision; to request the commit again, add --again")
 	}
 	c.hintAtNewCertificates(s)
@@ -189,7 +189,7 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 
 // earlierInState is like [Client.earlierReleases], but returns only the releases in state.
 // An empty state selects all releases that have been opened.
-func (c *Client) earlierInState(ctx context.Context, q attest.Request, state string) ([]earlierRelease, error) {
+func (c *Client) earlierInState(ctx context.Context, q attest.Request, state bus.State) ([]earlierRelease, error) {
 	var all []earlierRelease
 	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source, State: state}); ; {
 		listed, err := c.Conn.ListReleases(ctx, page)

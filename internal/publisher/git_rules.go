@@ -88,7 +88,7 @@ func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Ru
 func (c *Client) checkOpenRules(releases []earlierRelease, wanted project.Rules) error {
 	for _, e := range releases {
 		s := e.status
-		if rules := project.RulesOf(e.request.Recipe); rules != wanted && e.request.Publisher == c.Name && !s.Final && !bus.Reached(s.State, "agreed") {
+		if rules := project.RulesOf(e.request.Recipe); rules != wanted && e.request.Publisher == c.Name && !s.Final && !bus.Reached(s.State, bus.StateAgreed) {
 			return failure.Advise(failure.Newf(failure.Refused, "this commit has an open release with version %v of the built-in rules", rules),
 				"to replace it, run reprosign withdraw %v --as publisher --only-release --reason 'other rules', then submit with --rules %v --again", s.Release, wanted)
 		}

@@ -431,7 +431,7 @@ func (a *attacher) isWithdrawn(ctx context.Context, built attest.Digest) (bool, 
 	case err != nil:
 		return false, err
 	}
-	return reply.Release != nil && reply.Release.State == "withdrawn", nil
+	return reply.Release != nil && reply.Release.State == bus.StateWithdrawn, nil
 }
 
 // adviseHeaderSignature returns advice on how the release of report can get rpm header

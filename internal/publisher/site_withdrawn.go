@@ -72,7 +72,7 @@ func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, 
 		return err
 	}
 	reply, err := run.Conn.Status(ctx, bus.StatusRequest{Release: decisions[0].Release})
-	if err != nil || reply.Release == nil || reply.Release.State != "withdrawn" {
+	if err != nil || reply.Release == nil || reply.Release.State != bus.StateWithdrawn {
 		return err
 	}
 	for _, a := range reply.Release.Artifacts {

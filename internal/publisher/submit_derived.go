@@ -47,7 +47,7 @@ func (c *Client) splitOutdated(ctx context.Context, releases []earlierRelease) (
 		switch {
 		case err != nil:
 			return nil, nil, err
-		case lacks, e.status.State != "withdrawn" && c.lacksDerived(e.request, e.status):
+		case lacks, e.status.State != bus.StateWithdrawn && c.lacksDerived(e.request, e.status):
 			outdated = append(outdated, e)
 		default:
 			current = append(current, e)
@@ -60,7 +60,7 @@ func (c *Client) splitOutdated(ctx context.Context, releases []earlierRelease) (
 // for one of e's derived values. Machines that trust only the new certificate would refuse
 // e's files.
 func (c *Client) lacksSignature(ctx context.Context, e earlierRelease) (bool, error) {
-	if _, derives := e.request.Recipe.Parameters[attest.DeriveParameter]; !derives || e.status.State != "signed" || e.status.Policy == c.Policy.Digest {
+	if _, derives := e.request.Recipe.Parameters[attest.DeriveParameter]; !derives || e.status.State != bus.StateSigned || e.status.Policy == c.Policy.Digest {
 		return false, nil
 	}
 	suite, err := c.Policy.Suite(e.request.Suite)

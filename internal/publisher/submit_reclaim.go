@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // lacksClaim reports whether s has no claim although its suite requires one. A claim names
@@ -45,7 +46,7 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 	// from the coordinator or a stolen key. Skip a claim that led to a conflict, because it
 	// would do so again.
 	i := slices.IndexFunc(all, func(e earlierRelease) bool {
-		return e.isSignedWith(c.Key) && e.request.Architecture == q.Architecture && !e.request.Claim.IsZero() && e.status.State != "conflict"
+		return e.isSignedWith(c.Key) && e.request.Architecture == q.Architecture && !e.request.Claim.IsZero() && e.status.State != bus.StateConflict
 	})
 	if i < 0 {
 		return c.refuseUnclaimed(s)

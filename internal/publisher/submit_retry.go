@@ -40,7 +40,7 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	}
 	// If the newest attempt is open, signed or withdrawn, return it. Sending the same
 	// request again only marks it as urgent. submitFailed returns nil for a nil error.
-	if d := query.Describe(old.status); !d.EndedUnsigned() || d.State == "withdrawn" {
+	if d := query.Describe(old.status); !d.EndedUnsigned() || d.State == bus.StateWithdrawn {
 		statement, err := attest.ParseRequest(old.request.Payload)
 		newest := bus.SubmitReply{Release: d.Release, Attempt: d.Attempt}
 		if err == nil && c.Urgent && !d.Final {
@@ -233,7 +233,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withEnvironment bool,
 	}
 	newest := earlier[0]
 	// In the state "stolen", the release depends on a key that has been declared stolen.
-	wasSigned := newest.status.State == "signed" || newest.status.State == "stolen"
+	wasSigned := newest.status.State == bus.StateSigned || newest.status.State == bus.StateStolen
 	if !wasSigned || !isAlike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {
 		return nil, nil
 	}
@@ -269,7 +269,7 @@ func sameParameters(a, b attest.Recipe) bool {
 // does nothing unless s is signed.
 func (c *Client) hintAtNewCertificates(s *bus.ReleaseStatus) {
 	suite, err := c.Policy.Suite(s.Suite)
-	if err != nil || s.State != "signed" || len(s.Artifacts) == 0 {
+	if err != nil || s.State != bus.StateSigned || len(s.Artifacts) == 0 {
 		return
 	}
 	for _, certificate := range suite.SigningCertificates(nil) {

@@ -31,7 +31,7 @@ const followedAtOnce = 128
 
 // WaitOptions say what [Client.Wait] waits for.
 type WaitOptions struct {
-	Until string // the state to wait for: agreed, logged or signed
+	Until bus.State // the state to wait for: agreed, logged or signed
 	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. The directory
 	// is created if needed.
 	EvidenceDir string
@@ -165,7 +165,7 @@ func (c *Client) waitFor(ctx context.Context, t query.Target, o WaitOptions) Wai
 		r.Err = r.Release.NotSigned()
 	// Verify if the caller waits for the signature. If it waits for an earlier state,
 	// verify only a release that happens to be signed, and only if there is a trust file.
-	case o.Until == "signed" || bus.Reached(status.State, "signed") && c.Trust.Policy != nil:
+	case o.Until == bus.StateSigned || bus.Reached(status.State, bus.StateSigned) && c.Trust.Policy != nil:
 		r.Report, r.bundle, r.Err = c.verifyRelease(ctx, t, status)
 	}
 	if r.Report != nil {

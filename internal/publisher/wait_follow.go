@@ -36,7 +36,7 @@ const (
 // Follow queries the coordinator at least once, even after deadline. At the deadline the
 // error wraps [ErrPending], and also [query.ErrUnknown] if the release was never found.
 // With an error, the status is the last one seen, or nil.
-func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
+func (c *Client) Follow(ctx context.Context, t query.Target, until bus.State, deadline time.Time) (*bus.ReleaseStatus, error) {
 	f := follower{client: c, target: t, until: until, deadline: deadline}
 	return f.follow(ctx)
 }
@@ -45,7 +45,7 @@ func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadl
 type follower struct {
 	client       *Client
 	target       query.Target
-	until        string
+	until        bus.State
 	deadline     time.Time
 	withdrawHeld bool // withdraw the release if it is held because operators disagree
 
@@ -60,7 +60,7 @@ type follower struct {
 // stage is one state of one attempt.
 type stage struct {
 	release attest.Digest
-	state   string
+	state   bus.State
 }
 
 func (f *follower) follow(ctx context.Context) (*bus.ReleaseStatus, error) {
@@ -113,7 +113,7 @@ func (f *follower) await(ctx context.Context) error {
 	if left <= 0 {
 		release := f.target.Describe(f.last)
 		err := Pendingf("%s is %s: %s", release.Title(), f.last.State, f.last.Reason)
-		if release.LacksDownload() || release.State == "held" { // Waiting longer may not help.
+		if release.LacksDownload() || release.State == bus.StateHeld { // Waiting longer may not help.
 			return failure.Advise(err, "%s", release.Advice())
 		}
 		return err
@@ -121,7 +121,7 @@ func (f *follower) await(ctx context.Context) error {
 	if f.announced != f.last.Release {
 		f.announceAttempt(ctx)
 	}
-	if f.withdrawHeld && f.last.State == "held" {
+	if f.withdrawHeld && f.last.State == bus.StateHeld {
 		return f.endHeld(ctx)
 	}
 	text := strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": ")
@@ -143,7 +143,7 @@ func (f *follower) isRoutine() bool {
 		f.stage = current
 		f.stageBegan = time.Now()
 	}
-	if bus.Reached(f.last.State, "agreed") {
+	if bus.Reached(f.last.State, bus.StateAgreed) {
 		return time.Since(f.stageBegan) < bus.UsualSigning
 	}
 	return !isNew && onlyLacksResults(f.last) && time.Since(f.stageBegan) < usualBuild
@@ -159,7 +159,7 @@ func onlyLacksResults(s *bus.ReleaseStatus) bool {
 		}
 	}
 	hasFailure := s.Code.Failure != ""
-	return s.State == "building" && !hasFailure && len(hasResult) < s.Threshold
+	return s.State == bus.StateBuilding && !hasFailure && len(hasResult) < s.Threshold
 }
 
 // endHeld withdraws the held release, and reads its status again. If the withdrawal fails, the wait goes on.
@@ -228,5 +228,5 @@ func (f *follower) notify(e Event) {
 // f.until or never will, or the release is signed.
 func (f *follower) isSettled() bool {
 	newest := f.last.Newest == f.last.Release
-	return newest && (f.last.Final || bus.Reached(f.last.State, f.until)) || bus.Reached(f.last.State, "signed")
+	return newest && (f.last.Final || bus.Reached(f.last.State, f.until)) || bus.Reached(f.last.State, bus.StateSigned)
 }

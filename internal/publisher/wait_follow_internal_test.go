@@ -11,7 +11,7 @@ import (
 )
 
 // statusOfThree returns a release that needs two of three operators, of which some have answered.
-func statusOfThree(state string, answered int) *bus.ReleaseStatus {
+func statusOfThree(state bus.State, answered int) *bus.ReleaseStatus {
 	s := &bus.ReleaseStatus{State: state, Threshold: 2, Code: policy.ReasonCode{Kind: policy.ReasonOther}}
 	for i, operator := range []string{"alpha", "beta", "gamma"} {
 		vote := bus.VoteStatus{Operator: operator, View: "pending"}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
@@ -87,7 +88,7 @@ type exportEntry struct {
 	// "equal" if the builds agree, "differs" if they do not
 	Result string `json:"result"`
 	// the state of the release
-	State   string        `json:"state"`
+	State   bus.State     `json:"state"`
 	Release attest.Digest `json:"release"`
 	// the newest version in its suite and architecture
 	Newest   bool `json:"newest"`
@@ -102,11 +103,11 @@ func (e exportEntry) status() Status {
 		return Differs
 	case e.Result != "equal":
 		return NotRebuilt
-	case e.State == "signed":
+	case e.State == bus.StateSigned:
 		return Signed
-	case e.State == "withdrawn":
+	case e.State == bus.StateWithdrawn:
 		return Withdrawn
-	case e.State == "stolen":
+	case e.State == bus.StateStolen:
 		return Stolen
 	}
 	return Decided

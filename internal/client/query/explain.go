@@ -81,7 +81,7 @@ func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 	if x.Release, err = DescribeFully(ctx, q.Conn, status); err != nil {
 		return x, err
 	}
-	if x.Uncovered && x.Release.State == "signed" {
+	if x.Uncovered && x.Release.State == bus.StateSigned {
 		x.DiffersFrom = x.Release.Namesake(t.File)
 	}
 	err = q.Complete(ctx, x.Release)
@@ -227,7 +227,7 @@ func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 		Source       string             `json:"source"`
 		Version      string             `json:"version"`
 		Architecture string             `json:"architecture"`
-		State        string             `json:"state"`
+		State        bus.State          `json:"state"`
 		Reason       string             `json:"reason"`
 		Git          *attest.GitSource  `json:"git"`
 		Outside      outsidetag.Outside `json:"outsideTag"`

@@ -134,7 +134,7 @@ func listedNames(path string) []string {
 // or nil. It reads at most maxNamesakePages pages of releases, or one page if c fits any
 // version.
 func findNamesakeOf(ctx context.Context, conn *bus.Conn, c clue, name string) (*bus.ReleaseStatus, error) {
-	page := bus.ListRequest{Source: c.source, State: "signed"}
+	page := bus.ListRequest{Source: c.source, State: bus.StateSigned}
 	for range maxNamesakePages {
 		listed, err := conn.ListReleases(ctx, page)
 		if err != nil {
@@ -144,14 +144,14 @@ func findNamesakeOf(ctx context.Context, conn *bus.Conn, c clue, name string) (*
 			// The next page continues after the last release of this page.
 			page.Opened = s.Opened
 			page.Release = s.Release
-			if s.State != "signed" || !c.fits(s.Version) {
+			if s.State != bus.StateSigned || !c.fits(s.Version) {
 				continue
 			}
 			status, err := Submitted(s.Release, attest.Digest{}).Find(ctx, conn) // a listed release lacks its artifacts
 			if err != nil {
 				return nil, err
 			}
-			if status.State == "signed" && Describe(status).Namesake(name) != nil {
+			if status.State == bus.StateSigned && Describe(status).Namesake(name) != nil {
 				return status, nil
 			}
 		}

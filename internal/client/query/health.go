@@ -91,7 +91,7 @@ type MissingAgents struct {
 // Warn calls warn for the missing agents whose votes r is waiting for, if r is in the state
 // building. m reports each agent only once.
 func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.ReleaseStatus, warn func(format string, args ...any)) {
-	if r.State != "building" {
+	if r.State != bus.StateBuilding {
 		return
 	}
 	m.mu.Lock()

@@ -12,9 +12,10 @@ import (
 
 // Filter selects releases. A zero field does not restrict the selection.
 type Filter struct {
-	Suite, Source, State string
-	Since                attest.Time // earliest time of opening
-	Limit                int         // the maximum number of releases to return
+	Suite, Source string
+	State         bus.State
+	Since         attest.Time // earliest time of opening
+	Limit         int         // the maximum number of releases to return
 }
 
 // Listed is a release in a list, or a request that has no release. A dashboard's JSON has
@@ -30,7 +31,7 @@ type Listed struct {
 	Source       string        `json:"source"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
-	State        string        `json:"state"`
+	State        bus.State     `json:"state"`
 	// the release has ended
 	Final    bool        `json:"final"`
 	Reason   string      `json:"reason"`
@@ -40,7 +41,7 @@ type Listed struct {
 }
 
 func (r *Listed) clean() {
-	clean(&r.Suite, &r.Source, &r.Version, &r.Architecture, &r.State, &r.Reason)
+	clean(&r.Suite, &r.Source, &r.Version, &r.Architecture, (*string)(&r.State), &r.Reason)
 }
 
 // List queries a coordinator for the releases that match f, newest first. Queued requests
@@ -77,7 +78,7 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 // List is like the function [List], but queries the dashboard.
 func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
 	path := "api/v1/releases"
-	values := url.Values{"suite": {f.Suite}, "source": {f.Source}, "state": {f.State}}
+	values := url.Values{"suite": {f.Suite}, "source": {f.Source}, "state": {string(f.State)}}
 	if f.State == bus.StateQueued || f.State == bus.ListEnded {
 		path = "api/v1/requests"
 	}
@@ -100,7 +101,7 @@ type Lister func(context.Context, Filter) ([]Listed, error)
 // or been withdrawn before a release was opened for them.
 func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
 	all, err := list(ctx, f)
-	if err != nil || !slices.Contains([]string{"", "expired", "withdrawn"}, f.State) {
+	if err != nil || !slices.Contains([]bus.State{"", bus.StateExpired, bus.StateWithdrawn}, f.State) {
 		return all, err
 	}
 	// The server lists expired and withdrawn requests together. If f selects only one of

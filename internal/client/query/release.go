@@ -36,7 +36,7 @@ type Release struct {
 	Git          *evidence.Git       `json:"git,omitzero"`         // set by [DescribeFully]
 	Outside      *outsidetag.Outside `json:"outside_tag,omitzero"` // build inputs that are not in the Git tag; set with Git
 	Policy       Policy              `json:"policy"`
-	State        string              `json:"state"`
+	State        bus.State           `json:"state"`
 	// no later state and no further attempt will come
 	Final bool `json:"final"`
 	// why the logged decision permits signing
@@ -111,7 +111,7 @@ func Describe(r *bus.ReleaseStatus) *Release {
 		Schema: "reprosign/release/v1", Release: r.Release, Request: r.Request, Attempt: r.Attempt, Newest: r.Newest,
 		Suite: words.Plain(r.Suite), Source: words.Plain(r.Source), Version: words.Plain(r.Version), Architecture: words.Plain(r.Architecture),
 		Policy: Policy{r.PolicySerial, r.Policy, r.Threshold, r.Operators},
-		State:  words.Plain(r.State), Final: r.Final, Ground: words.Plain(r.Ground), Reason: words.Plain(r.Reason), Code: r.Code,
+		State:  bus.State(words.Plain(string(r.State))), Final: r.Final, Ground: words.Plain(r.Ground), Reason: words.Plain(r.Reason), Code: r.Code,
 		Diagnosis: r.Diagnosis, Opened: r.Opened, Deadline: r.Deadline,
 		Votes: []Vote{}, Artifacts: []Artifact{},
 	}
@@ -147,10 +147,10 @@ func (d *Release) Title() string {
 // Advice returns the next step that a user can take in the release's current state.
 func (d *Release) Advice() string {
 	switch {
-	case d.State == "signed":
+	case d.State == bus.StateSigned:
 		return fmt.Sprintf("reprosign wait %v --timeout=0 verifies the evidence here", d.Release)
 	// The release depends on a key that has been declared stolen.
-	case d.State == "stolen":
+	case d.State == bus.StateStolen:
 		return reason.AfterTheft
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
@@ -159,19 +159,19 @@ func (d *Release) Advice() string {
 	case d.State == bus.StateQueued:
 		return fmt.Sprintf("reprosign wait %v returns when it is signed; its publisher can move it to the front with reprosign retry %[1]v --urgent", d.Release)
 	// The request has expired in the queue, before a release was opened.
-	case d.Release == d.Request && d.State == "expired":
+	case d.Release == d.Request && d.State == bus.StateExpired:
 		return "submit it again when the policy allows it"
 	// More operators disagree than the policy allows.
-	case d.State == "held":
+	case d.State == bus.StateHeld:
 		return fmt.Sprintf("operators disagree more than the policy allows; their results stay secret until the release has ended, so that no rebuilder can copy a result; "+
 			"to end it now, run `reprosign withdraw %v --only-release --reason dissent --as publisher`; then `reprosign explain %[1]v` shows which operators differ", d.Release)
 	case d.isWithdrawnWithDifferences():
 		return reason.Ended{Release: d.Release, Reason: d.Reason, Withdrawn: true, Diagnosis: d.Diagnosis, Git: d.Git != nil, Differences: d.Differences}.NextStep()
-	case d.State == "withdrawn":
+	case d.State == bus.StateWithdrawn:
 		return "a withdrawn release cannot be retried; submit another version, or use submit --again if the admins have lifted the withdrawal or it covers no files"
 	case d.Final:
 		return reason.Ended{Release: d.Release, Reason: d.Reason, Code: d.Code, Diagnosis: d.Diagnosis, Git: d.Git != nil, Differences: d.Differences}.NextStep()
-	case d.State == "expired":
+	case d.State == bus.StateExpired:
 		return fmt.Sprintf("another attempt follows; reprosign wait %v waits for it", d.Release)
 	case d.LacksDownload():
 		return fmt.Sprintf("the rebuilders try the download again; to use another URL instead, run `%s`, and submit the release with that URL", reason.WithdrawReplaced(d.Release))
@@ -182,18 +182,18 @@ func (d *Release) Advice() string {
 // isWithdrawnWithDifferences reports whether the release was withdrawn without a decision
 // in the log, and its builds differ.
 func (d *Release) isWithdrawnWithDifferences() bool {
-	return d.State == "withdrawn" && d.Log == nil && d.Diagnosis.Kind != ""
+	return d.State == bus.StateWithdrawn && d.Log == nil && d.Diagnosis.Kind != ""
 }
 
 // LacksDownload reports whether the release is in the state building, and its reason says
 // that a rebuilder could not download an input.
 func (d *Release) LacksDownload() bool {
-	return d.State == "building" && d.Code.Download != ""
+	return d.State == bus.StateBuilding && d.Code.Download != ""
 }
 
 // EndedUnsigned reports whether the release is final, and has no signatures that can be
 // relied on. It is false for an expired release that another attempt follows.
-func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
+func (d *Release) EndedUnsigned() bool { return d.Final && d.State != bus.StateSigned }
 
 // ContradictsClaim reports whether the release has ended unsigned because builds differ:
 // from each other, from the publisher's claim (the digests of its own build), or from the
@@ -217,7 +217,7 @@ func (d *Release) NotSigned(hints ...string) error {
 func (d *Release) hints() []string {
 	// A stolen key or a withdrawal explains the outcome by itself. The exception is an
 	// undecided release that was withdrawn with differing builds: it gets the details below.
-	if d.State == "stolen" || d.State == "withdrawn" && !d.isWithdrawnWithDifferences() {
+	if d.State == bus.StateStolen || d.State == bus.StateWithdrawn && !d.isWithdrawnWithDifferences() {
 		return []string{d.Advice()}
 	}
 	var hints []string
@@ -240,11 +240,11 @@ type NotSignedError struct{ Release *Release }
 
 // Error implements error.
 func (e *NotSignedError) Error() string {
-	if e.Release.State == "stolen" {
+	if e.Release.State == bus.StateStolen {
 		return e.Release.Title() + " depends on a stolen key: " + e.Release.Reason
 	}
-	state := e.Release.State + ": "                             // a withdrawal's Reason already has this prefix
-	if e.Release.State == "withdrawn" && e.Release.Log != nil { // it was decided, and may have been signed
+	state := string(e.Release.State) + ": "                            // a withdrawal's Reason already has this prefix
+	if e.Release.State == bus.StateWithdrawn && e.Release.Log != nil { // it was decided, and may have been signed
 		return e.Release.Title() + " must not be used: " + state + strings.TrimPrefix(e.Release.Reason, state)
 	}
 	return e.Release.Title() + " will not be signed: " + state + strings.TrimPrefix(e.Release.Reason, state)

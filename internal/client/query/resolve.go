@@ -352,11 +352,11 @@ func describeMatch(m bus.Match) string {
 }
 
 // Verdict returns state, followed by " (insecure)" if insecure is set.
-func Verdict(state string, insecure bool) string {
+func Verdict(state bus.State, insecure bool) string {
 	if insecure {
-		return state + " (insecure)"
+		return string(state) + " (insecure)"
 	}
-	return state
+	return string(state)
 }
 
 // Names reports whether the name and version in t match a release with the given source,

@@ -20,7 +20,7 @@ func FindWithdrawal(ctx context.Context, conn *bus.Conn, s verify.Signed) (strin
 		if err != nil && bus.KindOf(err) != bus.KindNotFound {
 			return "", err
 		}
-		if reply.Release != nil && reply.Release.State != "withdrawn" {
+		if reply.Release != nil && reply.Release.State != bus.StateWithdrawn {
 			return "", nil
 		}
 	}
@@ -63,15 +63,15 @@ func withdrawalsOfFile(ctx context.Context, conn *bus.Conn, file attest.Digest) 
 // FindWithdrawal is like the function [FindWithdrawal]. It fails if the dashboard does not know s.
 func (d Dashboard) FindWithdrawal(ctx context.Context, s verify.Signed) (string, error) {
 	var page struct {
-		State         string `json:"state"`
-		WithdrawnFile string `json:"withdrawnFile"`
+		State         bus.State `json:"state"`
+		WithdrawnFile string    `json:"withdrawnFile"`
 	}
 	if !s.Release.IsZero() {
 		err := d.get(ctx, fmt.Sprintf("api/v1/releases/%v", s.Release), maxDifferences, &page)
 		return page.WithdrawnFile, err
 	}
 	err := d.get(ctx, fmt.Sprintf("api/v1/approvals/%v", s.Approval), maxPage, &page)
-	if err != nil || page.State != "withdrawn" {
+	if err != nil || page.State != bus.StateWithdrawn {
 		return "", err
 	}
 	return "an admin has withdrawn the approved content", nil

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/refresh"
 	"github.com/reprosign/reprosign/internal/client/verify"
@@ -157,7 +158,7 @@ func (e *exchange) findSignature(ctx context.Context) (signature []byte, caveats
 	}
 	var errs []error
 	for _, release := range releases {
-		if release.State != "signed" {
+		if release.State != bus.StateSigned {
 			errs = append(errs, explainUnsigned(release))
 			continue
 		}

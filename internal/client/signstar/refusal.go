@@ -56,10 +56,10 @@ func notVerified(r query.Listed, err error) error {
 // but that provides no signature. In the state "stolen", the release depends on a key that
 // has been declared stolen.
 func explainUnsigned(r query.Listed) error {
-	if r.State == "withdrawn" {
+	if r.State == bus.StateWithdrawn {
 		return refusef(withdrawn, "%s: %s", releaseTitle(r), strings.TrimPrefix(r.Reason, "withdrawn: "))
 	}
-	if r.State == "stolen" {
+	if r.State == bus.StateStolen {
 		return failure.Advise(refusef(stolenKey, "%s: %s", releaseTitle(r), r.Reason), adviceOnTheft)
 	}
 	return failure.Advise(refusef(notYet, "%s is decided: %s", releaseTitle(r), r.Reason), "retry later")
@@ -109,15 +109,15 @@ func (e *exchange) explainByName(r query.Listed) error {
 	}
 	explain := "see reprosign explain " + r.Release.Short()
 	switch {
-	case r.State == "withdrawn":
+	case r.State == bus.StateWithdrawn:
 		return refuse(withdrawn, "submit another version")
-	case r.State == "stolen":
+	case r.State == bus.StateStolen:
 		return refuse(stolenKey, adviceOnTheft)
-	case r.State == "conflict":
+	case r.State == bus.StateConflict:
 		return refuse(conflict, explain)
-	case r.State == "expired" && r.Final:
+	case r.State == bus.StateExpired && r.Final:
 		return refuse(expired, explain)
-	case r.State == "agreed":
+	case r.State == bus.StateAgreed:
 		return refuse(notYet, "retry later")
 	case isPublic(r):
 		return failure.Advise(refusef(differs, "judging by its name, the file belongs to %s, but the rebuilders agreed on other bytes", releaseTitle(r)),
@@ -130,7 +130,7 @@ func (e *exchange) explainByName(r query.Listed) error {
 // in the file's name.
 func explainByVersion(r query.Listed) error {
 	kind := waiting
-	if r.State == "agreed" {
+	if r.State == bus.StateAgreed {
 		kind = notYet
 	}
 	return failure.Advise(refusef(kind, "judging by its version, the file may belong to %s: %s", releaseTitle(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
@@ -138,7 +138,7 @@ func explainByVersion(r query.Listed) error {
 
 // isPublic reports whether a release is logged or signed. The digests of its files are then
 // no longer secret.
-func isPublic(r query.Listed) bool { return r.State == "logged" || r.State == "signed" }
+func isPublic(r query.Listed) bool { return r.State == bus.StateLogged || r.State == bus.StateSigned }
 
 // versioned matches names such as hello-1.2.tar.gz and hello_1.2_linux_amd64.
 var versioned = regexp.MustCompile(`^(.+?)[-_](v?[0-9]+(?:\.[0-9]+)*)`)
@@ -168,7 +168,7 @@ func (e *exchange) openWithVersion(ctx context.Context) ([]query.Listed, error) 
 		return nil, nil
 	}
 	var named, others []query.Listed
-	for _, state := range []string{"building", "held", "agreed"} { // in this order, so that a release that advances meanwhile is not missed
+	for _, state := range []bus.State{bus.StateBuilding, bus.StateHeld, bus.StateAgreed} { // in this order, so that a release that advances meanwhile is not missed
 		open, err := e.dashboard.List(ctx, query.Filter{Suite: e.suite, State: state, Limit: maxOpen})
 		if err != nil {
 			return nil, err

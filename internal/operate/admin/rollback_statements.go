@@ -65,7 +65,7 @@ func (r *rollback) findMissingStatements(ctx context.Context) (*rollbackStatemen
 // releases, the withdrawals of their packages, and the permissions for the older files.
 func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackStatements) error {
 	for _, release := range x.facts.attemptsAt(x.badReleases()...) {
-		if release.State != "withdrawn" && !s.hasRelease(release.Release) {
+		if release.State != bus.StateWithdrawn && !s.hasRelease(release.Release) {
 			s.releases = append(s.releases, release)
 		}
 	}

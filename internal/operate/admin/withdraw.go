@@ -328,10 +328,10 @@ func (d *withdrawalDraft) result() *Withdrawn {
 // describeFormerState returns a phrase for an item's state before the withdrawal, to follow
 // the word "which".
 func describeFormerState(state string) string {
-	switch state {
-	case "conflict":
+	switch bus.State(state) {
+	case bus.StateConflict:
 		return "had ended in a conflict"
-	case "expired":
+	case bus.StateExpired:
 		return "had expired"
 	default:
 		return "was " + words.Plain(state)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // finish is the last step of a change of the log's key, from the policy s.before to s.next.
@@ -116,7 +117,7 @@ func (s *change) reportLost(ctx context.Context) {
 		s.report(Lost, "listing unsigned releases failed: %v", err)
 	}
 	for _, r := range left {
-		if r.Policy.Serial <= s.before.Serial && r.State == logged {
+		if r.Policy.Serial <= s.before.Serial && r.State == bus.StateLogged {
 			s.report(Lost, "%v, and must be built again: the coordinator opens its next attempt", r)
 		}
 	}

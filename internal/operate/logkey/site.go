@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -20,12 +21,6 @@ const (
 	maxListing = 1 << 20
 	// maxPages bounds how many pages of a list are read.
 	maxPages = 200
-)
-
-// States of releases that are decided, or are about to be, and not signed yet.
-const (
-	agreed = "agreed" // no checkpoint with enough cosignatures covers the decision yet
-	logged = "logged" // such a checkpoint covers the decision
 )
 
 // site is a log together with the dashboard that serves it. Checkpoints and policies are
@@ -99,7 +94,7 @@ type release struct {
 	Source       string        `json:"source"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
-	State        string        `json:"state"`
+	State        bus.State     `json:"state"`
 	Policy       struct {
 		Serial uint64 `json:"serial"`
 	} `json:"policy"`
@@ -118,7 +113,7 @@ func (s site) unsigned(ctx context.Context, chain *policy.Chain) ([]release, err
 		hasOtherKey[v.Serial] = v.Log.Key.Fingerprint() != chain.Newest().Log.Key.Fingerprint()
 	}
 	var unsigned []release
-	for _, state := range []string{agreed, logged} {
+	for _, state := range []bus.State{bus.StateAgreed, bus.StateLogged} {
 		releases, err := s.list(ctx, state)
 		if err != nil {
 			return nil, err
@@ -133,9 +128,9 @@ func (s site) unsigned(ctx context.Context, chain *policy.Chain) ([]release, err
 }
 
 // list returns the releases in a state.
-func (s site) list(ctx context.Context, state string) ([]release, error) {
+func (s site) list(ctx context.Context, state bus.State) ([]release, error) {
 	var all []release
-	query := "?state=" + state
+	query := "?state=" + string(state)
 	for range maxPages {
 		var page struct {
 			Releases []release `json:"releases"`

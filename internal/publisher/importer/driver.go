@@ -28,7 +28,7 @@ type driver struct {
 	client   *publisher.Client
 	catalogs archive.Catalogs
 	template attest.Request // the fields that all requests share
-	until    string         // the state at which a release needs no further try
+	until    bus.State      // the state at which a release needs no further try
 
 	report func(Requested) // may be nil
 
@@ -76,7 +76,7 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 // [archive.ErrLastTry] if r needs no further try, or if none is left.
 func (d *driver) next(ctx context.Context, r *query.Release, lastTry archive.Try, deadline time.Time) (publisher.Submitted, error) {
 	// lastTry.Name is empty if the release does not rebuild a published package.
-	if r.State != "conflict" || lastTry.Name == "" {
+	if r.State != bus.StateConflict || lastTry.Name == "" {
 		return publisher.Submitted{}, archive.ErrLastTry
 	}
 	if err := d.awaitCause(ctx, r, deadline); err != nil {

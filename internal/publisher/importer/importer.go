@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
@@ -177,7 +178,7 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	sources = slices.DeleteFunc(sources, sf.has)
 	slices.SortStableFunc(sources, func(x, y source) int { return o.rank(x) - o.rank(y) })
 	s := &scheduler{
-		driver: driver{client: c, catalogs: catalogs, template: template, until: "signed", report: o.Report},
+		driver: driver{client: c, catalogs: catalogs, template: template, until: bus.StateSigned, report: o.Report},
 		state:  sf, maxOpen: o.MaxOpen, buildOptions: o.BuildOptions,
 	}
 	return s.run(ctx, sources)

@@ -43,7 +43,7 @@ func (r *release) update(latest *query.Release) {
 		*r = release{rebuilders: map[string]phase{}}
 	}
 	r.last = latest
-	r.state = r.state.advance(latest.State)
+	r.state = r.state.advance(string(latest.State))
 	for _, v := range latest.Votes {
 		activity := v.View
 		if pending(v) {

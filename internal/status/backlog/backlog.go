@@ -287,13 +287,13 @@ type Request struct {
 	Position, Length int
 }
 
-// State returns "queued", "withdrawn" or "expired".
-func (r Request) State() string {
+// State returns [bus.StateQueued], [bus.StateWithdrawn] or [bus.StateExpired].
+func (r Request) State() bus.State {
 	switch {
 	case r.Withdrawn:
-		return "withdrawn"
+		return bus.StateWithdrawn
 	case !r.Waits:
-		return "expired"
+		return bus.StateExpired
 	}
 	return bus.StateQueued
 }

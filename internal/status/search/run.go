@@ -116,7 +116,7 @@ func withOpenTries(ctx context.Context, index Index, rows []Row) ([]Row, error) 
 	for _, r := range rows {
 		// Look up each version of a source once, and only for an unsigned release that was
 		// found by a package name.
-		if r.By != bus.MatchedPackage || r.State == "signed" || searched[[2]string{r.Source, r.Version}] {
+		if r.By != bus.MatchedPackage || r.State == bus.StateSigned || searched[[2]string{r.Source, r.Version}] {
 			continue
 		}
 		searched[[2]string{r.Source, r.Version}] = true
@@ -125,7 +125,9 @@ func withOpenTries(ctx context.Context, index Index, rows []Row) ([]Row, error) 
 			return nil, err
 		}
 		for _, t := range tries {
-			follows := func(r Row) bool { return SameBuild(t.Match, r.Match) && t.Opened >= r.Opened && r.State != "signed" }
+			follows := func(r Row) bool {
+				return SameBuild(t.Match, r.Match) && t.Opened >= r.Opened && r.State != bus.StateSigned
+			}
 			if !t.Disclosed && slices.ContainsFunc(rows, follows) {
 				open = append(open, t)
 			}

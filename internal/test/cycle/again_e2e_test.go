@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -44,18 +43,18 @@ func TestE2EARetriedReleaseIsBuiltAgainAndHeldAgainstTheSameClaim(t *testing.T) 
 	claimed, other := harness.Build(t, "1.0", ""), harness.Build(t, "1.0", "another")
 	first := h.Submit(t, h.Request(t, "1.0", claimed.Artifacts))
 	h.VoteAll(t, first, other)
-	h.AwaitState(t, first, coordinator.Conflict)
+	h.AwaitState(t, first, bus.StateConflict)
 
 	second := retryRelease(t, h, program, first)
 	if again := retryRelease(t, h, program, first); second == first || again != second {
 		t.Fatalf("release %v was retried as %v, then as %v", first, second, again)
 	}
 	h.VoteAll(t, second, other)
-	h.AwaitState(t, second, coordinator.Conflict)
+	h.AwaitState(t, second, bus.StateConflict)
 
 	third := retryRelease(t, h, program, second)
 	h.VoteAll(t, third, claimed)
-	h.AwaitState(t, third, coordinator.Signed)
+	h.AwaitState(t, third, bus.StateSigned)
 	if same := retryRelease(t, h, program, third); same != third {
 		t.Errorf("a signed release was retried as %v", same)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/anchor"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -40,7 +41,7 @@ func signedVersion(t *testing.T, h *harness.Installation, version string) attest
 	b := harness.Build(t, version, "")
 	release := h.Submit(t, h.Request(t, version, b.Artifacts))
 	h.VoteAll(t, release, b)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	return release
 }
 

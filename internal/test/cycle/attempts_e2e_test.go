@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -28,7 +27,7 @@ func TestE2EWhoTriesAgainIsWaitedForAndDecidesInTheSameAttempt(t *testing.T) {
 	h.Report(t, release, 1, r, attest.InfraError, nil)
 	h.Publish(t, "rebuilder-3", h.Statement(t, release, h.Rebuilders[2], b))
 	s := h.Await(t, release, "said to wait for the first", func(s *bus.ReleaseStatus) bool {
-		if s.Reason == "" || s.State != string(coordinator.Building) {
+		if s.Reason == "" || s.State != bus.StateBuilding {
 			t.Errorf("%s with reason %q", s.State, s.Reason)
 		}
 		return strings.Contains(s.Reason, "; waiting for operator-1 until ")
@@ -37,7 +36,7 @@ func TestE2EWhoTriesAgainIsWaitedForAndDecidesInTheSameAttempt(t *testing.T) {
 		t.Errorf("reason %q does not say %q", s.Reason, want)
 	}
 	h.Publish(t, "rebuilder-1", h.Statement(t, release, h.Rebuilders[0], b))
-	if s := h.AwaitState(t, release, coordinator.Signed); s.Attempt != 1 {
+	if s := h.AwaitState(t, release, bus.StateSigned); s.Attempt != 1 {
 		t.Errorf("signed in attempt %d", s.Attempt)
 	}
 }
@@ -50,7 +49,7 @@ func TestE2EAfterFaultsOfMachinesTheNextAttemptWaitsAndIsSigned(t *testing.T) {
 	for i := range h.Rebuilders[:2] {
 		h.Report(t, first, i, r, attest.InfraError, map[string]string{attest.EnvironmentCause: string(attest.CauseDisk)})
 	}
-	ended := h.AwaitState(t, first, coordinator.Expired)
+	ended := h.AwaitState(t, first, bus.StateExpired)
 	if !strings.Contains(ended.Reason, "operator-1, operator-2 could not build: the disk is full") || !strings.Contains(ended.Reason, "; attempt 2 follow") || ended.Final {
 		t.Errorf("final %v, reason %q", ended.Final, ended.Reason)
 	}
@@ -62,7 +61,7 @@ func TestE2EAfterFaultsOfMachinesTheNextAttemptWaitsAndIsSigned(t *testing.T) {
 		t.Errorf("attempt 2 was opened at %v, attempt 1 ended at %v", second.Opened, over.EndedAt)
 	}
 	h.VoteAll(t, second.Release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, second.Release, coordinator.Signed)
+	h.AwaitState(t, second.Release, bus.StateSigned)
 }
 
 func TestE2EAReportLongAfterTheDeadlineIsAcknowledgedAndShown(t *testing.T) {
@@ -70,7 +69,7 @@ func TestE2EAReportLongAfterTheDeadlineIsAcknowledgedAndShown(t *testing.T) {
 	h := harness.Start(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].Deadline, p.Suites[0].Retries = 1, 0 }})
 	r := h.Request(t, "1.0", nil)
 	release := h.Submit(t, r)
-	h.AwaitState(t, release, coordinator.Expired)
+	h.AwaitState(t, release, bus.StateExpired)
 	v := h.Report(t, release, 0, r, attest.TimedOut, nil)
 	rejected, _, late := h.Answers(t, "rebuilder-1", v.Envelope.Digest())
 	if len(rejected) != 0 || !slices.Equal(late, []attest.Digest{v.Envelope.Digest()}) {
@@ -79,7 +78,7 @@ func TestE2EAReportLongAfterTheDeadlineIsAcknowledgedAndShown(t *testing.T) {
 	s := h.Await(t, release, "told of", func(s *bus.ReleaseStatus) bool {
 		return strings.Contains(s.Reason, "operator-1 reported a failure, too late to count; no answer from operator-2, operator-3")
 	})
-	if s.Votes[0].View != string(policy.ViewBuildFailed) || s.State != string(coordinator.Expired) {
+	if s.Votes[0].View != string(policy.ViewBuildFailed) || s.State != bus.StateExpired {
 		t.Errorf("%s, with view %s", s.State, s.Votes[0].View)
 	}
 }

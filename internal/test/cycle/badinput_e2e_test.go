@@ -135,7 +135,7 @@ func TestE2EBadInputIsRejectedWithAReasonAndTouchesNothingElse(t *testing.T) {
 	}
 	h.Deliver(t, batch...)
 
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	if made := h.Device.Made.Load(); made != int64(len(neighbour.Files)) {
 		t.Errorf("the device made %d signatures for %d artifacts", made, len(neighbour.Files))
 	}
@@ -166,7 +166,7 @@ func TestE2EBadInputIsRejectedWithAReasonAndTouchesNothingElse(t *testing.T) {
 	}
 	// What was attacked is unharmed too.
 	h.VoteAll(t, target, attacked)
-	h.AwaitState(t, target, coordinator.Signed)
+	h.AwaitState(t, target, bus.StateSigned)
 }
 
 func TestE2EARejectionIsPushedToItsRebuilder(t *testing.T) {
@@ -209,7 +209,7 @@ func TestE2EAStatementSentAgainIsCountedOnceAndAcknowledgedAgain(t *testing.T) {
 		h.AwaitCounted(t, "rebuilder-1", v)
 	}
 	s := h.Await(t, release, "reported", func(s *bus.ReleaseStatus) bool { return s.Votes[0].View == string(coordinator.Reported) })
-	if s.State != string(coordinator.Building) {
+	if s.State != bus.StateBuilding {
 		t.Errorf("one rebuilder's repetitions brought the release to %s", s.State)
 	}
 }
@@ -263,7 +263,7 @@ func TestE2EOneStatementTheStoreDoesNotTakeDoesNotStopTheOthers(t *testing.T) {
 		batch = append(batch, harness.Message(t, key.Name(), h.Statement(t, release, key, neighbour)))
 	}
 	h.Deliver(t, batch...)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	// Neither receipt nor rejection: the agent keeps it and sends it again.
 	if rejected, counted, late := h.Answers(t, "rebuilder-1", digest); len(rejected)+len(counted)+len(late) != 0 {
 		t.Errorf("answered with %v, %v, %v", rejected, counted, late)
@@ -277,7 +277,7 @@ func TestE2EAVoteAfterTheDeadlineIsRejectedAsLate(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].Deadline, p.Suites[0].Retries = 1, 0 }})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
-	s := h.AwaitState(t, release, coordinator.Expired)
+	s := h.AwaitState(t, release, bus.StateExpired)
 	if !s.Final || !strings.HasPrefix(s.Reason, "the deadline of ") || !strings.Contains(s.Reason, "no answer from operator-1, ") {
 		t.Errorf("final %v, reason %q", s.Final, s.Reason)
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -291,7 +290,7 @@ func TestE2EOpenReleasesAreBuiltBeforeSignedOnes(t *testing.T) {
 				for _, key := range s.Rebuilders[1:] {
 					s.Publish(t, key.Name(), s.Statement(t, release, key, harness.Build(t, version, "")))
 				}
-				s.AwaitState(t, release, coordinator.Signed)
+				s.AwaitState(t, release, bus.StateSigned)
 				releases = append(releases, release)
 			}
 			releases = append(releases, s.open(t, "2.0"))

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -20,7 +20,7 @@ import (
 // exactly these certificates.
 func wantSignedBy(t *testing.T, h *harness.Installation, release attest.Digest, b harness.Built, certificates ...string) {
 	t.Helper()
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	bundle := h.EvidenceOf(t, release)
 	if _, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Envelope}); err != nil {
 		t.Fatal(err)

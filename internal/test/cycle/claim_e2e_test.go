@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -43,7 +42,7 @@ func TestE2EAReleaseWithMoreThanTheClaimedFilesIsSigned(t *testing.T) {
 	q, _ := claiming(t, h, "1.0", b.Artifacts[1:])
 	release := h.Submit(t, q)
 	h.VoteAll(t, release, b)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	bundle := h.EvidenceOf(t, release)
 	if diff := cmp.Diff(q.Claim, bundle.Claim); diff != "" {
 		t.Errorf("claim in the evidence (-made +shown):\n%s", diff)
@@ -57,7 +56,7 @@ func TestE2EAReleaseWithMoreThanTheClaimedFilesIsSigned(t *testing.T) {
 	q, _ = claiming(t, h, "1.1", all.Artifacts)
 	release = h.Submit(t, q)
 	h.VoteAll(t, release, all)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	if sent := h.Tap.Signs.Load().Claim; sent == nil || sent.Files != nil {
 		t.Errorf("all files are claimed, and the signer got the claim %+v", sent)
 	}
@@ -70,7 +69,7 @@ func TestE2EAnotherClaimedFileIsAConflictThatNamesIt(t *testing.T) {
 	q, again := claiming(t, h, "1.0", claimed.Artifacts[1:])
 	first := h.Submit(t, q)
 	h.VoteAll(t, first, other)
-	status := h.AwaitState(t, first, coordinator.Conflict)
+	status := h.AwaitState(t, first, bus.StateConflict)
 	for who, says := range map[string]string{"the page": shownRelease(t, h, first).Reason, "the coordinator": status.Reason} {
 		if !strings.Contains(says, "differ from the claim in hello_1.0_amd64.deb") {
 			t.Errorf("%s says %q", who, says)
@@ -85,7 +84,7 @@ func TestE2EAnotherClaimedFileIsAConflictThatNamesIt(t *testing.T) {
 		States:    []attest.State{other.States[0], claimed.States[1]},
 	}
 	h.VoteAll(t, second, mixed)
-	h.AwaitState(t, second, coordinator.Signed)
+	h.AwaitState(t, second, bus.StateSigned)
 	// A vote that came after the quorum may be evaluated after the signature.
 	testkit.Eventually(t, "all votes agree on the page", func() bool {
 		agreeing := 0

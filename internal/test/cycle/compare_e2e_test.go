@@ -51,7 +51,7 @@ func TestE2EExplainFindsTheSignedFileOfANameWithoutAVersion(t *testing.T) {
 		b.Artifacts[i].Kind = "file"
 	}
 	u.VoteAll(t, release, b)
-	u.AwaitState(t, release, coordinator.Signed)
+	u.AwaitState(t, release, bus.StateSigned)
 
 	for i, c := range []struct {
 		name, listed string
@@ -103,7 +103,7 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 			return len(open) > 0
 		})
 		u.VoteAll(t, open[0].Release, rebuilt)
-		u.AwaitState(t, open[0].Release, coordinator.Conflict)
+		u.AwaitState(t, open[0].Release, bus.StateConflict)
 		answered(open[0].Release)
 	}
 	// upload answers as a rebuilder does, unless its outputs are gone.
@@ -153,7 +153,7 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 
 	release := u.submit(t, failure.OK, "is open", r.Dir)
 	u.VoteAll(t, release, rebuilt)
-	u.AwaitState(t, release, coordinator.Signed)
+	u.AwaitState(t, release, bus.StateSigned)
 	_, err := u.PublisherConn.RequestArtifacts(t.Context(), u.Publisher.Name(), bus.DeliveryRequest{Release: release, Names: []string{xzTarball}})
 	testkit.Check(t, err)
 	next, err := rebuilder.OfferArtifacts(t.Context(), bus.Offer{Release: release})

@@ -118,8 +118,8 @@ func TestE2EAVoteThatTheSignerIsNotToldOfIsComplainedAboutInPublic(t *testing.T)
 	}
 	h.Deliver(t, others...)
 	// Two votes are enough, so the release is signed all the same.
-	h.AwaitState(t, honest.release, coordinator.Signed)
-	h.AwaitState(t, cheated.release, coordinator.Signed)
+	h.AwaitState(t, honest.release, bus.StateSigned)
+	h.AwaitState(t, cheated.release, bus.StateSigned)
 
 	testkit.Eventually(t, "complaint on the page", func() bool { return len(shownRelease(t, h, cheated.release).Complaints) == 1 })
 	c := shownRelease(t, h, cheated.release).Complaints[0]
@@ -159,7 +159,7 @@ func TestE2EAComplaintThatIsNotJustifiedIsRefusedWithTheReason(t *testing.T) {
 	if err != nil || len(receipt.Envelopes) != 1 {
 		t.Fatalf("receipts %v, %v", receipt.Envelopes, err)
 	}
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	good := attest.Complaint{
 		Rebuilder: key.Name(), Release: release, Decision: decisionOf(t, h, release).Digest(), Statement: votes[key.Name()].Envelope.Digest(),
 		Receipt: receipt.Envelopes[0].Digest(), Issued: attest.At(time.Now()),

@@ -9,7 +9,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -22,11 +21,11 @@ func TestAnAgreedReleaseIsSignedAndItsEvidenceVerifies(t *testing.T) {
 	release := h.Submit(t, h.Request(t, "1.0", b.Artifacts))
 	h.VoteAll(t, release, b)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{
-		Release: release, WaitFor: string(coordinator.Signed), WaitSeconds: bus.MaxWait, Evidence: true,
+		Release: release, WaitFor: bus.StateSigned, WaitSeconds: bus.MaxWait, Evidence: true,
 	})
 	testkit.Check(t, err)
 	s := reply.Release
-	if s.State != string(coordinator.Signed) || len(s.Artifacts) != len(b.Files) {
+	if s.State != bus.StateSigned || len(s.Artifacts) != len(b.Files) {
 		t.Fatalf("got %+v, want signed", s)
 	}
 	for i, a := range s.Artifacts {
@@ -66,7 +65,7 @@ func TestDisagreementIsAConflictAndTheDeviceIsNeverAsked(t *testing.T) {
 	for _, key := range h.Rebuilders {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, harness.Build(t, "1.0", key.Name())))
 	}
-	s := h.AwaitState(t, release, coordinator.Conflict)
+	s := h.AwaitState(t, release, bus.StateConflict)
 	if !s.Final || h.Device.Made.Load() != 0 {
 		t.Errorf("final %v, %d signatures made", s.Final, h.Device.Made.Load())
 	}
@@ -80,7 +79,7 @@ func TestArtifactsOtherThanTheClaimAreAConflict(t *testing.T) {
 	h := harness.Start(t, harness.Options{})
 	release := h.Submit(t, h.Request(t, "1.0", harness.Build(t, "1.0", "the candidate").Artifacts))
 	h.VoteAll(t, release, harness.Build(t, "1.0", "what everybody builds"))
-	h.AwaitState(t, release, coordinator.Conflict)
+	h.AwaitState(t, release, bus.StateConflict)
 }
 
 func TestInfraErrorsOpenTheNextAttempt(t *testing.T) {
@@ -97,7 +96,7 @@ func TestInfraErrorsOpenTheNextAttempt(t *testing.T) {
 		t.Error("an expired attempt with a successor is called final")
 	}
 	h.VoteAll(t, s.Newest, b)
-	if s := h.AwaitState(t, s.Newest, coordinator.Signed); s.Attempt != 2 {
+	if s := h.AwaitState(t, s.Newest, bus.StateSigned); s.Attempt != 2 {
 		t.Errorf("attempt %d was signed, want 2", s.Attempt)
 	}
 }
@@ -112,5 +111,5 @@ func TestAReleaseIsNotDecidedInTheFuture(t *testing.T) {
 	h.VoteAll(t, release, b)
 	h.Await(t, release, "a word about the clock", func(s *bus.ReleaseStatus) bool { return strings.Contains(s.Reason, "the signer's clock") })
 	h.SignerAhead.Store(0)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -87,7 +86,7 @@ func (d *fixture) release(t *testing.T, version string, outputs ...output) attes
 			return len(counted)+len(late) == 1
 		})
 	}
-	d.AwaitState(t, release, coordinator.Signed)
+	d.AwaitState(t, release, bus.StateSigned)
 	return release
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -43,7 +42,7 @@ func TestDerivedValuesAreSignedOnceAndNeverListedAsFiles(t *testing.T) {
 	// A release without an EFI program does not wait for that certificate.
 	before := h.Submit(t, h.Request(t, "0.9", nil))
 	h.VoteAll(t, before, harness.Build(t, "1.0", "", "c.rpm"))
-	h.AwaitState(t, before, coordinator.Signed)
+	h.AwaitState(t, before, bus.StateSigned)
 	testkit.Check(t, h.RunningSigner.HoldSecureBoot(certificate, key))
 
 	b := buildDerived(t, "")
@@ -51,7 +50,7 @@ func TestDerivedValuesAreSignedOnceAndNeverListedAsFiles(t *testing.T) {
 	for i, version := range []string{"1.0", "1.0+again"} {
 		release = h.Submit(t, h.Request(t, version, nil))
 		h.VoteAll(t, release, b)
-		h.AwaitState(t, release, coordinator.Signed)
+		h.AwaitState(t, release, bus.StateSigned)
 		reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Evidence: true})
 		if err != nil || len(reply.Release.Artifacts) != 3 {
 			t.Fatalf("got %+v, %v", reply.Release, err)
@@ -102,7 +101,7 @@ func TestEqualFilesWithOtherDerivedValuesAreAConflictThatNamesTheValue(t *testin
 	for _, key := range h.Rebuilders {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, buildDerived(t, key.Name())))
 	}
-	h.AwaitState(t, release, coordinator.Conflict)
+	h.AwaitState(t, release, bus.StateConflict)
 	if page := h.Page(t, fmt.Sprintf("/releases/%v", release)); !strings.Contains(page, "derived value a.efi/authenticode is not") {
 		t.Errorf("the page does not name the value:\n%s", page)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -37,7 +36,7 @@ func heldRelease(t *testing.T, h *harness.Installation) attest.Digest {
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	thirdVotes(t, h, release, "other")
 	twoAgree(t, h, release)
-	h.AwaitState(t, release, coordinator.Held)
+	h.AwaitState(t, release, bus.StateHeld)
 	return release
 }
 
@@ -54,9 +53,9 @@ func wantNotOutrun(t *testing.T, h *harness.Installation, release attest.Digest)
 	t.Helper()
 	twoAgree(t, h, release)
 	s := h.Await(t, release, "judged", func(s *harness.Status) bool {
-		return strings.Contains(s.Reason, awaitsDissenter) || s.State != string(coordinator.Building)
+		return strings.Contains(s.Reason, awaitsDissenter) || s.State != bus.StateBuilding
 	})
-	if s.State != string(coordinator.Building) {
+	if s.State != bus.StateBuilding {
 		t.Fatalf("the release is %s before the dissenter has answered: %s", s.State, s.Reason)
 	}
 }
@@ -85,7 +84,7 @@ func TestE2EPolicyEditsAndARestartDoNotOutrunADissent(t *testing.T) {
 		t.Error("the release's page does not say why it waits")
 	}
 	thirdVotes(t, h, release, "other")
-	h.AwaitState(t, release, coordinator.Held)
+	h.AwaitState(t, release, bus.StateHeld)
 }
 
 func TestE2EAnUrgentRequestDoesNotOutrunADissentThatCameBeforeAnyQuorum(t *testing.T) {
@@ -97,7 +96,7 @@ func TestE2EAnUrgentRequestDoesNotOutrunADissentThatCameBeforeAnyQuorum(t *testi
 	wantNotOutrun(t, h, release)
 
 	thirdVotes(t, h, release, "")
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }
 
 func TestE2EALateDissenterIsWaitedForUntilTheAdminsRemoveIt(t *testing.T) {
@@ -105,7 +104,7 @@ func TestE2EALateDissenterIsWaitedForUntilTheAdminsRemoveIt(t *testing.T) {
 	h := harness.Start(t, harness.Options{})
 	first := h.Submit(t, h.Request(t, "1.0", nil))
 	twoAgree(t, h, first)
-	h.AwaitState(t, first, coordinator.Signed)
+	h.AwaitState(t, first, bus.StateSigned)
 	thirdVotes(t, h, first, "other")
 
 	release := h.Submit(t, anotherRequest(t, h))
@@ -117,7 +116,7 @@ func TestE2EALateDissenterIsWaitedForUntilTheAdminsRemoveIt(t *testing.T) {
 	})
 	release = nextAttempt(t, h, release)
 	twoAgree(t, h, release)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }
 
 func TestE2EAfterAHeldAttemptExpiresASilentDissenterIsWaitedForUntilTheNextDeadline(t *testing.T) {
@@ -129,5 +128,5 @@ func TestE2EAfterAHeldAttemptExpiresASilentDissenterIsWaitedForUntilTheNextDeadl
 	wantNotOutrun(t, h, release)
 
 	h.PassDeadline(t, release)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }

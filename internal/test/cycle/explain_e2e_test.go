@@ -92,7 +92,7 @@ func TestE2EBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 	for _, i := range []int{0, 1, 4} {
 		h.Publish(t, names[i], h.Statement(t, release, h.Rebuilders[i], agreed, logged(names[i])))
 	}
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 
 	wantWanted(t, "the first that built the agreed files", wantedFiles(t, h, names[0], release), logFile(names[0]), output(agreed))
 	wantWanted(t, "the second that built them", wantedFiles(t, h, names[1], release), logFile(names[1]))
@@ -182,7 +182,7 @@ func TestE2EAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) 
 	for _, key := range h.Rebuilders[:last] {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, builds[0]))
 	}
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	testkit.Eventually(t, "both versions brought", func() bool {
 		brought := 0
 		for i, key := range h.Rebuilders {
@@ -223,7 +223,7 @@ func TestE2EAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testi
 	for _, key := range h.Rebuilders {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, rebuilt))
 	}
-	h.AwaitState(t, release, coordinator.Conflict)
+	h.AwaitState(t, release, bus.StateConflict)
 	testkit.Eventually(t, "both statements", func() bool {
 		builds, err := h.Reader.Builds(t.Context(), release)
 		return err == nil && len(builds) == 2
@@ -319,7 +319,7 @@ func TestE2ELogsAreWantedIfRebuildersAgreeButNotWithTheClaim(t *testing.T) {
 	for _, key := range h.Rebuilders[:2] {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, harness.Build(t, "1.0", "rebuilt", "hello.deb"), func(r *attest.Rebuild) { r.Log = attest.SHA256(text) }))
 	}
-	h.AwaitState(t, release, coordinator.Conflict)
+	h.AwaitState(t, release, bus.StateConflict)
 	name := h.Rebuilders[0].Name()
 	log := bus.BuildFile{Release: release, Kind: bus.FileLog, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256(text)}}
 	wantWanted(t, name, wantedFiles(t, h, name, release), log)

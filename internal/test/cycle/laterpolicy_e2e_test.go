@@ -71,5 +71,5 @@ func TestE2EWhoeverSubmitsAPolicyLearnsThatTheCoordinatorCannotReadIt(t *testing
 	}
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }

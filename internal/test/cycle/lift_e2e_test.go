@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -63,7 +62,7 @@ func (s *sharedLicense) release(t *testing.T, version string) attest.Digest {
 	t.Helper()
 	release := s.Submit(t, s.Request(t, version, nil))
 	s.VoteAll(t, release, withLicense(t, version))
-	s.AwaitState(t, release, coordinator.Signed)
+	s.AwaitState(t, release, bus.StateSigned)
 	return release
 }
 
@@ -115,7 +114,7 @@ func TestE2ELiftingASharedFileLeavesTheBadFileWithdrawn(t *testing.T) {
 	s.wantShown(t, "this frees: "+license, "stays withdrawn: "+backdoor, "this affects: "+good)
 
 	s.wantIndexWithBadPackage(t, 0, bus.IndexRefused)
-	s.AwaitState(t, s.good, coordinator.Signed)
+	s.AwaitState(t, s.good, bus.StateSigned)
 	s.release(t, "3.0")
 
 	whole, err := s.admins.Lift(t.Context(), s.bad.String(), "a false alarm", s.admins.keys[:1])
@@ -157,5 +156,5 @@ func TestE2EAnAdminWhoDeclinesHasWithdrawnNothing(t *testing.T) {
 	if _, err := s.admins.withdraw(t, s.bad.String()); err == nil {
 		t.Error("the command reports success")
 	}
-	s.AwaitState(t, s.bad, coordinator.Signed)
+	s.AwaitState(t, s.bad, bus.StateSigned)
 }

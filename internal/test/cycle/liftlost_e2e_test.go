@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -43,11 +42,11 @@ func (s *sharedLicense) loseWithdrawalOfBad(t *testing.T) attest.LostWithdrawal 
 	return w
 }
 
-func (s *sharedLicense) wantState(t *testing.T, release attest.Digest, want coordinator.State) {
+func (s *sharedLicense) wantState(t *testing.T, release attest.Digest, want bus.State) {
 	t.Helper()
 	reply, err := s.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release})
 	testkit.Check(t, err)
-	if got := reply.Release.State; got != string(want) {
+	if got := reply.Release.State; got != want {
 		t.Errorf("version %s is %s, want %s", reply.Release.Version, got, want)
 	}
 }
@@ -56,8 +55,8 @@ func TestE2ELiftingAFileOfALostWithdrawalLeavesTheBadFileWithdrawn(t *testing.T)
 	t.Parallel()
 	s := newSharedLicense(t, harness.Options{})
 	s.loseWithdrawalOfBad(t)
-	s.wantState(t, s.bad, coordinator.Withdrawn)
-	s.wantState(t, s.good, coordinator.Withdrawn)
+	s.wantState(t, s.bad, bus.StateWithdrawn)
+	s.wantState(t, s.good, bus.StateWithdrawn)
 	effect := []string{
 		"this frees: LICENSE, SHA-256 " + s.license.String(),
 		"stays withdrawn: hello_2.0_amd64.deb, SHA-256 " + s.backdoor.String(),
@@ -70,8 +69,8 @@ func TestE2ELiftingAFileOfALostWithdrawalLeavesTheBadFileWithdrawn(t *testing.T)
 	s.complete(t, approval.Envelope)
 	s.wantShown(t, effect...)
 
-	s.wantState(t, s.good, coordinator.Signed)
-	s.wantState(t, s.bad, coordinator.Withdrawn)
+	s.wantState(t, s.good, bus.StateSigned)
+	s.wantState(t, s.bad, bus.StateWithdrawn)
 	s.release(t, "3.0")
 	s.wantIndexWithBadPackage(t, 1, bus.IndexRefused)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -80,7 +79,7 @@ func signRelease(t *testing.T, h *harness.Installation, version string) (b harne
 	b = harness.Build(t, version, "")
 	release := h.Submit(t, h.Request(t, version, nil))
 	h.VoteAll(t, release, b)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	return b, bundleOf(t, h, release)
 }
 
@@ -113,7 +112,7 @@ func changeLog(t *testing.T, verb, origin string) {
 	h.Device.Fail(harness.ErrDeviceUnavailable)
 	waiting := h.Submit(t, h.Request(t, "2.0", nil))
 	h.VoteAll(t, waiting, harness.Build(t, "2.0", ""))
-	h.AwaitState(t, waiting, coordinator.Logged)
+	h.AwaitState(t, waiting, bus.StateLogged)
 	if _, told := o.types(t, 1, change...); !strings.Contains(told, "release "+waiting.String()+", is logged") {
 		t.Errorf("the release in the way is not named: %s", told)
 	}
@@ -122,7 +121,7 @@ func changeLog(t *testing.T, verb, origin string) {
 	if !strings.Contains(told, "ok: it continues the last checkpoint under the old key") {
 		t.Errorf("log switch says: %s", told)
 	}
-	h.AwaitState(t, waiting, coordinator.Signed)
+	h.AwaitState(t, waiting, bus.StateSigned)
 
 	second, err := attest.ParseEnvelope(bytes.TrimSpace(o.read(t, "policy-2.json")))
 	testkit.Check(t, err)
@@ -185,7 +184,7 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 	h.Device.Fail(harness.ErrDeviceUnavailable)
 	stranded, b := h.Submit(t, h.Request(t, "1.0", nil)), harness.Build(t, "1.0", "")
 	h.VoteAll(t, stranded, b)
-	h.AwaitState(t, stranded, coordinator.Logged)
+	h.AwaitState(t, stranded, bus.StateLogged)
 	h.StopSigner() // so that it is still logged when the command lists it
 
 	next, err := harness.LaterKey(harness.NextOrigin)
@@ -204,7 +203,7 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 	h.StartSigner(t)
 	release := nextAttempt(t, h, stranded)
 	h.VoteAll(t, release, b)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	h.Verify(t, bundleOf(t, h, release), b)
 	h.Pinned = second // by somebody who comes now, and knows the old log from the bundle alone
 	h.Verify(t, bundleOf(t, h, release), b)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -49,7 +49,7 @@ func TestE2EALogWhoseNewestEntriesAreLostIsEndedInPublicAndTheNextOneSigns(t *te
 	replaceDatabase(t, postgres, "DROP DATABASE house", "ALTER DATABASE backup RENAME TO house")
 	h.StartCoordinator(t)
 	third := h.Submit(t, h.Request(t, "3.0", nil))
-	h.AwaitState(t, third, coordinator.Building)
+	h.AwaitState(t, third, bus.StateBuilding)
 
 	next, err := harness.LaterKey(harness.NextOrigin)
 	testkit.Check(t, err)

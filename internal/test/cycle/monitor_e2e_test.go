@@ -5,7 +5,7 @@ package cycle_test
 import (
 	"testing"
 
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
@@ -59,7 +59,7 @@ func TestE2EAMonitorFindsNothingWrongWithTheInstallationButWhatIsDoneInSecret(t 
 	if len(raised) != 2 || raised[monitor.Equivocation] != 1 || raised[monitor.DeviceCount] != 1 {
 		t.Errorf("raised %v, want one of each", raised)
 	}
-	h.AwaitState(t, releases[1], coordinator.Signed)
+	h.AwaitState(t, releases[1], bus.StateSigned)
 	if pass := look(); pass.Alarming() {
 		t.Errorf("told already: %+v", pass)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -32,7 +31,7 @@ func TestE2EADecisionThatLeavesOutAVoteWhichTheSignerWasSentIsRefused(t *testing
 		return strings.Contains(s.Reason, "leaves out a counted statement of rebuilder-3")
 	})
 	h.Tap.Omits.Store(nil)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	d, err := attest.ParseDecision(decisionOf(t, h, release).Payload)
 	testkit.Check(t, err)
 	attest.SortDigests(votes)
@@ -59,7 +58,7 @@ func TestE2EADecisionMayLeaveOutAStatementThatCountsForNothing(t *testing.T) {
 		messages = append(messages, harness.Message(t, key.Name(), h.Statement(t, release, key, b, weaken)))
 	}
 	h.Deliver(t, messages...)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	d, err := attest.ParseDecision(decisionOf(t, h, release).Payload)
 	testkit.Check(t, err)
 	if len(d.Votes) != 4 {

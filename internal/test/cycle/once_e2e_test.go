@@ -22,7 +22,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -465,7 +464,7 @@ func TestE2EOnceReportsAFaultOnceAndKeepsTheReleaseOpen(t *testing.T) {
 	}
 	s.wantStatements(t, 1)
 	status := s.Await(t, release, "explained", func(s *harness.Status) bool { return strings.Contains(s.Reason, "free some space") })
-	if status.State != string(coordinator.Building) {
+	if status.State != bus.StateBuilding {
 		t.Fatalf("the release is %s: %s", status.State, status.Reason)
 	}
 
@@ -513,7 +512,7 @@ func TestE2EOnceUploadsTheLogOfAFailedBuildEvenIfOutputsAreRefused(t *testing.T)
 	r := s.run(t, func(r *onceRun) {
 		r.offerErr = errors.New("no outputs today")
 		r.publish = func(send func() error) error {
-			defer s.AwaitState(t, release, coordinator.Conflict) // under load this takes longer than a run waits
+			defer s.AwaitState(t, release, bus.StateConflict) // under load this takes longer than a run waits
 			return send()
 		}
 	})

@@ -70,8 +70,8 @@ func TestE2EReleasesUnderWayAreSignedAfterALaterPolicyIsPinned(t *testing.T) {
 	again := h.Await(t, open, "opened again after its last attempt", func(s *bus.ReleaseStatus) bool { return s.Newest != open }).Newest
 	b := harness.Build(t, "2.0", "")
 	h.VoteAll(t, again, b)
-	h.AwaitState(t, decided, coordinator.Signed)
-	h.AwaitState(t, again, coordinator.Signed)
+	h.AwaitState(t, decided, bus.StateSigned)
+	h.AwaitState(t, again, bus.StateSigned)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: again, Evidence: true})
 	testkit.Check(t, err)
 	h.Verify(t, reply.Evidence, b)

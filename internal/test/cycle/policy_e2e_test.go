@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -33,10 +32,10 @@ func TestE2EANewPolicySupersedesOpenReleasesWhichAreOpenedAgainUnderIt(t *testin
 	})
 	h.SubmitPolicy(t, e)
 	s := h.Await(t, first, "superseded", func(s *bus.ReleaseStatus) bool { return s.Newest != first })
-	if s.State != string(coordinator.Expired) || !strings.Contains(s.Reason, "superseded by policy 2") {
+	if s.State != bus.StateExpired || !strings.Contains(s.Reason, "superseded by policy 2") {
 		t.Errorf("the old attempt is %s: %s", s.State, s.Reason)
 	}
-	second := h.AwaitState(t, s.Newest, coordinator.Building)
+	second := h.AwaitState(t, s.Newest, bus.StateBuilding)
 	if second.PolicySerial != 2 || second.Operators != 4 || second.Threshold != 3 {
 		t.Errorf("opened again under policy %d with %d of %d", second.PolicySerial, second.Threshold, second.Operators)
 	}
@@ -48,7 +47,7 @@ func TestE2EANewPolicySupersedesOpenReleasesWhichAreOpenedAgainUnderIt(t *testin
 	}
 	h.Agents["newcomer"] = h.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: "newcomer"})
 	h.VoteAll(t, second.Release, b)
-	h.AwaitState(t, second.Release, coordinator.Signed)
+	h.AwaitState(t, second.Release, bus.StateSigned)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: second.Release, Evidence: true})
 	testkit.Check(t, err)
 	h.Verify(t, reply.Evidence, b) // from the first policy, by the chain in the bundle
@@ -70,7 +69,7 @@ func TestE2EAReleaseBetweenQuorumAndDecisionIsSupersededToo(t *testing.T) {
 	h.StartSigner(t)
 	h.Use(t, e)
 	h.VoteAll(t, s.Newest, b)
-	h.AwaitState(t, s.Newest, coordinator.Signed)
+	h.AwaitState(t, s.Newest, bus.StateSigned)
 	if made := h.Device.Made.Load(); made != int64(len(b.Files)) {
 		t.Errorf("the device made %d signatures of %d artifacts", made, len(b.Files))
 	}
@@ -85,11 +84,11 @@ func TestE2EADecidedReleaseIsSignedUnderANewPolicyByASignerThatNeverHeardOfIt(t 
 	h.Device.Fail(harness.ErrDeviceUnavailable)
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Logged)
+	h.AwaitState(t, release, bus.StateLogged)
 	h.StopSigner()
 	h.Device.Recover()
 	h.StartSigner(t) // pins the first policy
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }
 
 func TestE2EPoliciesThatDoNotFollowAreDenied(t *testing.T) {
@@ -126,7 +125,7 @@ func TestE2EPoliciesThatDoNotFollowAreDenied(t *testing.T) {
 	// The installation goes on under the one that was first.
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	if s := h.AwaitState(t, release, coordinator.Signed); s.PolicySerial != 2 {
+	if s := h.AwaitState(t, release, bus.StateSigned); s.PolicySerial != 2 {
 		t.Errorf("signed under policy %d", s.PolicySerial)
 	}
 }

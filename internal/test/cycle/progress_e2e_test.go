@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -46,7 +45,7 @@ func TestE2EAPublisherWhoAsksLearnsWhatRebuildersAreDoing(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Rebuilders: 4, Threshold: 3})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
-	h.AwaitState(t, release, coordinator.Building)
+	h.AwaitState(t, release, bus.StateBuilding)
 	for i, w := range []bus.Working{
 		{Agent: "a", Releases: []attest.Digest{release}},
 		{Agent: "a"},

@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -30,7 +29,7 @@ func replacePublisherKey(t *testing.T, h *harness.Installation) {
 func wantTaskWithNewKey(t *testing.T, h *harness.Installation, id attest.Digest) {
 	t.Helper()
 	s := h.Await(t, id, "out of the queue", func(s *harness.Status) bool { return s.State != bus.StateQueued })
-	if s.State != string(coordinator.Building) {
+	if s.State != bus.StateBuilding {
 		t.Fatalf("version %s is %s: %s", s.Version, s.State, s.Reason)
 	}
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: s.Release, Task: true})
@@ -51,7 +50,7 @@ func TestE2EARequestThatExpiredInTheQueueIsSignedWhenItIsSubmittedWithTheNewKey(
 
 	wantTaskWithNewKey(t, h, again)
 	finish(t, h, again)
-	h.AwaitState(t, again, coordinator.Signed)
+	h.AwaitState(t, again, bus.StateSigned)
 }
 
 // replaceKeyWhileQueued replaces the publisher's key, and keeps the queued requests from getting their turn until

@@ -15,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -63,7 +62,7 @@ func wantPosition(t *testing.T, h *harness.Installation, id attest.Digest, posit
 // finish waits until a request is opened, and has every rebuilder build it.
 func finish(t *testing.T, h *harness.Installation, id attest.Digest) {
 	t.Helper()
-	s := h.AwaitState(t, id, coordinator.Building)
+	s := h.AwaitState(t, id, bus.StateBuilding)
 	h.VoteAll(t, s.Release, harness.Build(t, s.Version, ""))
 }
 
@@ -110,7 +109,7 @@ func TestE2EAQueuedRequestGetsItsDeadlineWhenItIsOpenedAndIsFollowedToItsSignatu
 		results = c.Wait(t.Context(), []query.Target{query.Submitted(last, last)}, publisher.WaitOptions{Until: "signed"})
 	})
 	finish(t, h, ids[0])
-	h.AwaitState(t, ids[window], coordinator.Building)
+	h.AwaitState(t, ids[window], bus.StateBuilding)
 	wantPosition(t, h, last, "1 of 1")
 	finish(t, h, ids[1])
 	finish(t, h, last)
@@ -139,7 +138,7 @@ func TestE2ESuitesTakeTurnsInTheQueue(t *testing.T) {
 	fix := h.Submit(t, bus.SubmitRequest{Request: sealed})
 	wantPosition(t, h, fix, "1 of 4")
 	finish(t, h, ids[0])
-	h.AwaitState(t, fix, coordinator.Building)
+	h.AwaitState(t, fix, bus.StateBuilding)
 	wantPosition(t, h, ids[window], "1 of 3")
 }
 
@@ -173,7 +172,7 @@ func TestE2EReleasesThatWaitForSomethingElseLeaveRoomInTheQueue(t *testing.T) {
 	testkit.Check(t, h.Writer.NoteWork(t.Context(), h.Rebuilders[2].Name(), offline))
 	ids, _ := h.SubmitSeveral(t, 2*window+1)
 	for i, id := range ids {
-		s := h.AwaitState(t, id, coordinator.Building)
+		s := h.AwaitState(t, id, bus.StateBuilding)
 		for _, key := range h.Rebuilders[:2] {
 			salt := "" // the release settles
 			if i%2 == 1 {
@@ -194,7 +193,7 @@ func TestE2ETasksThatIdleRebuildersHaveRefusedLeaveRoomInTheQueue(t *testing.T) 
 		UPDATE reprosign.openings SET opened_at = opened_at - interval '5 minutes';
 		UPDATE reprosign.agents SET idle_since = idle_since - interval '5 minutes'`)
 	reportOneSlot(t, h)
-	h.AwaitState(t, ids[window], coordinator.Building)
+	h.AwaitState(t, ids[window], bus.StateBuilding)
 }
 
 func TestE2EAfterAPolicyEditOpenReleasesStayInFrontAndRefusedRequestsEnd(t *testing.T) {
@@ -220,7 +219,7 @@ func TestE2EARestorePausesTheQueue(t *testing.T) {
 	ids, _ := h.SubmitSeveral(t, window+1)
 	testkit.Check(t, h.Writer.Pause(t.Context(), 2))
 	finish(t, h, ids[0])
-	h.AwaitState(t, ids[0], coordinator.Signed)
+	h.AwaitState(t, ids[0], bus.StateSigned)
 	_, err := h.PublisherConn.Submit(t.Context(), h.Publisher.Name(), urgently(h.Request(t, "3.0", nil)))
 	if bus.KindOf(err) != bus.KindConflict {
 		t.Errorf("making a paused request urgent: %v", err)
@@ -230,7 +229,7 @@ func TestE2EARestorePausesTheQueue(t *testing.T) {
 		t.Errorf("the advice is: %s", advice)
 	}
 	execute(t, h, `UPDATE reprosign.request_progress SET paused = false`)
-	h.AwaitState(t, ids[window], coordinator.Building)
+	h.AwaitState(t, ids[window], bus.StateBuilding)
 }
 
 func TestE2EAFloodIsRefusedAndAnUrgentFixIsNot(t *testing.T) {
@@ -280,7 +279,7 @@ func TestE2ETheWithdrawalOfAQueuedRequestIsLoggedAndNothingIsBuilt(t *testing.T)
 		if !w.Unopened {
 			t.Errorf("the withdrawal of %s does not say that nothing was decided", name)
 		}
-		s := h.AwaitState(t, ids[window+i], coordinator.Withdrawn)
+		s := h.AwaitState(t, ids[window+i], bus.StateWithdrawn)
 		if w.Release != s.Release || s.Release == s.Request {
 			t.Errorf("the withdrawal of %s names %v, want its release %v", name, w.Release, s.Release)
 		}
@@ -294,7 +293,7 @@ func TestE2ETheWithdrawalOfAQueuedRequestIsLoggedAndNothingIsBuilt(t *testing.T)
 		t.Errorf("%d tasks of withdrawn requests were published", published)
 	}
 	finish(t, h, ids[0])
-	h.AwaitState(t, ids[0], coordinator.Signed) // the signer still follows the log
+	h.AwaitState(t, ids[0], bus.StateSigned) // the signer still follows the log
 }
 
 func TestE2EAReleasedProgramWithdrawsWhatSubmitHasPrinted(t *testing.T) {
@@ -302,7 +301,7 @@ func TestE2EAReleasedProgramWithdrawsWhatSubmitHasPrinted(t *testing.T) {
 	h := startFleet(t, harness.Options{})
 	ids, _ := h.SubmitSeveral(t, window+2)
 	finish(t, h, ids[0])
-	h.AwaitState(t, ids[window], coordinator.Building)
+	h.AwaitState(t, ids[window], bus.StateBuilding)
 	for _, id := range []attest.Digest{ids[window+1], ids[window]} { // one is queued, and one is open by now
 		w := attest.Withdrawal{Role: attest.RolePublisher, By: h.Publisher.Name(), Release: id, Reason: "wrong source", At: attest.At(time.Now())}
 		sealed, err := w.Seal(h.Publisher)
@@ -414,5 +413,5 @@ func TestE2ECommandsFollowAQueuedTagAndMakeItUrgent(t *testing.T) {
 
 	other := u.submit(t, 0, position, newTaggedRepository(t, "name: later\n").Dir)
 	u.workspace.Run(t, 0, "reprosign", "retry", other.String(), "--urgent")
-	u.AwaitState(t, other, coordinator.Building)
+	u.AwaitState(t, other, bus.StateBuilding)
 }

@@ -79,18 +79,18 @@ func TestE2EPolicyEditsUseUpNoRetry(t *testing.T) {
 		t.Helper()
 		execute(t, h, `UPDATE reprosign.releases SET due_at = now() WHERE due_at IS NOT NULL`)
 		testkit.Must(h.Writer.EvaluateDue(t.Context(), 1, func(coordinator.Case, attest.Time) coordinator.Transition {
-			return coordinator.Transition{State: coordinator.Expired, Reason: "the deadline has passed", Retry: true}
+			return coordinator.Transition{State: bus.StateExpired, Reason: "the deadline has passed", Retry: true}
 		}))
 	}
 	expired := func() bool {
 		expire() // the coordinator may have judged the release first
-		return statusNow(t, h, id).State == string(coordinator.Expired)
+		return statusNow(t, h, id).State == bus.StateExpired
 	}
 	testkit.Eventually(t, "the deadline", expired)
 	awaitNext()
 	wantReason(t, statusNow(t, h, id), "0 of 3 operators", "then it ends unsigned")
 	h.VoteAll(t, id, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, id, coordinator.Signed)
+	h.AwaitState(t, id, bus.StateSigned)
 }
 
 func TestE2EStatusMentionsAnotherRequestForTheSameVersion(t *testing.T) {
@@ -106,7 +106,7 @@ func TestE2EStatusMentionsAnotherRequestForTheSameVersion(t *testing.T) {
 	for _, key := range h.Rebuilders {
 		h.Publish(t, key.Name(), h.Statement(t, conflict, key, harness.Build(t, "1.0", key.Name())))
 	}
-	h.AwaitState(t, conflict, coordinator.Conflict)
+	h.AwaitState(t, conflict, bus.StateConflict)
 	s, notes := showNamed(t, h, "hello=1.0")
 	other := slices.DeleteFunc([]attest.Digest{stuck, conflict}, func(id attest.Digest) bool { return id == s.Release })[0]
 	if !strings.Contains(notes, "also matches release "+other.Short()) {

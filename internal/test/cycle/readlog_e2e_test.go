@@ -5,7 +5,6 @@ package cycle_test
 import (
 	"testing"
 
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -19,7 +18,7 @@ func TestE2EAnEntryIsGivenToNobodyBeforeItIsWitnessed(t *testing.T) {
 	h.WitnessServers[1].Away.Store(true)
 	h.WitnessServers[2].Away.Store(true)
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Agreed)
+	h.AwaitState(t, release, bus.StateAgreed)
 	const decision = 2 // behind the policy and the opening
 	testkit.Eventually(t, "the decision is in the tree", func() bool {
 		tree, published, err := h.Writer.Committed(t.Context())
@@ -31,5 +30,5 @@ func TestE2EAnEntryIsGivenToNobodyBeforeItIsWitnessed(t *testing.T) {
 		t.Errorf("given before two witnesses saw it: %+v", reply.Entries)
 	}
 	h.WitnessServers[1].Away.Store(false)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }

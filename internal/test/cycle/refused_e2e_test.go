@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -60,7 +59,7 @@ func TestE2EAReleaseWhoseCertificateIsRemovedIsSignedByTheNextOne(t *testing.T) 
 	adoptPolicy(t, h, func(p *policy.Policy) { p.Suites[0].Certificates[0].Fingerprint = next.Certificate.Fingerprint() })
 	h.Device.Recover()
 	second := nextAttempt(t, h, first)
-	if s := awaitReason(t, h, first, h.Certificate.Fingerprint()); s.State != string(coordinator.Expired) || s.Final {
+	if s := awaitReason(t, h, first, h.Certificate.Fingerprint()); s.State != bus.StateExpired || s.Final {
 		t.Errorf("%s, final %t: %s", s.State, s.Final, s.Reason)
 	}
 	h.VoteAll(t, second, b)
@@ -135,7 +134,7 @@ func TestE2ENothingIsSignedWhileTheSignerCannotReadAWithdrawal(t *testing.T) {
 	a.IndexDevice.Recover()
 	a.WitnessServers[0].Away.Store(false)
 	a.AwaitIndex(t, index, bus.IndexRefused)
-	a.AwaitState(t, release, coordinator.Signed)
+	a.AwaitState(t, release, bus.StateSigned)
 }
 
 func TestE2EALoggedReleaseWaitsWhileNoPolicyIsInForce(t *testing.T) {
@@ -150,7 +149,7 @@ func TestE2EALoggedReleaseWaitsWhileNoPolicyIsInForce(t *testing.T) {
 	}
 	h.Device.Recover()
 	h.SignerAhead.Store(0)
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }
 
 func TestE2EANewSignerSignsWhatAnotherHasDecided(t *testing.T) {
@@ -173,7 +172,7 @@ func TestE2EANewSignerSignsWhatAnotherHasDecided(t *testing.T) {
 		h := harness.Start(t, harness.Options{})
 		release, _ := waitingForTheDevice(t, h)
 		takeOver(t, h, h.Device)
-		h.AwaitState(t, release, coordinator.Signed)
+		h.AwaitState(t, release, bus.StateSigned)
 	})
 	t.Run("index", func(t *testing.T) {
 		t.Parallel()

@@ -72,7 +72,7 @@ func TestE2EFilesTravelWithARequestToTheAgents(t *testing.T) {
 		}
 	}
 	release := h.Submit(t, r)
-	h.AwaitState(t, release, coordinator.Building)
+	h.AwaitState(t, release, bus.StateBuilding)
 
 	agent := h.Agents[h.Rebuilders[0].Name()]
 	fetcher := backend.Fetcher{Open: func(ctx context.Context, s attest.Source) (io.ReadCloser, error) {

@@ -18,7 +18,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/status/search"
@@ -96,7 +95,7 @@ func TestE2EEveryIdAndFileWithdrawsWhatItIsAbout(t *testing.T) {
 	c := newAdminClient(t, a.Installation)
 	releases, builds := a.SubmitSeveral(t, 1)
 	a.VoteAll(t, releases[0], builds[0])
-	a.AwaitState(t, releases[0], coordinator.Signed)
+	a.AwaitState(t, releases[0], bus.StateSigned)
 	r := a.EvidenceOf(t, releases[0])
 	x, state := a.imageApproval(t, "an image")
 	q := a.signedBy(t, x, state, 0, 1)
@@ -155,7 +154,7 @@ func TestE2EAllThatRestsOnAKeyIsListedUntilAnAdminWithdrawsIt(t *testing.T) {
 	releases, builds := a.SubmitSeveral(t, 2)
 	signed, open := releases[0], releases[1]
 	a.VoteAll(t, signed, builds[0])
-	a.AwaitState(t, signed, coordinator.Signed)
+	a.AwaitState(t, signed, bus.StateSigned)
 	first, second := a.Rebuilders[0].Name(), a.Rebuilders[1].Name()
 	vote := a.Statement(t, open, a.Rebuilders[0], builds[1])
 	a.Publish(t, first, vote)

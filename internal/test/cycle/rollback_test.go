@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/publisher"
@@ -59,7 +59,7 @@ func startTwoIndexes(t *testing.T, versions ...string) *twoIndexes {
 		r.Files = append(r.Files, harness.WriteRPMCatalogue(t, dir, version, 1)[0].Files...)
 		v.files[version] = r.Files
 		v.releases[version] = h.RebuildPackages(t, r)
-		h.AwaitState(t, v.releases[version], coordinator.Signed)
+		h.AwaitState(t, v.releases[version], bus.StateSigned)
 	}
 	return v
 }
@@ -111,7 +111,7 @@ func (v *twoIndexes) wantListed(t *testing.T, want ...string) {
 func (v *twoIndexes) wantWithdrawn(t *testing.T, want ...string) {
 	t.Helper()
 	for version, release := range v.releases {
-		got := testkit.Must(v.Reader.View(t.Context(), release)).State == coordinator.Withdrawn
+		got := testkit.Must(v.Reader.View(t.Context(), release)).State == bus.StateWithdrawn
 		if got != slices.Contains(want, version) {
 			t.Errorf("release %s: withdrawn = %t, want %t", version, got, !got)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -30,12 +30,12 @@ func TestE2ETheThirdOperatorHoldsABuildThatTakesLongerThanTheSettleTime(t *testi
 	for _, key := range h.Rebuilders[:2] {
 		h.Publish(t, key.Name(), h.Statement(t, fast, key, harness.Build(t, "2.0", "")))
 	}
-	h.AwaitState(t, fast, coordinator.Signed)
+	h.AwaitState(t, fast, bus.StateSigned)
 
 	third := h.Rebuilders[2]
 	h.Publish(t, third.Name(), h.Statement(t, slow, third, harness.Build(t, "1.0", "other")))
 
-	h.AwaitState(t, slow, coordinator.Held)
+	h.AwaitState(t, slow, bus.StateHeld)
 }
 
 func TestE2EASilentOperatorDoesNotMakeAReleaseExpireThatSettlesFromTheQuorum(t *testing.T) {
@@ -49,5 +49,5 @@ func TestE2EASilentOperatorDoesNotMakeAReleaseExpireThatSettlesFromTheQuorum(t *
 	for _, key := range h.Rebuilders[:2] {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, harness.Build(t, "1.0", ""), func(r *attest.Rebuild) { r.Finished += 3600 }))
 	}
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }

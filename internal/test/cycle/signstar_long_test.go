@@ -22,7 +22,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/signstar"
 	"github.com/reprosign/reprosign/internal/client/signstar/signstartest"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -148,10 +148,10 @@ func TestLongSignstarClientsGetTheStoredSignatureOrTheReasonThroughSSH(t *testin
 	for _, rebuilder := range h.Rebuilders[1:] {
 		h.Publish(t, rebuilder.Name(), h.Statement(t, release, rebuilder, good))
 	}
-	h.AwaitState(t, release, coordinator.Logged)
+	h.AwaitState(t, release, bus.StateLogged)
 	s.refused(stable, requestFor(good), "not signed yet")
 	h.Device.Recover()
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 
 	made := h.Device.Made.Load()
 	stdout, stderr, err := s.send(stable, signstartest.Request(t, "renamed", good.Files[1]))
@@ -170,14 +170,14 @@ func TestLongSignstarClientsGetTheStoredSignatureOrTheReasonThroughSSH(t *testin
 
 	_, err = h.PublisherConn.Withdraw(t.Context(), withdrawal(t, release, attest.RoleAdmin, h.Admins[0]))
 	s.check(err)
-	h.AwaitState(t, release, coordinator.Withdrawn)
+	h.AwaitState(t, release, bus.StateWithdrawn)
 	s.refused(stable, requestFor(good), "withdrawn")
 
 	release = h.Submit(t, h.Request(t, "2.0", nil))
 	for _, rebuilder := range h.Rebuilders {
 		h.Publish(t, rebuilder.Name(), h.Statement(t, release, rebuilder, harness.Build(t, "2.0", rebuilder.Name())))
 	}
-	h.AwaitState(t, release, coordinator.Conflict)
+	h.AwaitState(t, release, bus.StateConflict)
 	s.refused(stable, requestFor(harness.Build(t, "2.0", "")), "conflict")
 
 	server.Close()

@@ -18,7 +18,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -35,8 +34,8 @@ func TestE2EThePublisherMayHaveAsManyReleasesOpenAsItsQuota(t *testing.T) {
 		t.Error("repeating a request counts against the quota")
 	}
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Signed)
-	h.AwaitState(t, second, coordinator.Building)
+	h.AwaitState(t, release, bus.StateSigned)
+	h.AwaitState(t, second, bus.StateBuilding)
 }
 
 // wantReason fails the test unless a release's reason begins and goes on as given.
@@ -52,23 +51,23 @@ func TestE2EEveryEndSaysWhatHappened(t *testing.T) {
 	for what, test := range map[string]struct {
 		change       func(*policy.Policy)
 		reports      []attest.Outcome
-		ends         coordinator.State
+		ends         bus.State
 		begins, says string
 	}{
 		"nobody answers": {
-			func(p *policy.Policy) { p.Suites[0].Deadline, p.Suites[0].Retries = 1, 1 }, nil, coordinator.Expired,
+			func(p *policy.Policy) { p.Suites[0].Deadline, p.Suites[0].Retries = 1, 1 }, nil, bus.StateExpired,
 			"the deadline of ", "0 of 3 operators have answered, 2 must agree; no answer from operator-1, operator-2, operator-3",
 		},
 		"machines break": {
 			func(p *policy.Policy) { p.Suites[0].Retries = 1 },
 			[]attest.Outcome{attest.InfraError, attest.FetchFailed},
-			coordinator.Expired,
+			bus.StateExpired,
 			"in this attempt too few operators can agree any more", "operator-1 could not build: the machine had a fault; operator-2 could not build: a download failed; no answer from operator-3; attempt 2 follows at ",
 		},
 		"it builds nowhere": {
 			nil,
 			[]attest.Outcome{attest.BuildFailed, attest.BuildFailed},
-			coordinator.Conflict,
+			bus.StateConflict,
 			"at most 1 of 3 operators can agree, 2 needed", "operator-1, operator-2 failed to build; no answer from operator-3",
 		},
 	} {
@@ -94,7 +93,7 @@ func TestE2ETheReleaseIsSignedAfterItsSettleTimeThoughOneNeverAnswers(t *testing
 	for _, key := range h.Rebuilders[:2] {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, b))
 	}
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	late := h.Statement(t, release, h.Rebuilders[2], b)
 	h.Deliver(t, harness.Message(t, "rebuilder-3", late))
 	if _, counted, got := h.Answers(t, "rebuilder-3", late.Envelope.Digest()); len(counted) != 0 || !slices.Equal(got, []attest.Digest{late.Envelope.Digest()}) {
@@ -110,7 +109,7 @@ func TestE2ETheSameBytesInTwoReleasesHaveOneSignature(t *testing.T) {
 	second := h.Submit(t, h.Request(t, "1.0+rebuild", nil))
 	h.VoteAll(t, first, b)
 	h.VoteAll(t, second, b) // at once: which is logged first is not ours to say
-	one, two := h.AwaitState(t, first, coordinator.Signed), h.AwaitState(t, second, coordinator.Signed)
+	one, two := h.AwaitState(t, first, bus.StateSigned), h.AwaitState(t, second, bus.StateSigned)
 	for i := range one.Artifacts {
 		if !bytes.Equal(one.Artifacts[i].Signatures[0].Signature, two.Artifacts[i].Signatures[0].Signature) {
 			t.Errorf("%s has two signatures", one.Artifacts[i].Name)
@@ -184,7 +183,7 @@ func TestE2ENothingShownBeforeTheDecisionHoldsADigestOfTheArtifacts(t *testing.T
 	}
 	mu.Unlock()
 	h.StartSigner(t)
-	s := h.AwaitState(t, release, coordinator.Signed)
+	s := h.AwaitState(t, release, bus.StateSigned)
 	if s.Votes[0].Set != set {
 		t.Error("the decided set is not shown after the decision")
 	}
@@ -214,12 +213,12 @@ func TestE2EDissentHoldsAReleaseUntilItsDeadlineAndNothingIsSigned(t *testing.T)
 	for _, key := range h.Rebuilders[:3] {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, b))
 	}
-	s := h.AwaitState(t, release, coordinator.Held)
+	s := h.AwaitState(t, release, bus.StateHeld)
 	if !strings.Contains(s.Reason, "more operators differ than the suite allows") {
 		t.Errorf("reason %q does not tell of the dissent", s.Reason)
 	}
 	h.PassDeadline(t, release)
-	s = h.AwaitState(t, release, coordinator.Expired)
+	s = h.AwaitState(t, release, bus.StateExpired)
 	if !s.Final || h.Device.Made.Load() != 0 {
 		t.Errorf("final %v, %d signatures made", s.Final, h.Device.Made.Load())
 	}
@@ -233,7 +232,7 @@ func TestE2EWithoutVotesEveryAttemptExpiresAndThenTheRequestIsOver(t *testing.T)
 	first := h.Submit(t, r)
 	s := h.Await(t, first, "superseded", func(s *bus.ReleaseStatus) bool { return s.Newest != first })
 	second := h.Await(t, s.Newest, "over", func(s *bus.ReleaseStatus) bool { return s.Final })
-	if second.State != string(coordinator.Expired) || second.Attempt != 2 || second.Newest != second.Release {
+	if second.State != bus.StateExpired || second.Attempt != 2 || second.Newest != second.Release {
 		t.Errorf("got %+v, want the second attempt expired, and no third", second)
 	}
 	if again := h.Submit(t, r); again != second.Release {
@@ -251,7 +250,7 @@ func TestE2ETheLargestDebianSourceIsSignedEndToEnd(t *testing.T) {
 	b := harness.Build(t, "1.0", "", names...)
 	release := h.Submit(t, h.Request(t, "1.0", b.Artifacts))
 	h.VoteAll(t, release, b)
-	s := h.AwaitState(t, release, coordinator.Signed)
+	s := h.AwaitState(t, release, bus.StateSigned)
 	if len(s.Artifacts) != len(names) || h.Device.Made.Load() != int64(len(names)) {
 		t.Fatalf("%d artifacts, %d signatures made; want %d", len(s.Artifacts), h.Device.Made.Load(), len(names))
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
@@ -95,13 +94,13 @@ func (u *tagSubmitter) updateArchive(t *testing.T, version string) {
 // release is in conflict.
 func (u *tagSubmitter) failBuilds(t *testing.T, release attest.Digest) {
 	t.Helper()
-	u.AwaitState(t, release, coordinator.Building)
+	u.AwaitState(t, release, bus.StateBuilding)
 	reply, err := u.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Task: true})
 	testkit.Check(t, err)
 	for i := range u.Rebuilders {
 		u.Report(t, release, i, bus.SubmitRequest{Request: reply.Task.Request}, attest.BuildFailed, nil)
 	}
-	u.AwaitState(t, release, coordinator.Conflict)
+	u.AwaitState(t, release, bus.StateConflict)
 }
 
 // newTaggedRepository returns a Git repository with the tag v1.0, whose .reprosign.yaml has
@@ -201,7 +200,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		r.Commit(map[string]string{"a/twin/README": "", "b/twin/README": ""})
 		r.SignTag("v2.0", u.key)
 		first := u.submit(t, failure.OK, "twin 2.0", r.Dir+"/a/twin")
-		u.AwaitState(t, first, coordinator.Building)
+		u.AwaitState(t, first, bus.StateBuilding)
 		if u.submit(t, failure.OK, "subdirectory b/twin", r.Dir+"/b/twin") == first {
 			t.Error("another directory got the same release")
 		}
@@ -230,7 +229,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		b := harness.Build(t, "1.0", "", "hello-1.0.tar.gz")
 		b.Artifacts[0].Kind = "file"
 		u.VoteAll(t, release, b)
-		u.AwaitState(t, release, coordinator.Signed)
+		u.AwaitState(t, release, bus.StateSigned)
 		u.updateArchive(t, "4")
 		u.workspace.Write(t, "dist/hello-1.0.tar.gz", string(b.Files[0]))
 		for range 2 {
@@ -241,7 +240,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.submit(t, failure.Refused, "your hello-1.0.tar.gz is not one of its files", r.Dir, "--claim", "dist")
 
 		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
-		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.AwaitState(t, release, bus.StateWithdrawn)
 		u.submit(t, failure.Refused, "withdrawn", r.Dir, "--no-environment")
 	})
 
@@ -256,7 +255,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		r := newTaggedRepository(t, "name: stuck")
 		release := u.submit(t, failure.OK, "is open", r.Dir)
 		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "its packages are gone")
-		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.AwaitState(t, release, bus.StateWithdrawn)
 		u.updateArchive(t, "5")
 		u.submit(t, failure.Refused, "--again", r.Dir)
 		again := []string{r.Dir, "--inputs", "trust.json"}
@@ -265,7 +264,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.updateArchive(t, "6")
 		u.submit(t, failure.OK, "continuing with that release", again...)
 		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
-		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.AwaitState(t, release, bus.StateWithdrawn)
 		u.submit(t, failure.Refused, "withdrawn", again...)
 		u.submit(t, failure.OK, "is open", r.Dir, "--again")
 	})
@@ -297,24 +296,24 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		if got := rulesOf(release); got != project.NewestRules {
 			t.Errorf("after a failed release, the rules are %v", got)
 		}
-		u.AwaitState(t, release, coordinator.Building)
+		u.AwaitState(t, release, bus.StateBuilding)
 		u.submit(t, failure.Refused, "reprosign withdraw "+release.String(), r.Dir, "--rules", "2")
 		u.failBuilds(t, release)
 
 		release = u.submit(t, failure.OK, "is open", r.Dir, "--rules", "2")
-		u.AwaitState(t, release, coordinator.Building)
+		u.AwaitState(t, release, bus.StateBuilding)
 		u.submit(t, failure.OK, release.String(), r.Dir)
 		b := harness.Build(t, "1.0", "", "old-1.0.tar.gz")
 		b.Artifacts[0].Kind = "file"
 		u.VoteAll(t, release, b)
-		u.AwaitState(t, release, coordinator.Signed)
+		u.AwaitState(t, release, bus.StateSigned)
 		if again := u.submit(t, failure.OK, "version 2 of the built-in rules", r.Dir, "--again"); again == release || rulesOf(again) != 2 {
 			t.Errorf("%v is built again as %v, with rules %v", release, again, rulesOf(again))
 		}
 		// The names stay taken.
 		u.failBuilds(t, u.submit(t, failure.OK, "continuing", r.Dir, "--again"))
 		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--only-release", "--reason", "early")
-		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.AwaitState(t, release, bus.StateWithdrawn)
 		u.submit(t, failure.OK, "version 2 of the built-in rules", r.Dir, "--again")
 	})
 
@@ -334,11 +333,11 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.failBuilds(t, failed)
 		afterFailure(failed)
 		release := request("second")
-		u.AwaitState(t, release, coordinator.Building)
+		u.AwaitState(t, release, bus.StateBuilding)
 		b := harness.Build(t, "1.0", "", q.Source+"-1.0.tar.gz")
 		b.Artifacts[0].Kind = "file"
 		u.VoteAll(t, release, b)
-		u.AwaitState(t, release, coordinator.Signed)
+		u.AwaitState(t, release, bus.StateSigned)
 		return release
 	}
 

@@ -18,7 +18,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
@@ -112,7 +111,7 @@ func (u *securityUpdate) imports(t *testing.T, want int) []attest.Digest {
 // requestOf waits until a release is open.
 func (u *securityUpdate) requestOf(t *testing.T, release attest.Digest) bus.SubmitRequest {
 	t.Helper()
-	u.AwaitState(t, release, coordinator.Building)
+	u.AwaitState(t, release, bus.StateBuilding)
 	reply, err := u.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Task: true})
 	testkit.Check(t, err)
 	return bus.SubmitRequest{Request: reply.Task.Request}
@@ -126,9 +125,9 @@ func (u *securityUpdate) allFail(t *testing.T, release attest.Digest, outcome at
 	}
 }
 
-func (u *securityUpdate) allBuild(t *testing.T, release attest.Digest, b harness.Built, want coordinator.State) {
+func (u *securityUpdate) allBuild(t *testing.T, release attest.Digest, b harness.Built, want bus.State) {
 	t.Helper()
-	u.AwaitState(t, release, coordinator.Building)
+	u.AwaitState(t, release, bus.StateBuilding)
 	u.VoteAll(t, release, b)
 	u.AwaitState(t, release, want)
 }
@@ -140,15 +139,15 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 		t.Parallel()
 		u := newSecurityUpdate(t, program)
 		first := u.imports(t, 1)[0]
-		u.allBuild(t, first, u.other, coordinator.Conflict)
+		u.allBuild(t, first, u.other, bus.StateConflict)
 		second := u.imports(t, 1)[0]
 		u.allFail(t, second, attest.BuildFailed)
-		u.AwaitState(t, second, coordinator.Conflict)
+		u.AwaitState(t, second, bus.StateConflict)
 		third := u.imports(t, 1)[0]
 		if request := u.requestOf(t, third).Request.Payload; bytes.Contains(request, []byte("nocheck")) {
 			t.Errorf("the tests do not run: %s", request)
 		}
-		u.allBuild(t, third, u.other, coordinator.Conflict)
+		u.allBuild(t, third, u.other, bus.StateConflict)
 		u.imports(t, 0)
 
 		for name, release := range map[string]attest.Digest{first.Short(): first, "hello=1.0": third, "pkg:deb/debian/hello@1.0?arch=amd64": third} {
@@ -161,7 +160,7 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 	t.Run("which is no failure if nothing else can be requested", func(t *testing.T) {
 		t.Parallel()
 		u := newSecurityUpdate(t, program)
-		u.allBuild(t, u.imports(t, 1)[0], u.other, coordinator.Conflict)
+		u.allBuild(t, u.imports(t, 1)[0], u.other, bus.StateConflict)
 		wantOutput(t, u.command(t, "import", "pkg:deb/debian/unknown"), 0, "Requested 1 further try, 1 could not be requested.")
 	})
 	t.Run("also of a later attempt", func(t *testing.T) {
@@ -170,13 +169,13 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 		first := u.imports(t, 1)[0]
 		u.allFail(t, first, attest.InfraError)
 		second := u.Await(t, first, "followed by another attempt", func(s *harness.Status) bool { return s.Newest != first }).Newest
-		u.allBuild(t, second, u.other, coordinator.Conflict)
-		u.allBuild(t, u.imports(t, 1)[0], u.published, coordinator.Signed)
+		u.allBuild(t, second, u.other, bus.StateConflict)
+		u.allBuild(t, u.imports(t, 1)[0], u.published, bus.StateSigned)
 	})
 	t.Run("also after a fault of the mirror", func(t *testing.T) {
 		t.Parallel()
 		u := newSecurityUpdate(t, program)
-		u.allBuild(t, u.imports(t, 1)[0], u.other, coordinator.Conflict)
+		u.allBuild(t, u.imports(t, 1)[0], u.other, bus.StateConflict)
 		testkit.Check(t, os.Rename(u.pool, u.pool+".away"))
 		u.imports(t, 0)
 		testkit.Check(t, os.Rename(u.pool+".away", u.pool))
@@ -186,11 +185,11 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 		t.Parallel()
 		u := newSecurityUpdate(t, program)
 		release := u.imports(t, 1)[0]
-		u.AwaitState(t, release, coordinator.Building)
+		u.AwaitState(t, release, bus.StateBuilding)
 		for _, key := range u.Rebuilders {
 			u.Publish(t, key.Name(), u.Statement(t, release, key, harness.Build(t, "1.0", key.Name(), u.other.Artifacts[0].Name)))
 		}
-		u.AwaitState(t, release, coordinator.Conflict)
+		u.AwaitState(t, release, bus.StateConflict)
 		u.imports(t, 0)
 	})
 	t.Run("by submit, if it waits", func(t *testing.T) {
@@ -209,9 +208,9 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 			}
 			releases = append(releases, release)
 			if len(releases) == 1 {
-				u.allBuild(t, release, u.other, coordinator.Conflict)
+				u.allBuild(t, release, u.other, bus.StateConflict)
 			} else {
-				u.allBuild(t, release, u.published, coordinator.Signed)
+				u.allBuild(t, release, u.published, bus.StateSigned)
 			}
 		}
 		if err := cmd.Wait(); err != nil || len(releases) != 2 {
@@ -225,12 +224,12 @@ func TestE2EEachResultOfASourceWithTwoBuildsNamesItsBuild(t *testing.T) {
 	doc := apttest.Package{Name: "hello-doc", Version: "1.0", Architecture: "all", Source: "hello"}
 	u := newSecurityUpdate(t, harness.BuildCommand(t, t.TempDir()), doc)
 	releases := u.imports(t, 2)
-	u.allBuild(t, releases[0], u.published, coordinator.Signed)
-	u.AwaitState(t, releases[1], coordinator.Building)
+	u.allBuild(t, releases[0], u.published, bus.StateSigned)
+	u.AwaitState(t, releases[1], bus.StateBuilding)
 	for _, key := range u.Rebuilders {
 		u.Publish(t, key.Name(), u.Statement(t, releases[1], key, harness.Build(t, "1.0", key.Name(), "hello-doc_1.0_all.deb")))
 	}
-	u.AwaitState(t, releases[1], coordinator.Conflict)
+	u.AwaitState(t, releases[1], bus.StateConflict)
 	for _, want := range []string{"ok: hello 1.0 amd64, build any (stable): signed", "error: hello 1.0 amd64, build all (stable) will not be signed"} {
 		wantOutput(t, u.command(t, "submit", "pkg:deb/debian/hello", "--wait", "--timeout=0"), 3, want)
 		wantOutput(t, u.connected(t, "wait", "hello=1.0", "--trust=trust", "--timeout=0"), 3, want)

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -40,18 +41,18 @@ func TestE2EEveryDecisionIsEvaluatedAgainThoughNothingIsSigned(t *testing.T) {
 	waits, withdrawn, late := releases[0], releases[1], releases[2]
 	for i, release := range releases[:2] {
 		h.VoteAll(t, release, builds[i])
-		h.AwaitState(t, release, coordinator.Logged)
+		h.AwaitState(t, release, bus.StateLogged)
 	}
 	if _, err := h.PublisherConn.Withdraw(t.Context(), withdrawal(t, withdrawn, attest.RoleAdmin, h.Admins[0])); err != nil {
 		t.Fatal(err)
 	}
-	h.AwaitState(t, withdrawn, coordinator.Withdrawn)
+	h.AwaitState(t, withdrawn, bus.StateWithdrawn)
 	harness.Settle(t, h.DSN)
 	for _, w := range h.WitnessServers {
 		w.Skew.Store(int64(4 * time.Minute))
 	}
 	h.VoteAll(t, late, builds[2])
-	h.AwaitState(t, late, coordinator.Expired)
+	h.AwaitState(t, late, bus.StateExpired)
 
 	pinned := evidence.Trust{Policy: h.Envelope}
 	for what, release := range map[string]attest.Digest{"waits": waits, "withdrawn": withdrawn, "late": late} {
@@ -87,7 +88,7 @@ func TestE2EEvidenceGrowsWhenTheDeviceIsBack(t *testing.T) {
 		t.Fatalf("%d signatures of a device that is away", len(without.Signatures))
 	}
 	h.Device.Recover()
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	with := h.EvidenceOf(t, release)
 	if len(with.Signatures) != len(b.Artifacts) || with.Decision.Envelope.Digest() != without.Decision.Envelope.Digest() {
 		t.Errorf("%d signatures, want %d on the same decision", len(with.Signatures), len(b.Artifacts))

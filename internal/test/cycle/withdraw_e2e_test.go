@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -56,13 +55,13 @@ func TestE2EOneAdminOrThePublisherMayWithdrawAndNobodyElse(t *testing.T) {
 			}
 		}
 		h.VoteAll(t, release, harness.Build(t, version, ""))
-		if s := h.AwaitState(t, release, coordinator.Withdrawn); !s.Final {
+		if s := h.AwaitState(t, release, bus.StateWithdrawn); !s.Final {
 			t.Errorf("withdrawn by the %s, but not final", by.role)
 		}
 		h.WantLogged(t, q.Withdrawal.Digest())
 	}
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	if made := h.Device.Made.Load(); made != 2 {
 		t.Errorf("the device made %d signatures, want those of the one release that nobody withdrew", made)
 	}
@@ -76,7 +75,7 @@ func TestE2EAReleaseWithdrawnBetweenDecisionAndSignatureIsNeverSigned(t *testing
 	h.Device.Fail(harness.ErrDeviceUnavailable)
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Logged)
+	h.AwaitState(t, release, bus.StateLogged)
 	testkit.Eventually(t, "signer asked", func() bool { return h.Tap.Signs.Load() != nil })
 	h.StopSigner() // no request is in its hands any more: what it has begun cannot be called back
 	inHand := *h.Tap.Signs.Load()
@@ -98,8 +97,8 @@ func TestE2EAReleaseWithdrawnBetweenDecisionAndSignatureIsNeverSigned(t *testing
 	// Another release passes all loops, so nothing of the first one is left in them.
 	other := h.Submit(t, h.Request(t, "2.0", nil))
 	h.VoteAll(t, other, harness.Build(t, "2.0", ""))
-	h.AwaitState(t, other, coordinator.Signed)
-	s := h.AwaitState(t, release, coordinator.Withdrawn)
+	h.AwaitState(t, other, bus.StateSigned)
+	s := h.AwaitState(t, release, bus.StateWithdrawn)
 	for _, a := range s.Artifacts {
 		if len(a.Signatures) > 0 {
 			t.Errorf("%s is signed", a.Name)
@@ -127,7 +126,7 @@ func TestE2EWithdrawnFilesAreSignedInNoOtherReleaseUntilTheAdminsLiftIt(t *testi
 	b := harness.Build(t, "1.7", "")
 	first := h.Submit(t, h.Request(t, "1.7", nil))
 	h.VoteAll(t, first, b)
-	h.AwaitState(t, first, coordinator.Signed)
+	h.AwaitState(t, first, bus.StateSigned)
 	made := h.Device.Made.Load()
 	q := withdrawal(t, first, attest.RoleAdmin, h.Admins[0])
 	if _, err := h.PublisherConn.Withdraw(t.Context(), q); err != nil {
@@ -136,14 +135,14 @@ func TestE2EWithdrawnFilesAreSignedInNoOtherReleaseUntilTheAdminsLiftIt(t *testi
 
 	second := h.Submit(t, changedRequest(t, h, "1.7", "harmless"))
 	h.VoteAll(t, second, b)
-	s := h.AwaitState(t, second, coordinator.Conflict)
+	s := h.AwaitState(t, second, bus.StateConflict)
 	const why = "the file hello-doc_1.7_all.deb was withdrawn by admin admin-1 with hello 1.7: the source has a backdoor"
 	if !s.Final || !strings.Contains(s.Reason, why) {
 		t.Errorf("final %v: %s", s.Final, s.Reason)
 	}
 	// Whoever asks about the file itself is told, too.
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Artifact: b.Artifacts[0].SHA256})
-	if err != nil || reply.Release.State != string(coordinator.Withdrawn) || !reply.Release.Final || !strings.Contains(reply.Release.Reason, "the source has a backdoor") {
+	if err != nil || reply.Release.State != bus.StateWithdrawn || !reply.Release.Final || !strings.Contains(reply.Release.Reason, "the source has a backdoor") {
 		t.Errorf("the file: %+v, %v", reply.Release, err)
 	}
 
@@ -159,8 +158,8 @@ func TestE2EWithdrawnFilesAreSignedInNoOtherReleaseUntilTheAdminsLiftIt(t *testi
 	h.WantLogged(t, both.Digest())
 	third := h.Submit(t, changedRequest(t, h, "1.7", "a false alarm"))
 	h.VoteAll(t, third, b)
-	h.AwaitState(t, third, coordinator.Signed)
-	if s := h.AwaitState(t, first, coordinator.Withdrawn); !strings.Contains(s.Reason, "the admins lifted this") {
+	h.AwaitState(t, third, bus.StateSigned)
+	if s := h.AwaitState(t, first, bus.StateWithdrawn); !strings.Contains(s.Reason, "the admins lifted this") {
 		t.Errorf("the withdrawn release does not say that it was lifted: %s", s.Reason)
 	}
 	if n := h.Device.Made.Load(); n != made {
@@ -189,7 +188,7 @@ func TestE2ETwoVotesOfOneOperatorAreRecordedAsProofAndVoid(t *testing.T) {
 		h.Publish(t, key.Name(), h.Statement(t, release, key, b))
 	}
 	// The equivocator is dissent that the suite does not allow: no signature.
-	h.AwaitState(t, release, coordinator.Held)
+	h.AwaitState(t, release, bus.StateHeld)
 	if _, err := h.PublisherConn.Withdraw(t.Context(), withdrawal(t, release, attest.RolePublisher, h.Publisher)); err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +204,7 @@ func TestE2ETwoVotesOfOneOperatorAreRecordedAsProofAndVoid(t *testing.T) {
 		}
 		return true
 	})
-	s := h.AwaitState(t, release, coordinator.Withdrawn)
+	s := h.AwaitState(t, release, bus.StateWithdrawn)
 	if s.Votes[3].View != "equivocated" || h.Device.Made.Load() != 0 {
 		t.Errorf("view %s, %d signatures made", s.Votes[3].View, h.Device.Made.Load())
 	}
@@ -216,7 +215,7 @@ func TestE2EAnEquivocationAfterTheDecisionIsLoggedToo(t *testing.T) {
 	h := harness.Start(t, harness.Options{})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	second := h.Statement(t, release, h.Rebuilders[0], harness.Build(t, "1.0", "another"))
 	h.Publish(t, "rebuilder-1", second)
 	testkit.Eventually(t, "proof in the log", func() bool {

@@ -12,7 +12,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -35,7 +34,7 @@ func TestE2EADecisionThatItsWitnessesSawTooLateExpiresAndIsTriedAgain(t *testing
 		w.Skew.Store(int64(4 * time.Minute))
 	}
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	s := h.AwaitState(t, release, coordinator.Expired)
+	s := h.AwaitState(t, release, bus.StateExpired)
 	if !strings.Contains(s.Reason, policy.ErrTooLate.Error()) {
 		t.Errorf("reason is %q", s.Reason)
 	}
@@ -81,10 +80,10 @@ func TestE2EAfterADecisionThatCameTooLateTheNextAttemptIsSigned(t *testing.T) {
 		w.Skew.Store(int64(4 * time.Minute))
 	}
 	vote(first, h.Rebuilders[:threshold]) // three of them with keys that end
-	h.AwaitState(t, first, coordinator.Expired)
+	h.AwaitState(t, first, bus.StateExpired)
 	s := h.Await(t, first, "tried again", func(s *bus.ReleaseStatus) bool { return s.Newest != first })
 	vote(s.Newest, h.Rebuilders[short:])
-	h.AwaitState(t, s.Newest, coordinator.Signed)
+	h.AwaitState(t, s.Newest, bus.StateSigned)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: s.Newest, Evidence: true})
 	testkit.Check(t, err)
 	bundle, err := evidence.Parse(reply.Evidence)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -16,7 +15,7 @@ func TestAWitnessedReleaseIsSignedAndItsEvidenceNamesTheWitnesses(t *testing.T) 
 	h := harness.Start(t, harness.Options{Witnesses: 3})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Evidence: true})
 	testkit.Check(t, err)
 	bundle, err := evidence.Parse(reply.Evidence)
@@ -37,7 +36,7 @@ func TestADecisionWaitsForItsWitnessesAndSaysForWhom(t *testing.T) {
 	h.WitnessServers[2].Away.Store(true)
 	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
 	s := h.Await(t, release, "waiting for its witnesses", func(s *bus.ReleaseStatus) bool {
-		return s.State == string(coordinator.Agreed) && strings.Contains(s.Reason, h.WitnessServers[1].Name+" unreachable")
+		return s.State == bus.StateAgreed && strings.Contains(s.Reason, h.WitnessServers[1].Name+" unreachable")
 	})
 	if !strings.HasPrefix(s.Reason, "decided, waiting for cosignatures: ") || !strings.Contains(s.Reason, " of 2 witnesses, ") {
 		t.Errorf("reason is %q", s.Reason)
@@ -46,5 +45,5 @@ func TestADecisionWaitsForItsWitnessesAndSaysForWhom(t *testing.T) {
 		t.Error("the device signed what no witness saw")
 	}
 	h.WitnessServers[1].Away.Store(false) // one of them comes back
-	h.AwaitState(t, release, coordinator.Signed)
+	h.AwaitState(t, release, bus.StateSigned)
 }

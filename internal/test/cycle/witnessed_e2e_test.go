@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -23,7 +22,7 @@ func TestE2ETheIndependentVerifierAcceptsTheEvidenceOfAWitnessedRelease(t *testi
 	release := h.Submit(t, h.Request(t, "1.0", b.Artifacts))
 	h.VoteAll(t, release, b)
 	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{
-		Release: release, WaitFor: string(coordinator.Signed), WaitSeconds: bus.MaxWait, Evidence: true,
+		Release: release, WaitFor: bus.StateSigned, WaitSeconds: bus.MaxWait, Evidence: true,
 	})
 	testkit.Check(t, err)
 	trust, err := h.Envelope.Encode()

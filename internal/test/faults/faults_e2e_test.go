@@ -24,7 +24,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
@@ -320,7 +319,7 @@ func (e *deployment) releaseStatus(t *testing.T, p *fileRelease) *harness.Status
 func (e *deployment) wantSigned(t *testing.T, p *fileRelease) {
 	t.Helper()
 	testkit.Await(t, "the signature of "+p.name, func() error {
-		if s := e.releaseStatus(t, p); s.State != string(coordinator.Signed) {
+		if s := e.releaseStatus(t, p); s.State != bus.StateSigned {
 			return fmt.Errorf("its status is %+v", s)
 		}
 		return nil

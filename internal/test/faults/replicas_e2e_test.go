@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -34,7 +33,7 @@ func TestE2ETheInstallationGoesOnWhereItStoppedAfterEachPartyRestarts(t *testing
 	h.Device.Fail(harness.ErrDeviceUnavailable)
 	h.StartSigner(t)
 	for _, release := range releases {
-		h.AwaitState(t, release, coordinator.Logged)
+		h.AwaitState(t, release, bus.StateLogged)
 	}
 	h.StopCoordinator()
 	h.Device.Recover()
@@ -49,7 +48,7 @@ func TestE2ETheReasonTellsThatTheDeviceIsAway(t *testing.T) {
 	releases, builds := h.SubmitSeveral(t, 1)
 	h.VoteAll(t, releases[0], builds[0])
 	h.Await(t, releases[0], "logged, with the reason", func(s *harness.Status) bool {
-		return s.State == string(coordinator.Logged) && strings.HasSuffix(s.Reason, "not signed yet: the signing device is unavailable")
+		return s.State == bus.StateLogged && strings.HasSuffix(s.Reason, "not signed yet: the signing device is unavailable")
 	})
 	h.Device.Recover()
 	h.WantAllSigned(t, releases, builds)
@@ -65,13 +64,13 @@ func TestE2ENothingIsLostWhenTheBusRestarts(t *testing.T) {
 	signed := make(chan attest.Digest, 8)
 	testkit.Background(t, func(ctx context.Context) error {
 		return h.PublisherConn.Events(ctx, func(e bus.Event) {
-			if e.State == string(coordinator.Signed) {
+			if e.State == bus.StateSigned {
 				signed <- e.Release
 			}
 		})
 	})
 	h.RestartNATS(t, &h.Policy)
-	h.AwaitState(t, releases[0], coordinator.Building) // the publisher misses events until it is connected again
+	h.AwaitState(t, releases[0], bus.StateBuilding) // the publisher misses events until it is connected again
 	for i, release := range releases {
 		for _, key := range h.Rebuilders[1:] {
 			h.Publish(t, key.Name(), h.Statement(t, release, key, builds[i]))

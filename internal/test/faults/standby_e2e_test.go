@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/storetest"
@@ -20,7 +19,7 @@ func TestE2ETheLogGoesOnAfterAFailoverToAStandbyThatWasCutOff(t *testing.T) {
 	h := harness.Start(t, harness.Options{DSN: pair.DSN, Coordinators: 2, Witnesses: 2})
 	first := h.Submit(t, h.Request(t, "1.0", nil))
 	h.VoteAll(t, first, harness.Build(t, "1.0", ""))
-	h.AwaitState(t, first, coordinator.Signed)
+	h.AwaitState(t, first, bus.StateSigned)
 	harness.Settle(t, h.DSN)
 	_, sequencer, _ := h.NewCoordinator(t)
 	const size = `SELECT size FROM reprosign.log_state`
@@ -48,5 +47,5 @@ func TestE2ETheLogGoesOnAfterAFailoverToAStandbyThatWasCutOff(t *testing.T) {
 	pair.FailOver(t)
 	next := h.Submit(t, h.Request(t, "3.0", nil))
 	h.VoteAll(t, next, harness.Build(t, "3.0", ""))
-	h.AwaitState(t, next, coordinator.Signed)
+	h.AwaitState(t, next, bus.StateSigned)
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -41,9 +40,9 @@ func (h *Installation) Await(t *testing.T, release attest.Digest, what string, o
 }
 
 // AwaitState waits until a release is in a state.
-func (h *Installation) AwaitState(t *testing.T, release attest.Digest, state coordinator.State) *bus.ReleaseStatus {
+func (h *Installation) AwaitState(t *testing.T, release attest.Digest, state bus.State) *bus.ReleaseStatus {
 	t.Helper()
-	return h.Await(t, release, string(state), func(s *bus.ReleaseStatus) bool { return s.State == string(state) })
+	return h.Await(t, release, string(state), func(s *bus.ReleaseStatus) bool { return s.State == state })
 }
 
 // AwaitCounted waits until a receipt confirms that the coordinator has counted v.
@@ -61,7 +60,7 @@ func (h *Installation) WantAllSigned(t *testing.T, releases []attest.Digest, bui
 	t.Helper()
 	files := 0
 	for i, release := range releases {
-		h.AwaitState(t, release, coordinator.Signed)
+		h.AwaitState(t, release, bus.StateSigned)
 		files += len(builds[i].Files)
 	}
 	if made := h.Device.Made.Load(); made != int64(files) {

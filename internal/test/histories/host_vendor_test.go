@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -80,7 +79,7 @@ func (v *vendor) submit(r release) {
 		contents[artifacts[0].Name] = v.formats[index].content(fileOf(r))
 	}
 	v.VoteAll(v.t, id, built)
-	v.AwaitState(v.t, id, coordinator.Signed)
+	v.AwaitState(v.t, id, bus.StateSigned)
 	v.uploadPackages(id, contents)
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/backup"
@@ -24,7 +23,7 @@ func (s *server) decide(files []file) {
 	id := s.Submit(s.t, bus.SubmitRequest{Request: request})
 	artifacts, states := s.rebuild(files)
 	s.VoteAll(s.t, id, harness.Built{Artifacts: artifacts, States: states})
-	s.AwaitState(s.t, id, coordinator.Signed)
+	s.AwaitState(s.t, id, bus.StateSigned)
 }
 
 func (s *server) changePolicy(change func(*policy.Policy)) {

@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -116,7 +115,7 @@ func (h *history) rebuildAlone(f *packageFile) {
 	f.release = h.Submit(h.t, bus.SubmitRequest{Request: testkit.Must(request.Seal(h.Publisher))})
 	key := h.retiredKeys[0]
 	h.Publish(h.t, key.Name(), h.Statement(h.t, f.release, key, built))
-	h.AwaitState(h.t, f.release, coordinator.Signed)
+	h.AwaitState(h.t, f.release, bus.StateSigned)
 }
 
 func (h *history) firstHello() *packageFile { return h.installed[0] }

@@ -18,7 +18,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -201,6 +200,6 @@ func (b *sourceBuild) release() {
 	for _, key := range a.quorum() {
 		a.Publish(a.t, key.Name(), a.Statement(a.t, release, key, built))
 	}
-	a.AwaitState(a.t, release, coordinator.Signed)
+	a.AwaitState(a.t, release, bus.StateSigned)
 	a.publishDebs(b.suite, b.debs...)
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -49,7 +48,7 @@ func (h *history) publishNextSuite() {
 		for _, key := range h.quorum() {
 			h.Publish(h.t, key.Name(), h.Statement(h.t, release, key, built))
 		}
-		h.AwaitState(h.t, release, coordinator.Signed)
+		h.AwaitState(h.t, release, bus.StateSigned)
 		publish = append(publish, f.path)
 	}
 	h.Run(h.t, 0, publish...)

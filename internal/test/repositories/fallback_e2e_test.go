@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
@@ -25,7 +25,7 @@ func (v *mixedVendor) releaseRPMs(version string, packages ...rpmtest.Package) {
 		v.Write(v.t, name, string(rpmtest.Pack(p)))
 		r.Files = append(r.Files, v.in(name))
 	}
-	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+	v.AwaitState(v.t, v.RebuildPackages(v.t, r), bus.StateSigned)
 }
 
 // releaseFor is [mixedVendor.releaseRPMs] with a plain package for each architecture.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
@@ -83,7 +83,7 @@ func waitForBuildTime(ctx context.Context, job backend.Job) error {
 func (f *fleet) timeFix(number int) time.Duration {
 	begun := time.Now()
 	release := f.request(&packageFile{name: "openssl", number: number}, true)
-	f.AwaitState(f.t, release, coordinator.Signed)
+	f.AwaitState(f.t, release, bus.StateSigned)
 	return time.Since(begun).Round(10 * time.Millisecond)
 }
 

@@ -21,7 +21,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -116,7 +115,7 @@ func (l *repoFixture) rebuild(f *packageFile) {
 	for _, key := range l.quorum() {
 		l.Publish(l.t, key.Name(), l.Statement(l.t, f.release, key, b))
 	}
-	l.AwaitState(l.t, f.release, coordinator.Signed)
+	l.AwaitState(l.t, f.release, bus.StateSigned)
 }
 
 // quorum returns as many rebuilders as must agree.

@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -96,7 +96,7 @@ func (m *mirrorFixture) publish(t *testing.T, version string, packages int) {
 	m.catalogues[version] = t.TempDir()
 	command := []string{"reprosign", "publish", "www", "--key", "publisher.pem", "--keep", "5"}
 	for _, r := range harness.WriteCatalogue(t, m.catalogues[version], version, packages) {
-		m.AwaitState(t, m.RebuildPackages(t, r), coordinator.Signed)
+		m.AwaitState(t, m.RebuildPackages(t, r), bus.StateSigned)
 		command = append(command, r.Files...)
 	}
 	m.vendor.Run(t, 0, command...)

@@ -16,7 +16,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
@@ -77,7 +76,7 @@ func TestE2EAMonitorAcceptsTheRPMsOfAnHonestRotationAndRevocation(t *testing.T) 
 	v.wantContentMonitor()
 
 	again := harness.PackageRelease{Source: "hello", Version: "1.0-1", Files: testkit.Must(filepath.Glob(v.in("1.0/*.rpm")))}
-	v.AwaitState(t, v.RebuildPackages(t, again), coordinator.Signed)
+	v.AwaitState(t, v.RebuildPackages(t, again), bus.StateSigned)
 	v.shell(failure.OK, "reprosign publish www 1.0/*.rpm")
 	v.wantContentMonitor()
 }

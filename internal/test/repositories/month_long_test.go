@@ -14,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -184,9 +183,9 @@ func (m *month) requestKernel(urgent bool) *packageFile {
 
 // await waits for the end of a request that no policy edit interrupts. Only the kernel is not signed.
 func (m *month) await(p *packageFile) *packageFile {
-	want := coordinator.Signed
+	want := bus.StateSigned
 	if p.name == kernel {
-		want = coordinator.Conflict
+		want = bus.StateConflict
 	}
 	m.fleet.AwaitState(m.t, p.release, want)
 	return p

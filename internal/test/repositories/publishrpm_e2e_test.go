@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -70,7 +71,7 @@ func (v *mixedVendor) release(version string) {
 	testkit.Check(v.t, os.Mkdir(v.in(version), 0o755))
 	r := harness.WriteCatalogue(v.t, v.in(version), version, 2)[0]
 	r.Files = append(r.Files, harness.WriteRPMCatalogue(v.t, v.in(version), version, 2)[0].Files...)
-	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+	v.AwaitState(v.t, v.RebuildPackages(v.t, r), bus.StateSigned)
 }
 
 // wantFromDnf has dnf install hello into an empty system, with both signatures checked.
@@ -151,7 +152,7 @@ func TestE2ERollingBackTheFirstKeyringPackageWarnsOfThePageAndAdvisesNoRemoval(t
 	keyring := rpmtest.Package{Name: "hello-keyring", Version: "2.0", Source: r.Source}
 	v.Write(t, "2.0/"+keyring.FileName(), string(rpmtest.Pack(keyring)))
 	r.Files = append(r.Files, v.in("2.0/"+keyring.FileName()))
-	v.AwaitState(t, v.RebuildPackages(t, r), coordinator.Signed)
+	v.AwaitState(t, v.RebuildPackages(t, r), bus.StateSigned)
 	v.shell(failure.OK, "reprosign publish www 1.0/*.rpm && reprosign publish www 2.0/*.rpm")
 
 	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins+" 2>printed && ! grep 'remove it' printed && cat printed",

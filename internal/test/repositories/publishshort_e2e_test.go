@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -34,7 +34,7 @@ func (v *mixedVendor) releaseForDownload() {
 	testkit.Check(v.t, os.Mkdir(v.in("1.0"), 0o755))
 	r := harness.WriteCatalogue(v.t, v.in("1.0"), "1.0-1", 2)[0]
 	r.Files = append(r.Files, harness.WriteRPMCatalogue(v.t, v.in("1.0"), "1.0", 2)[0].Files...)
-	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+	v.AwaitState(v.t, v.RebuildPackages(v.t, r), bus.StateSigned)
 }
 
 func (v *mixedVendor) read(name string) []byte { return testkit.Must(os.ReadFile(v.in(name))) }

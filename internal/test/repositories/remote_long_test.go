@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -48,7 +48,7 @@ func TestLongTheNextJobDeliversTheRPMsThatADeadJobHasGivenANewKeysSignature(t *t
 		s.Certificates[i].Fingerprint = next.Fingerprint()
 	})
 	again := harness.PackageRelease{Source: "hello", Version: "1.0-1", Files: testkit.Must(filepath.Glob(v.in("1.0/*.rpm")))}
-	v.AwaitState(t, v.RebuildPackages(t, again), coordinator.Signed)
+	v.AwaitState(t, v.RebuildPackages(t, again), bus.StateSigned)
 	v.failJob("repomd", job("1.0"))
 
 	wantNextKey := "zcat www/repodata/$(grep -o '[0-9a-f]*-primary.xml.gz' www/repodata/repomd.xml) | grep -c " + next.Fingerprint() + " | grep -x 2"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -59,7 +59,7 @@ func (v branchVendor) releaseTool() {
 	v.t.Helper()
 	dir := v.t.TempDir()
 	r := harness.WriteCatalogue(v.t, dir, "1.0", 22)[1]
-	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+	v.AwaitState(v.t, v.RebuildPackages(v.t, r), bus.StateSigned)
 	v.shell(failure.OK, "mkdir tool && cp "+strings.Join(r.Files, " ")+" tool")
 }
 

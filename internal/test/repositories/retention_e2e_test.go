@@ -8,8 +8,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
@@ -27,7 +27,7 @@ func (v *mixedVendor) releaseGadget(needed string) {
 	v.Write(v.t, "gadget/gadget-1.0-1.noarch.rpm", string(rpmtest.Pack(rpmtest.Package{Name: "gadget", Version: "1.0", Relations: requires})))
 	v.Write(v.t, "tree/DEBIAN/control", "Package: gadget\nVersion: 1.0\nArchitecture: all\nDepends: hello (= "+needed+")\nDescription: gadget\n")
 	v.Run(v.t, failure.OK, "dpkg-deb", "--root-owner-group", "--build", "tree", files[0])
-	v.AwaitState(v.t, v.RebuildPackages(v.t, harness.PackageRelease{Source: "gadget", Version: "1.0", Files: files}), coordinator.Signed)
+	v.AwaitState(v.t, v.RebuildPackages(v.t, harness.PackageRelease{Source: "gadget", Version: "1.0", Files: files}), bus.StateSigned)
 }
 
 func TestE2EOlderMajorVersionsAndNeededVersionsStayListed(t *testing.T) {
@@ -69,7 +69,7 @@ func TestE2EAJobFailsAfterPublishingAReleaseThatHasDroppedItsRPM(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")
 	testkit.Check(t, os.Mkdir(v.in("1.2"), 0o755))
-	v.AwaitState(t, v.RebuildPackages(t, harness.WriteCatalogue(t, v.in("1.2"), "1.2", 2)[0]), coordinator.Signed)
+	v.AwaitState(t, v.RebuildPackages(t, harness.WriteCatalogue(t, v.in("1.2"), "1.2", 2)[0]), bus.StateSigned)
 	newPublisherFixture(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
 		s.Backends = append(s.Backends, "git")
 		s.Tags = []policy.TagRule{{Source: "hello", Keys: testkit.Must(gitsource.ReadKeys(gitsourcetest.NewSSHKey(t).Public))}}

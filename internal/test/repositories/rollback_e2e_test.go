@@ -14,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -96,7 +95,7 @@ func (l *repoFixture) releaseOf(number int, names ...string) []*packageFile {
 	for _, key := range l.quorum() {
 		l.Publish(l.t, key.Name(), l.Statement(l.t, release, key, b))
 	}
-	l.AwaitState(l.t, release, coordinator.Signed)
+	l.AwaitState(l.t, release, bus.StateSigned)
 	return files
 }
 

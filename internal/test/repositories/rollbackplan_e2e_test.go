@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -126,6 +125,6 @@ func TestE2EARollbackToAReleaseOfAStolenPublisherKeyIsRefusedBeforeAnyWithdrawal
 
 	v.Publisher = evidencetest.Ed25519Key(t, "next", v.Publisher.Name())
 	again := harness.PackageRelease{Source: "hello", Version: "1.0", Files: testkit.Must(filepath.Glob(v.in("1.0/*.deb")))}
-	v.AwaitState(t, v.RebuildPackages(t, again), coordinator.Signed)
+	v.AwaitState(t, v.RebuildPackages(t, again), bus.StateSigned)
 	v.shell(failure.OK, v.hintedCommand(refused, "then run"), "www now offers hello 1.0")
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -76,7 +76,7 @@ func TestLongARollbackThatAThiefsVersionOfAnotherPackageBlocksNamesBothVersions(
 	v := newBranchVendor(t, "1.0", "1.1")
 	for _, version := range []string{"1.0", "2.0~rc1"} {
 		r := harness.WriteCatalogue(t, t.TempDir(), version, 21)[1]
-		v.AwaitState(t, v.RebuildPackages(t, r), coordinator.Signed)
+		v.AwaitState(t, v.RebuildPackages(t, r), bus.StateSigned)
 		v.shell(failure.OK, "mkdir tool"+version+" && cp "+r.Files[0]+" tool"+version)
 	}
 	v.shell(failure.OK, job("1.[01]")+" tool1.0/*")
@@ -105,7 +105,7 @@ func TestLongARollbackWarnsIfAptAndDnfEndOnDifferentReleases(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.2")
 	onlyDebs := harness.WriteCatalogue(t, t.TempDir(), "1.1", 2)[0]
-	v.AwaitState(t, v.RebuildPackages(t, onlyDebs), coordinator.Signed)
+	v.AwaitState(t, v.RebuildPackages(t, onlyDebs), bus.StateSigned)
 	v.shell(failure.OK, job("1.0")+" "+strings.Join(onlyDebs.Files, " ")+" && "+job("1.2"))
 
 	v.shell(failure.OK, rollBackRemote("hello"), "index apt of suite stable ends on hello 1.1, but index rpm of suite stable on 1.0")

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -28,7 +28,7 @@ func (v *mixedVendor) publishWithKeyring(program, epoch, version string) {
 		v.Write(v.t, version+"/"+p.FileName(), string(rpmtest.Pack(p)))
 		r.Files = append(r.Files, v.in(version+"/"+p.FileName()))
 	}
-	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+	v.AwaitState(v.t, v.RebuildPackages(v.t, r), bus.StateSigned)
 	v.shell(failure.OK, "reprosign publish www "+version+"/*")
 }
 

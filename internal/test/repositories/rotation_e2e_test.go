@@ -22,7 +22,6 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/repohook"
@@ -176,7 +175,7 @@ func (k *keyChange) signFile(t *testing.T, file, version string, inputs attest.D
 	release := k.Submit(t, bus.SubmitRequest{Request: sealed})
 	k.VoteAll(t, release, harness.Built{Files: [][]byte{data}, Artifacts: attest.Artifacts{artifact}, States: []attest.State{state}})
 	var signatures []byte
-	for _, s := range k.AwaitState(t, release, coordinator.Signed).Artifacts[0].Signatures {
+	for _, s := range k.AwaitState(t, release, bus.StateSigned).Artifacts[0].Signatures {
 		signatures = append(signatures, s.Signature...)
 	}
 	if err := os.WriteFile(file+".sig", signatures, 0o644); err != nil {

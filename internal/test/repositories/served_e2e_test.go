@@ -40,7 +40,7 @@ func sumOfPackage(name string) attest.Digest {
 }
 
 // decide brings a new release of some packages to a state.
-func (s *servedSuite) decide(suite, state string, names ...string) attest.Digest {
+func (s *servedSuite) decide(suite string, state bus.State, names ...string) attest.Digest {
 	s.t.Helper()
 	release, built := s.request(suite, names...)
 	s.VoteAll(s.t, release, built)
@@ -69,7 +69,7 @@ func (s *servedSuite) request(suite string, names ...string) (attest.Digest, har
 	return s.Submit(s.t, bus.SubmitRequest{Request: sealed}), built
 }
 
-func (s *servedSuite) await(release attest.Digest, state string) {
+func (s *servedSuite) await(release attest.Digest, state bus.State) {
 	s.t.Helper()
 	r, err := s.PublisherConn.Status(s.t.Context(), bus.StatusRequest{Release: release, WaitFor: state, WaitSeconds: bus.MaxWait})
 	if err != nil || r.Release.State != state {

@@ -9,7 +9,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
@@ -45,7 +44,7 @@ func (s *servedSuite) stealFirstRebuilder(since int64) {
 	})
 }
 
-func (s *servedSuite) wantState(release attest.Digest, want coordinator.State) {
+func (s *servedSuite) wantState(release attest.Digest, want bus.State) {
 	s.t.Helper()
 	if v := testkit.Must(s.Reader.View(s.t.Context(), release)); v.State != want {
 		s.t.Errorf("%s is %s (%s), want %s", v.Source, v.State, v.Reason, want)
@@ -70,14 +69,14 @@ func TestE2ENoIndexListsAPackageWhoseQuorumNeededAStolenKeyUntilOthersConfirmIt(
 			s.sign(nil, "before", "doubtful", "others")
 
 			s.stealFirstRebuilder(testkit.Must(s.Reader.View(t.Context(), others)).LogIndex)
-			s.wantState(before, coordinator.Signed)
-			s.wantState(others, coordinator.Signed)
-			s.wantState(doubtful, coordinator.Stolen)
+			s.wantState(before, bus.StateSigned)
+			s.wantState(others, bus.StateSigned)
+			s.wantState(doubtful, bus.StateStolen)
 			s.sign(publisher.ErrRefused, "before", "doubtful", "others")
 			s.sign(nil, "before", "others")
 
 			again, _ := s.signedBy("doubtful", 1, 2)
-			s.wantState(doubtful, coordinator.Signed)
+			s.wantState(doubtful, bus.StateSigned)
 			if found := testkit.Must(s.Reader.ByArtifact(t.Context(), sumOfPackage("doubtful"))); found != again {
 				t.Errorf("the file leads to release %v, want %v, whose evidence verifies", found, again)
 			}
@@ -136,6 +135,6 @@ func TestE2ECommandsAndPagesShowAReleaseThatNeededAStolenKey(t *testing.T) {
 	})
 
 	s.withdraw(attest.Withdrawal{Release: release})
-	s.wantState(release, coordinator.Withdrawn)
+	s.wantState(release, bus.StateWithdrawn)
 	harness.Expect(t, counts(), `{"state":"stolen","n":0}`)
 }

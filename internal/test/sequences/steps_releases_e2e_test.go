@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -100,7 +99,7 @@ func (in *installation) newestAttempt(number int) *harness.Status {
 }
 
 func (in *installation) takesVotes(s *harness.Status) bool {
-	isUndecided := s.State == string(coordinator.Building) || s.State == string(coordinator.Held)
+	isUndecided := s.State == bus.StateBuilding || s.State == bus.StateHeld
 	return isUndecided && s.PolicySerial == in.Policy.Serial
 }
 
@@ -215,7 +214,7 @@ func (in *installation) passDeadline(number int, want verdict) {
 		return
 	}
 	result := in.Await(in.t, id, "to be followed by another attempt", func(s *harness.Status) bool { return s.Final || s.Newest != id })
-	in.compare(want, result.State == string(coordinator.Signed), result.Reason)
+	in.compare(want, result.State == bus.StateSigned, result.Reason)
 }
 
 // awaitResult waits until a release is signed or refused.
@@ -223,13 +222,13 @@ func (in *installation) awaitResult(id attest.Digest, want verdict) {
 	// The coordinator retries a signer that refuses for most of a minute. One refusal is
 	// enough here.
 	result := in.Await(in.t, id, "to be signed or refused", func(s *harness.Status) bool {
-		hasEnded := s.Final || s.State == string(coordinator.Expired)
+		hasEnded := s.Final || s.State == bus.StateExpired
 		return hasEnded || want == refuse && in.signatures.isRefused(id)
 	})
-	in.compare(want, result.State == string(coordinator.Signed), result.Reason)
+	in.compare(want, result.State == bus.StateSigned, result.Reason)
 	if want == sign {
 		in.keepEvidence(id)
-	} else if result.State != string(coordinator.Withdrawn) {
+	} else if result.State != bus.StateWithdrawn {
 		// Otherwise a later step could let the release be signed at a moment that the model cannot know.
 		in.withdraw(id, admin.Withdrawal{OnlyRelease: true})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -41,7 +42,7 @@ func TestE2ETheDatabaseOfAReleasedVersionIsReadWhole(t *testing.T) {
 				t.Errorf("release %s reads %s %s %s, votes %q; stored was %s %s %s, votes %q",
 					r.id.Short(), v.State, v.Source, v.Version, votes, r.state, r.source, r.version, r.votes)
 			}
-			if r.state == string(coordinator.Signed) {
+			if r.state == string(bus.StateSigned) {
 				wantEvidence(t, now, v, then.evidence(t, r.id))
 			}
 		}

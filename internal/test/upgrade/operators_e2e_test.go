@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -55,14 +55,14 @@ func (u *upgraded) wantFound(t *testing.T, then released, later ...next) {
 	t.Helper()
 	signed := map[string]bool{} // the signatures of then: releases with the same bytes have the same
 	for _, r := range then.releases {
-		if r.state == string(coordinator.Building) {
+		if r.state == string(bus.StateBuilding) {
 			u.wantBegunAgain(t, r.id)
 			continue
 		}
 		u.await(t, r.id, fmt.Sprintf("%s with votes %q", r.state, r.votes), func(s shownRelease) bool {
 			return s.State == r.state && slices.Equal(s.votes(), r.votes)
 		})
-		if r.state == string(coordinator.Signed) {
+		if r.state == string(bus.StateSigned) {
 			for _, s := range u.wantVerified(t, r.id, then.evidence(t, r.id)) {
 				signed[string(s.Signature)] = true
 			}
@@ -70,7 +70,7 @@ func (u *upgraded) wantFound(t *testing.T, then released, later ...next) {
 	}
 	for _, n := range later {
 		u.await(t, n.id, "signed with votes that agree", func(s shownRelease) bool {
-			return s.State == string(coordinator.Signed) && slices.Equal(s.votes(), []string{"agrees", "agrees", "agrees"})
+			return s.State == string(bus.StateSigned) && slices.Equal(s.votes(), []string{"agrees", "agrees", "agrees"})
 		})
 	}
 	u.wantSignatures(t, "stable", uint64(then.certified()+len(signed)))
@@ -91,7 +91,7 @@ func (u *upgraded) wantFound(t *testing.T, then released, later ...next) {
 func (u *upgraded) wantBegunAgain(t *testing.T, release attest.Digest) {
 	t.Helper()
 	first := u.await(t, release, "expired and tried again", func(s shownRelease) bool {
-		return s.State == string(coordinator.Expired) && s.Newest != release
+		return s.State == string(bus.StateExpired) && s.Newest != release
 	})
 	u.await(t, first.Newest, "answered by all rebuilders, with a reason", func(s shownRelease) bool {
 		return len(s.Votes) == 3 && !slices.Contains(s.votes(), "pending") && s.Reason != ""
@@ -107,7 +107,7 @@ func (u *upgraded) awaitCutOffBuilds(t *testing.T, then released) {
 		return
 	}
 	for _, r := range then.releases {
-		if r.state == string(coordinator.Building) {
+		if r.state == string(bus.StateBuilding) {
 			u.wantBegunAgain(t, r.id)
 		}
 	}

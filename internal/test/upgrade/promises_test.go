@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/signer/promise"
@@ -35,7 +35,7 @@ func (r released) wantPromises(t *testing.T, directory string) {
 	defer book.Close()
 	first := map[attest.Digest512]promise.Decision{}
 	for _, s := range r.releases {
-		if s.state != string(coordinator.Signed) {
+		if s.state != string(bus.StateSigned) {
 			continue
 		}
 		bundle, err := evidence.Parse(r.evidence(t, s.id))

@@ -18,7 +18,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
@@ -128,7 +127,7 @@ func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
 	for _, path := range paths {
 		digests[path] = attest.SHA256(testkit.Must(os.ReadFile(path)))
 	}
-	v.AwaitState(t, id, coordinator.Signed)
+	v.AwaitState(t, id, bus.StateSigned)
 	dist := "dist-" + version + "/"
 	v.Run(t, 0, "reprosign", "wait", deb, rpm, tarball, "--out", dist)
 	v.Run(t, 0, "reprosign", "attach", "--dir", dist)

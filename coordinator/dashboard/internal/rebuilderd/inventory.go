@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -24,7 +25,7 @@ const (
 // only while the release is in the state logged or signed.
 func statusOf(p coordinator.Rebuild) string {
 	switch {
-	case p.Result == coordinator.ResultEqual && (p.State == coordinator.Logged || p.State == coordinator.Signed):
+	case p.Result == coordinator.ResultEqual && (p.State == bus.StateLogged || p.State == bus.StateSigned):
 		return statusGood
 	case p.Result == coordinator.ResultDiffers:
 		return statusBad
