@@ -14,10 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// IsPiped reports whether path is "-" or is below /dev/, like the pipes that a shell
-// creates. Callers must assume that such a path does not identify the file, and can be read
-// only once.
-func IsPiped(path string) bool { return path == "-" || strings.HasPrefix(path, "/dev/") }
+// IsPiped reports whether path is "-", a device such as /dev/stdin, or one of the pipes that a
+// shell creates in /dev/fd. Callers must assume that such a path does not identify the file,
+// and can be read only once.
+func IsPiped(path string) bool {
+	dir := filepath.Dir(path)
+	return path == "-" || dir == "/dev" || dir == "/dev/fd"
+}
 
 // Expand replaces patterns such as *.deb, which the shell passes on if they are in quotes,
 // by the files that they match. It keeps the name of an existing file as it is. A pattern

@@ -54,3 +54,15 @@ func TestAPatternIsExpandedUnlessAFileHasItsName(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyPipesAndDevicesHaveNoName(t *testing.T) {
+	t.Parallel()
+	for path, want := range map[string]bool{
+		"-": true, "/dev/stdin": true, "/dev/fd/63": true,
+		"hello.deb": false, "/dev/shm/hello.deb": false, "/dev/../tmp/hello.deb": false, "/dev/fd/3/hello.deb": false,
+	} {
+		if got := userfile.IsPiped(path); got != want {
+			t.Errorf("IsPiped(%q) = %v, want %v", path, got, want)
+		}
+	}
+}
