@@ -1,6 +1,7 @@
 package policy_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 func TestProgressSaysWhoIsWaitedForUntilWhenAndWhatHappensThen(t *testing.T) {
@@ -157,11 +157,13 @@ func TestAFailureThatIsReportedAgainTooLateIsToldOnce(t *testing.T) {
 	}
 }
 
-// So a sentence can be reworded, and a code tells nothing that the embargo hides.
-func TestACodeGivesTheSameAnswersAsItsSentence(t *testing.T) {
+// So a code tells nothing that the embargo hides.
+func TestEverySentenceHasACodeThatSaysTheSame(t *testing.T) {
 	t.Parallel()
 	causes := rapid.SampledFrom([]attest.Cause{"", attest.CauseContradiction, attest.CauseLookalike, attest.CauseDisk, attest.CauseDownload})
 	found := rapid.SampledFrom([]string{"", "x", "x: HTTP status 404", "x: HTTP status 503 (twice)"})
+	failed := regexp.MustCompile(`failed to build|timed out|could not build`)
+	differs := regexp.MustCompile(`; [^;:(]+ differs?(?:$|[;,]| from )`)
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCase(t)
 		c.Request.ClaimPublic = c.Claim != nil && rapid.Bool().Draw(t, "public")
@@ -170,11 +172,13 @@ func TestACodeGivesTheSameAnswersAsItsSentence(t *testing.T) {
 			c.Votes[i].Environment = map[string]string{attest.EnvironmentCause: string(causes.Draw(t, "cause")), attest.EnvironmentFound: found.Draw(t, "found")}
 		}
 		same := func(text string, code policy.ReasonCode) {
-			head, _, _ := strings.Cut(text, "; ") // Short may quote it
-			got := [2]string{reason.Short(head, code), reason.Ended{Reason: "reworded", Code: code}.NextStep()}
-			want := [2]string{reason.Short(text, policy.ReasonCode{}), reason.Ended{Reason: text}.NextStep()}
-			if code.Kind == "" || got != want {
-				t.Errorf("%q gives %q, but %+v gives %q", text, want, code, got)
+			failure := map[attest.Outcome]string{attest.BuildFailed: "failed to build", attest.TimedOut: "timed out"}[code.Failure]
+			if failure == "" && code.Failure != "" {
+				failure = "could not build"
+			}
+			isQuoted := strings.Contains(text, code.Detail) && strings.Contains(text, code.Download)
+			if code.Kind == "" || code.Differ != differs.MatchString(text) || failed.FindString(text) != failure || !isQuoted {
+				t.Errorf("%q has the code %+v", text, code)
 			}
 		}
 		v := policy.Evaluate(c, drawTime(t))

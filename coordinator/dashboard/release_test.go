@@ -144,7 +144,7 @@ func (h *fixture) says(release attest.Digest) string {
 		h.t.Errorf("the bus says %q, the page %q, its twin %q; the list has it: %v", v.Reason, r.Sentence, r.Reason, listed >= 0)
 	}
 	wantText(h.t, h.page("/releases/"+release.String()), r.Sentence)
-	wantText(h.t, h.page("/"), reason.Short(v.Reason, policy.ReasonCode{})) // the page goes by the code
+	wantText(h.t, h.page("/"), reason.Short(v.Reason, v.Code))
 	return v.Reason
 }
 

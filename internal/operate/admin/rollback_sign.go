@@ -125,7 +125,7 @@ func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
 		w.Reason = s.reason
 		w.At = attest.At(time.Now())
 		d := withdrawalDraft{conn: s.conn, key: s.key, statement: w}
-		if _, err := d.submit(ctx); err != nil {
+		if err := d.submit(ctx); err != nil {
 			return err
 		}
 	}

@@ -350,8 +350,7 @@ func (d *withdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest)
 		return err
 	}
 	d.statement.Release = id
-	_, err := d.submit(ctx)
-	return failure.Advise(err, "the release was not changed")
+	return failure.Advise(d.submit(ctx), "the release was not changed")
 }
 
 // withdrawRequest withdraws the release of the request whose status is s. If the request is
@@ -365,7 +364,7 @@ func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseSta
 		return d.withdrawRelease(ctx, s.Release)
 	}
 	d.statement.Release = s.Request
-	_, err := d.submit(ctx)
+	err := d.submit(ctx)
 	decidedMeanwhile := bus.KindOf(err) == bus.KindConflict
 	if err != nil && !decidedMeanwhile {
 		return failure.Advise(err, "the request was not changed")
@@ -394,19 +393,19 @@ func (d *withdrawalDraft) withdrawFile(ctx context.Context, found *bus.Withdrawa
 	}
 	d.statement.Release = attest.Digest{}
 	d.statement.File = d.target.Digest
-	_, err := d.submit(ctx)
-	return failure.Advise(err, "nothing was withdrawn")
+	return failure.Advise(d.submit(ctx), "nothing was withdrawn")
 }
 
-func (d *withdrawalDraft) submit(ctx context.Context) (bus.WithdrawReply, error) {
+func (d *withdrawalDraft) submit(ctx context.Context) error {
 	if err := d.statement.Check(); err != nil {
-		return bus.WithdrawReply{}, failure.New(failure.Usage, err)
+		return failure.New(failure.Usage, err)
 	}
 	envelope, err := d.statement.Seal(d.key)
 	if err != nil {
-		return bus.WithdrawReply{}, err
+		return err
 	}
-	return d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: envelope})
+	_, err = d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: envelope})
+	return err
 }
 
 // checkMayWithdrawFile returns an error if the target, which is in no decision, must not be
