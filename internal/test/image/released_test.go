@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// lastRelease is the newest version in internal/test/testdata/released.
+// lastRelease is the version whose source is in internal/test/testdata/released.
 const lastRelease = "35ac18e54"
 
 // unpackLastRelease unpacks the source of the last release. It returns a line for the shell that

@@ -15,13 +15,20 @@ import (
 // monitorState is the part of a monitor's state.json that the tests read.
 type monitorState struct {
 	Entries int
-	Alarms  []struct{ Kind, At string }
+	Alarms  []struct {
+		Kind, At string
+		Stands   bool
+	}
 }
 
 // wantMonitorsGoOn runs today's monitor on each state that a released monitor stored about the log
-// of then. The log must have grown since.
+// of then. The log must since have got a policy that loosens the rule of each index.
 func (u *upgraded) wantMonitorsGoOn(t *testing.T, then released) {
 	t.Helper()
+	status := statusAlarm
+	if then.first() {
+		status = 0 // It has no index.
+	}
 	for _, version := range allWith(t, "monitor") {
 		if version.lastRecorded(t).dir != then.dir {
 			continue
@@ -32,7 +39,7 @@ func (u *upgraded) wantMonitorsGoOn(t *testing.T, then released) {
 
 		var before, after monitorState
 		testkit.Check(t, json.Unmarshal(u.read(t, dir+"/state.json"), &before))
-		u.runProgram(t, "reprosign", "log", "monitor", "--once", "--state", parent, "--trust", "policy.json",
+		u.runProgramWithStatus(t, status, "reprosign", "log", "monitor", "--once", "--state", parent, "--trust", "policy.json",
 			"--hsm-count", "http://"+u.mapAddress(thenSigner), u.url)
 		testkit.Check(t, json.Unmarshal(u.read(t, dir+"/state.json"), &after))
 
@@ -40,7 +47,13 @@ func (u *upgraded) wantMonitorsGoOn(t *testing.T, then released) {
 			t.Errorf("%s has %d entries, want more than the stored %d", parent, after.Entries, before.Entries)
 		}
 		if len(after.Alarms) == 0 || after.Alarms[0] != before.Alarms[0] {
-			t.Errorf("%s has the alarms %v, want the stored %v first", parent, after.Alarms, before.Alarms[0])
+			t.Fatalf("%s has the alarms %v, want the stored %v first", parent, after.Alarms, before.Alarms[0])
+		}
+		for i, alarm := range after.Alarms {
+			isExpected := i < len(before.Alarms) || alarm.Kind == "new-policy" || alarm.Kind == "looser-index"
+			if alarm.Stands || !isExpected {
+				t.Errorf("%s has the false alarm %+v", parent, alarm)
+			}
 		}
 	}
 }

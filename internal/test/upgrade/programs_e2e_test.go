@@ -4,6 +4,7 @@ package upgrade_test
 
 import (
 	"encoding/json"
+	"os"
 	"slices"
 	"testing"
 
@@ -16,7 +17,7 @@ const (
 	// releaseInJob has the commands of deploy/ci/github-release.yml, without build environments.
 	releaseInJob = `mkdir /srv/ci
 base64 -d secret.txt | tar -xz -C /srv/ci
-export REPROSIGN_CONFIG=/srv/ci/config.toml
+export REPROSIGN_CONFIG=/srv/ci/config.toml GITHUB_OUTPUT=/srv/output
 cd widget
 git commit -q --allow-empty -m Next
 git tag --sign -m Next v1.4.0
@@ -40,7 +41,9 @@ func TestE2EProgramsOfAReleasedVersionWorkWithANewServer(t *testing.T) {
 	environ := []string{"timeout=" + testkit.Patience.String(), "remote=git+https://github.com/example/widget#gh-pages:packages"}
 	server.Env = slices.Clone(environ)
 	others.Env = slices.Clone(environ)
-	others.Mounts = "mount --bind " + buildSupported(t) + " " + g.Dir + "/bin"
+	// The programs are copied, because a machine cannot see a checkout below /home.
+	testkit.Check(t, os.CopyFS(g.Dir+"/released", os.DirFS(buildSupported(t))))
+	others.Mounts = "mount --bind " + g.Dir + "/released " + g.Dir + "/bin"
 	harness.QuickStartOf("35ac18e54").StartRenewed(t, server)
 
 	server.Run(t, "version=1.3.0\n"+signWidget)

@@ -166,6 +166,7 @@ func (u *upgraded) write(t *testing.T, name string, data []byte) {
 const (
 	statusRefused     = 3
 	statusUnreachable = 5
+	statusAlarm       = 7
 )
 
 // runProgram runs a program in the installation's directory and returns its standard
