@@ -17,9 +17,6 @@ func (c *Coordinator) API() bus.Coordinator { return api{c} }
 // api implements [bus.Coordinator], so that the handlers need not be exported methods of
 // Coordinator. Their errors are sent to other parties, so the handlers convert them with
 // [toBusError].
-//
-// Coordinator still has a few deprecated methods, such as Status, that forward to api. The
-// methods of api with the same names shadow them.
 type api struct{ *Coordinator }
 
 // Status returns the public status of a release. If r.WaitFor names a state, it first waits
